@@ -22,7 +22,7 @@ spec:
     spec:
       containers:
       - name: foca-agent
-        image: foca-agent:0.1.0   # of your own registry
+        image: foca-agent:0.1.1   # of your own registry
         command: [foca-agent, run]
         args:
         - 0.0.0.0:7946
