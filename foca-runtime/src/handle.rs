@@ -258,7 +258,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         let mut state = self.0.lock();
         let gone_dropped = state.gone().map_or(0, |gone| gone.dropped);
         let names_forgotten = state.gone().map_or(0, |gone| gone.names_forgotten);
-        let former_forgotten = state.seniority().map_or(0, |former| former.forgotten);
+        let former_forgotten = state
+            .electorate()
+            .map_or(0, |state| state.changes_forgotten);
         let (stats, sealed_forgotten) = (state.stats, state.node.sealing.forgotten());
         let silent_forgotten = state.node.silence.forgotten;
         let types = [&state.node.meta_types, &state.node.event_types];

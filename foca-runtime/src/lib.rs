@@ -5,6 +5,7 @@
 mod compiled;
 mod config;
 mod driver;
+mod election;
 mod error;
 mod events;
 mod handle;
@@ -27,6 +28,7 @@ mod watched;
 
 pub use config::{EVENTS_MAX_DEFAULT, NodeConfig, SEED_PERIOD_DEFAULT};
 pub use driver::{Driver, ROUNDS_PER_POLL_MAX};
+pub use election::api::{Election, Leadership};
 pub use events::Events;
 pub use foca_codec::{
     CheckedEnvelope, ClusterTag, KeyId, KeyUse, KeysError, Plaintext, PostcardCodec,

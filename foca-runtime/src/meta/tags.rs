@@ -15,6 +15,9 @@ pub(crate) type Tags = BTreeMap<String, String>;
 /// The tag with the name of a member.
 pub(crate) const NAME: &str = "name";
 
+/// The tag with the election record. It comes last, whatever the order of the keys.
+const ELECTION: &str = "_election";
+
 /// Ends a value that has tags. No text ends like this, because `FF` is never in UTF-8.
 const MARK: [u8; 4] = [0xFF, 0xF0, 0xCA, 0x01];
 
@@ -29,6 +32,8 @@ pub(crate) struct Own {
     /// Stays when the tags change.
     pub(crate) name: Option<String>,
     pub(crate) tags: Tags,
+    /// The election record, once the node uses elections.
+    pub(crate) election: Option<String>,
 }
 
 impl Own {
@@ -48,19 +53,41 @@ impl Own {
         if let Some(name) = &self.name {
             tags.insert(NAME.to_owned(), name.clone());
         }
-        let mut value = self.facts.clone();
-        // A value that ends with the mark by accident must not seem to have tags.
-        if !tags.is_empty() || value.ends_with(&MARK) {
-            let tags = postcard::to_allocvec(&tags).map_err(|_| MetaError::Encoding)?;
-            let len = u16::try_from(tags.len()).map_err(|_| MetaError::TooLong)?;
-            value.extend(tags);
-            value.extend(len.to_be_bytes());
-            value.extend(MARK);
+        if self.election.is_some() && tags.is_empty() {
+            // A bare map of strings counts as tags only as long as no other tags follow it.
+            tags = decode_whole(&self.facts).unwrap_or_default();
         }
-        match value.len() > VALUE_BYTES_MAX {
-            true => Err(MetaError::TooLong),
-            false => Ok(value),
-        }
+        let tags = tags.iter().map(|(key, tag)| (key.as_str(), tag.as_str()));
+        let election = self.election.as_deref().map(|record| (ELECTION, record));
+        join(&self.facts, &Vec::from_iter(tags.chain(election)))
+    }
+}
+
+/// Appends tags to the program's own type.
+fn join(facts: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
+    let mut value = facts.to_vec();
+    // A value that ends with the mark by accident must not seem to have tags.
+    if !tags.is_empty() || value.ends_with(&MARK) {
+        let tags = postcard::to_allocvec(tags).map_err(|_| MetaError::Encoding)?;
+        let len = u16::try_from(tags.len()).map_err(|_| MetaError::TooLong)?;
+        value.extend(tags);
+        value.extend(len.to_be_bytes());
+        value.extend(MARK);
+    }
+    match value.len() > VALUE_BYTES_MAX {
+        true => Err(MetaError::TooLong),
+        false => Ok(value),
+    }
+}
+
+/// Separates the election record from the rest of a value, so that a change of leader is no change of metadata.
+pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
+    let (facts, tags) = split(value)?;
+    let tags: Vec<(&str, &str)> = postcard::from_bytes(tags).ok()?;
+    let ((key, record), rest) = tags.split_last()?;
+    match *key {
+        ELECTION => Some((join(facts, rest).ok()?, record)),
+        _ => None,
     }
 }
 
@@ -118,6 +145,7 @@ mod tests {
     fn own(facts: &[u8], tags: &[(&str, &str)]) -> Own {
         let text = |text: &str| text.to_owned();
         Own {
+            election: None,
             facts: facts.to_vec(),
             name: None,
             tags: tags.iter().map(|(k, v)| (text(k), text(v))).collect(),

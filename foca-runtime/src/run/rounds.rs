@@ -229,12 +229,12 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
                 state.stop();
                 return Work::Done;
             }
-            let gone = state.gone().and_then(|gone| gone.poll_timeout());
-            if gone.is_some_and(|end| end <= now) {
-                // The next view is without them.
+            let view = state.view_timeout();
+            if view.is_some_and(|due| due <= now) {
+                // Publishing the view handles it.
                 return Work::Done;
             }
-            due.into_iter().chain(state.stop_by).chain(gone).min()
+            due.into_iter().chain(state.stop_by).chain(view).min()
         };
         self.wakes_at = due.into_iter().chain(self.receive_again).min();
         match self.wakes_at {

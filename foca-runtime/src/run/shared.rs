@@ -8,12 +8,12 @@ use std::task::Waker;
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
 use foca_meta::UserEvent;
 
+use crate::election::stability::Stability;
 use crate::events::EventQueue;
 use crate::meta::asking::Asking;
 use crate::meta::user_events::EventLog;
 use crate::outage::Outage;
 use crate::views::gone::Gone;
-use crate::views::leading::Seniority;
 use crate::views::newest::{Follow, Follower, Newest};
 use crate::watched::{Waiting, Watched, lock};
 use crate::{Clock, DriverStats, Node, Peer};
@@ -45,7 +45,8 @@ pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// When to stop after [`shut_down`](Self::shut_down), whether or not the goodbye was sent.
     pub(crate) stop_by: Option<Instant>,
     /// Present as soon as there is a listener.
-    follower: Option<Box<dyn Follow<I, C, B>>>,
+    pub(crate) follower: Option<Box<dyn Follow<I, C, B>>>,
+    pub(crate) stability: Stability,
     /// Whether something may have changed that listeners see. Most rounds change nothing.
     has_news: bool,
     was_ready: bool,
@@ -81,6 +82,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         clock: Option<Clock>,
     ) -> Arc<Self> {
         let state = Locked {
+            stability: Stability::new(now, node.identity().generation()),
             node,
             stats: DriverStats::default(),
             sending: Outage::default(),
@@ -312,9 +314,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         self.follower.as_mut().map(|follower| follower.gone())
     }
 
-    /// What the members were lately, if there is a listener.
-    pub(crate) fn seniority(&mut self) -> Option<&mut Seniority<I>> {
-        self.follower.as_mut().map(|follower| follower.seniority())
+    /// When departed members expire or a handover delay ends.
+    pub(crate) fn view_timeout(&mut self) -> Option<Instant> {
+        let expiry = self.gone().and_then(|gone| gone.poll_timeout());
+        let handover = self.electorate().and_then(|state| state.poll_timeout());
+        expiry.into_iter().chain(handover).min()
     }
 
     /// Updates the newest view, if there is one.
@@ -324,7 +328,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             return Waiting::default();
         };
         let gone = follower.gone().poll_timeout();
-        let is_due = is_last || gone.is_some_and(|end| end <= self.now);
+        let is_due =
+            is_last || follower.has_election_news() || gone.is_some_and(|end| end <= self.now);
         let readiness_changed = is_ready != std::mem::replace(&mut self.was_ready, is_ready);
         if std::mem::take(&mut self.has_news) || readiness_changed || is_due {
             return follower.show(self.now, &self.node, is_last);
@@ -336,6 +341,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
     pub(crate) fn collect(&mut self) {
         while let Some(event) = self.node.poll_event() {
             self.has_news = true;
+            self.stability.on_change(self.now);
             self.has_left |= event == Event::Left;
             if let Some(follower) = &mut self.follower {
                 follower.refresh(&self.node, &event);
@@ -344,10 +350,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
         while let Some(addr) = self.node.poll_meta_change() {
             self.has_news = true;
+            self.stability.on_change(self.now);
             if let Some(follower) = &mut self.follower {
                 follower.note_meta(&self.node, &addr);
             }
         }
+        self.run_elections(self.now);
         let received = std::iter::from_fn(|| self.node.poll_user_event());
         self.received.extend(received);
         while self.readers == 0

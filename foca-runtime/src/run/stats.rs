@@ -46,7 +46,7 @@ foca_core::counters! {
         /// Metadata and events of members that had another type than the application asked for.
         pub undecodable: u64,
         /// Changes of members that were forgotten because more than 1,024 came within seconds, as they do when this member
-        /// joins a larger cluster or makes its first view of one. `Handle::leading` may be `None` for two seconds more, and
+        /// joins a larger cluster or makes its first view of one. An election may have no leader for two seconds more, and
         /// a member that another one replaced may stay in `View::gone`.
         pub changes_forgotten: u64,
     }

@@ -2,7 +2,6 @@
 
 pub(crate) mod gone;
 pub(crate) mod json;
-pub(crate) mod leading;
 pub(crate) mod newest;
 pub(crate) mod ring;
 pub(crate) mod tree;

@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Event, Instant, Member, State, Status};
 
+use crate::election::electorate::Electorate;
+use crate::election::record::Record;
+use crate::election::stability::Stability;
+use crate::meta::tags::split_election;
 use crate::views::gone::Gone;
-use crate::views::leading::Seniority;
 use crate::views::view::{MemberView, View, Why};
 use crate::watched::{Waiting, Watched};
 use crate::{Node, Peer};
@@ -34,7 +37,16 @@ pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     /// The members that went.
     fn gone(&mut self) -> &mut Gone<I>;
 
-    fn seniority(&mut self) -> &mut Seniority<I>;
+    /// The view with the changes that are not published yet.
+    fn view(&self) -> &View<I>;
+
+    /// Maintains an [`Electorate`] from now on.
+    fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability);
+
+    fn electorate(&mut self) -> Option<&mut Electorate<I>>;
+
+    /// Whether the result of an election may have changed since the last [`show`](Self::show).
+    fn has_election_news(&self) -> bool;
 
     fn newest(&self) -> Arc<Watched<Newest<I>>>;
 }
@@ -42,7 +54,9 @@ pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
 pub(crate) struct Follower<I: Peer> {
     view: View<I>,
     gone: Gone<I>,
-    seniority: Seniority<I>,
+    electorate: Option<Box<Electorate<I>>>,
+    /// The version of the electorate at the last publication.
+    election_version: u64,
     newest: Arc<Watched<Newest<I>>>,
 }
 
@@ -57,7 +71,8 @@ impl<I: Peer> Follower<I> {
         let mut follower = Self {
             view: View::new(),
             gone: Gone::new(node.keep_gone),
-            seniority: Seniority::new(),
+            electorate: None,
+            election_version: 0,
             newest: Watched::new(newest),
         };
         follower.update_all(node);
@@ -103,22 +118,28 @@ impl<I: Peer> Follower<I> {
             };
             return self.remove(node.now, addr, end);
         };
-        let (meta, types) = (node.meta_bytes(addr), &node.meta_types);
+        let (meta, record) = read_meta(node, addr);
+        let meta = meta.as_ref();
         let value = meta.map(|bytes| &**bytes);
         let shown = self.view.get(addr);
-        if shown
-            .is_some_and(|it| (&it.id, it.state, it.is_me, it.value()) == (id, state, is_me, value))
+        if let Some(shown) = shown
+            && (&shown.id, shown.state, shown.is_me, shown.value()) == (id, state, is_me, value)
         {
+            if let Some(electorate) = &mut self.electorate
+                && !electorate.knows(id, record.as_ref())
+            {
+                electorate.on_active(node.now, Some(shown), shown, record);
+            }
             return;
         }
         let next = match shown {
             None => MemberView::new(id.clone(), state, is_me),
-            Some(shown) => {
-                self.seniority.note(node.now, shown);
-                shown.followed_by(id.clone(), state, is_me)
-            }
+            Some(shown) => shown.followed_by(id.clone(), state, is_me),
         };
-        let next = next.with_meta(meta, types);
+        let next = next.with_meta(meta, &node.meta_types);
+        if let Some(electorate) = &mut self.electorate {
+            electorate.on_active(node.now, shown, &next, record);
+        }
         let former = shown.filter(|shown| shown.id != *id);
         if let Some(former) = former {
             former.ends(Why::Replaced);
@@ -142,7 +163,9 @@ impl<I: Peer> Follower<I> {
             return;
         };
         shown.ends(why);
-        self.seniority.note(now, shown);
+        if let Some(electorate) = &mut self.electorate {
+            electorate.on_departed(now, shown, why, self.view.len() - 1);
+        }
         if !shown.is_me && !self.gone.is_replaced(now, shown, &self.view) {
             self.gone.add(now, shown.gone(state), Duration::ZERO);
         }
@@ -190,9 +213,10 @@ where
             newest.view.is_same(&self.view)
                 && (newest.is_ready, newest.is_last) == (is_ready, is_last)
         };
-        if self.newest.with(is_shown) {
+        if self.newest.with(is_shown) && !Follow::<I, C, B>::has_election_news(self) {
             return Waiting::default();
         }
+        self.election_version = self.electorate.as_ref().map_or(0, |state| state.version);
         let next = Newest {
             view: self.view.clone(),
             is_ready,
@@ -205,12 +229,42 @@ where
         &mut self.gone
     }
 
-    fn seniority(&mut self) -> &mut Seniority<I> {
-        &mut self.seniority
+    fn view(&self) -> &View<I> {
+        &self.view
+    }
+
+    fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability) {
+        let mut electorate = Electorate::new(node.identity(), stability);
+        for member in self.view.iter() {
+            let (_, record) = read_meta(node, member.id.addr());
+            electorate.on_active(node.now, None, member, record);
+        }
+        self.electorate = Some(Box::new(electorate));
+    }
+
+    fn electorate(&mut self) -> Option<&mut Electorate<I>> {
+        self.electorate.as_deref_mut()
+    }
+
+    fn has_election_news(&self) -> bool {
+        let electorate = self.electorate.as_ref();
+        electorate.is_some_and(|state| state.version != self.election_version)
     }
 
     fn newest(&self) -> Arc<Watched<Newest<I>>> {
         Arc::clone(&self.newest)
+    }
+}
+
+/// The metadata of a member as the application sees it, and the election record that came with it.
+fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
+    node: &Node<I, C, B>,
+    addr: &I::Addr,
+) -> (Option<Arc<[u8]>>, Option<Record>) {
+    let value = node.meta_bytes(addr);
+    match value.and_then(|value| split_election(value)) {
+        Some((rest, record)) => (Some(rest.into()), Record::parse(record)),
+        None => (value.cloned(), None),
     }
 }
 

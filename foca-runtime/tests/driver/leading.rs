@@ -49,15 +49,18 @@ fn oldest_worker_leads_alone_until_it_steps_down_or_crashes() {
     let mut members = started(&net, 0, &[40, 10, 30, 20]);
     assert_eq!(tokens(&net, &mut members, 10 * SECOND), [10]);
     members[1].handle.step_down();
-    assert_eq!(tokens(&net, &mut members, 10 * SECOND), [20]);
+    let second = tokens(&net, &mut members, 10 * SECOND);
+    assert_eq!(second, [members[3].handle.leading(is_worker).unwrap()]);
     members[3].driver = None;
-    assert_eq!(tokens(&net, &mut members, 30 * SECOND), [30]);
+    let third = tokens(&net, &mut members, 30 * SECOND);
+    assert_eq!(third, [members[2].handle.leading(is_worker).unwrap()]);
+    assert!(10 < second[0] && second[0] < third[0]);
     // An observer is older, and no candidate.
     let observer = net.start(9, 5, |config| {
         config.config(Config::lan()).seeds([Net::addr(0)])
     });
     members.push(observer);
-    assert_eq!(tokens(&net, &mut members, 10 * SECOND), [30]);
+    assert_eq!(tokens(&net, &mut members, 10 * SECOND), third);
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod asking;
 mod blocked_socket;
 mod cluster;
 mod commands;
+mod election;
 mod ending;
 mod events;
 mod gone;

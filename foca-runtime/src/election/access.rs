@@ -1,0 +1,97 @@
+//! Access to the election state under the lock of the node.
+
+use foca_core::{Broadcasts, Codec, Instant, Status};
+
+use crate::election::electorate::Electorate;
+use crate::election::stability::Stability;
+use crate::election::standings::Standings;
+use crate::run::shared::{Locked, Phase, Shared};
+use crate::{Node, Peer};
+
+impl<I, C, B> Shared<I, C, B>
+where
+    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    /// Runs a command on the up-to-date electorate, which exists from the first call on. `None` if this node is not a
+    /// member any more.
+    pub(super) fn elect<R>(
+        &self,
+        command: impl FnOnce(&mut Electorate<I>, Instant, &Node<I, C, B>, &Stability) -> R,
+    ) -> Option<R> {
+        self.newest();
+        self.command(|state, now| {
+            if !state.is_member() {
+                return None;
+            }
+            if state.electorate().is_none() {
+                // Makes the node check its readiness more often.
+                state.node.not_ready(now);
+                let follower = state.follower.as_mut()?;
+                follower.start_elections(&state.node, &state.stability);
+            }
+            state.collect();
+            let electorate = state.follower.as_mut()?.electorate()?;
+            let output = command(electorate, now, &state.node, &state.stability);
+            state.collect();
+            Some(output)
+        })
+    }
+
+    /// A snapshot to evaluate. `None` while this node cannot tell who leads.
+    pub(super) fn standings(&self) -> Option<Standings<I>> {
+        let is_running = self.elect(|_, now, node, _| {
+            // After a pause the application may run before the driver has noticed it.
+            let tolerance = 2 * node.config().probe_period;
+            node.poll_timeout().is_none_or(|due| now < due + tolerance)
+        });
+        if !is_running? {
+            return None;
+        }
+        let mut state = self.lock();
+        let follower = state.follower.as_mut()?;
+        let view = follower.view().clone();
+        let electorate = follower.electorate()?;
+        electorate.is_settled().then(|| electorate.standings(view))
+    }
+
+    /// Raises the generation of this node to its rank. To its peers that looks like a restart.
+    pub(super) fn show_rank_in_generation(&self) {
+        self.command(|state, now| {
+            if state.is_member()
+                && let Some(next) = state
+                    .electorate()
+                    .and_then(|state| state.identity_for_rank())
+            {
+                // The address stays and the generation grows, so this cannot fail.
+                let _ = state.set_identity(now, next);
+            }
+        });
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
+    pub(crate) fn electorate(&mut self) -> Option<&mut Electorate<I>> {
+        self.follower.as_mut()?.electorate()
+    }
+
+    /// Lets the electorate react to what the node has reported.
+    pub(crate) fn run_elections(&mut self, now: Instant) {
+        let is_member = self.is_member();
+        let is_ready = is_member && self.node.is_ready();
+        self.stability.update(now, is_ready, self.stats.stalls);
+        let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) else {
+            return;
+        };
+        if let Some(next) = electorate.run(now, &mut self.node, &self.stability)
+            && is_member
+        {
+            let _ = self.set_identity(now, next);
+        }
+    }
+
+    fn is_member(&self) -> bool {
+        self.phase == Phase::Running && matches!(self.node.status(), Status::Alone | Status::Joined)
+    }
+}

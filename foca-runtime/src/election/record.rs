@@ -1,0 +1,69 @@
+//! The election state that a participant publishes, and its text form.
+
+use std::fmt;
+use std::net::SocketAddr;
+
+/// Most demotions in one record. Further ones are published as the first are obeyed.
+pub(crate) const DEMOTIONS_MAX: usize = 16;
+
+/// The election state of one participant. `docs/PROTOCOL.md` specifies the text form.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Record {
+    /// Overrides the generation as the rank if it is greater.
+    pub(crate) rank: u64,
+    /// The fencing token that successors must exceed. Zero until the participant has led.
+    pub(crate) token: u64,
+    /// Peers that returned after they were declared down, with the rank that they must give up.
+    pub(crate) demotions: Vec<(SocketAddr, u64)>,
+}
+
+impl Record {
+    /// Skips fields that it does not understand, so that later versions can append some.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let mut fields = text.split('/');
+        let rank = fields.next()?.parse().ok()?;
+        let token = fields.next()?.parse().ok()?;
+        let demotions = fields.filter_map(|field| {
+            let (addr, rank) = field.split_once('@')?;
+            Some((addr.parse().ok()?, rank.parse().ok()?))
+        });
+        Some(Self {
+            rank,
+            token,
+            demotions: demotions.take(DEMOTIONS_MAX).collect(),
+        })
+    }
+
+    /// Whether this record demotes the member at `addr`, which has this rank.
+    pub(crate) fn demotes(&self, addr: SocketAddr, rank: u64) -> bool {
+        self.demotions
+            .iter()
+            .any(|(demoted, old_rank)| *demoted == addr && rank <= *old_rank)
+    }
+}
+
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.rank, self.token)?;
+        self.demotions
+            .iter()
+            .try_for_each(|(addr, rank)| write!(f, "/{addr}@{rank}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_form_is_stable_and_extensible() {
+        let text = "12/34/10.0.0.1:7946@5/[2001:db8::1]:7946@6";
+        let record = Record::parse(text).unwrap();
+        assert_eq!((record.rank, record.token), (12, 34));
+        assert!(record.demotes("[2001:db8::1]:7946".parse().unwrap(), 6));
+        assert!(!record.demotes("10.0.0.1:7946".parse().unwrap(), 6));
+        assert_eq!(record.to_string(), text);
+        assert_eq!(Record::parse(&format!("{text}/later")), Some(record));
+        assert_eq!(Record::parse("12"), None);
+    }
+}

@@ -1,0 +1,136 @@
+//! The order of candidates, as a snapshot that can be evaluated without the lock of the node.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use crate::election::record::Record;
+use crate::{MemberView, Peer, View};
+
+/// Position in the line of succession: the rank, then the address. The lowest leads.
+pub(super) type Position = (u64, SocketAddr);
+
+/// An active peer that has published a record.
+#[derive(Clone)]
+pub(super) struct Participant<I> {
+    pub(super) record: Record,
+    pub(super) rank: u64,
+    /// The peer when it published its token. Its tags then say which elections the token belongs to.
+    pub(super) token_holder: MemberView<I>,
+}
+
+/// The records of this node and of its active peers.
+#[derive(Clone)]
+pub(super) struct Records<I> {
+    pub(super) own: Record,
+    pub(super) own_position: Position,
+    pub(super) peers: BTreeMap<SocketAddr, Participant<I>>,
+}
+
+impl<I: Peer> Records<I> {
+    pub(super) fn position(&self, member: &MemberView<I>) -> Position {
+        if member.is_me {
+            return self.own_position;
+        }
+        let addr = member.id.peer_addr();
+        let published = self.peers.get(&addr).map_or(0, |peer| peer.rank);
+        (published.max(member.id.generation()), addr)
+    }
+
+    /// All participants, this node included.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (Position, &Record)> {
+        self.peers
+            .iter()
+            .map(|(addr, peer)| ((peer.rank, *addr), &peer.record))
+            .chain([(self.own_position, &self.own)])
+    }
+
+    /// Whether a participant has been told to give up this position.
+    ///
+    /// The two halves of an evenly split cluster demote each other. Then only the senior member yields, because the
+    /// junior one is the later leader.
+    pub(super) fn is_demoted(&self, position: Position) -> bool {
+        let (rank, addr) = position;
+        let record = match addr == self.own_position.1 {
+            true => Some(&self.own),
+            false => self.peers.get(&addr).map(|peer| &peer.record),
+        };
+        // A member without a record would never obey.
+        let Some(record) = record else {
+            return false;
+        };
+        self.iter().any(|(witness, testimony)| {
+            let is_overruled = witness < position && record.demotes(witness.1, witness.0);
+            testimony.demotes(addr, rank) && !is_overruled
+        })
+    }
+}
+
+/// Everything that decides an election, at one moment.
+pub(super) struct Standings<I: Peer> {
+    pub(super) view: View<I>,
+    pub(super) records: Arc<Records<I>>,
+    /// Entries of the view that were replaced or removed within the handover delay.
+    pub(super) recent: Vec<(Position, MemberView<I>)>,
+}
+
+/// The result of applying a candidate filter to [`Standings`].
+pub(super) struct Tally<I> {
+    pub(super) leader: Option<MemberView<I>>,
+    /// The greatest token that an active peer has published as a candidate.
+    pub(super) token_floor: u64,
+    /// Whether the first candidate defers to this node by mistake. Without a record it compares generations, as
+    /// released versions do, and does not see that this node has moved behind it.
+    pub(super) is_stalemate: bool,
+}
+
+impl<I: Peer> Standings<I> {
+    pub(super) fn tally(
+        &self,
+        is_candidate: &dyn Fn(&MemberView<I>) -> bool,
+        quorum: usize,
+    ) -> Tally<I> {
+        let records = &*self.records;
+        let mut candidates: Vec<_> = self
+            .view
+            .iter()
+            .filter(|member| is_candidate(member))
+            .map(|member| (records.position(member), member))
+            .collect();
+        candidates.sort_unstable_by_key(|(position, _)| *position);
+        let first = candidates
+            .iter()
+            .find(|(position, _)| !records.is_demoted(*position));
+        let leader = first
+            .filter(|_| candidates.len() >= quorum)
+            .filter(|(position, _)| self.is_handover_done(*position, is_candidate));
+        let me = candidates.iter().find(|(_, member)| member.is_me);
+        let is_stalemate = first.zip(me).is_some_and(|((first, _), (own, me))| {
+            first < own && !records.peers.contains_key(&first.1) && me.id.generation() <= first.0
+        });
+        let tokens = records
+            .peers
+            .values()
+            .filter(|peer| peer.record.token > 0 && is_candidate(&peer.token_holder))
+            .map(|peer| peer.record.token);
+        Tally {
+            leader: leader.map(|(_, member)| (*member).clone()),
+            token_floor: tokens.max().unwrap_or_default(),
+            is_stalemate,
+        }
+    }
+
+    /// Whether the member at `first` has been a candidate, and ahead of all others, for the handover delay.
+    fn is_handover_done(
+        &self,
+        first: Position,
+        is_candidate: &dyn Fn(&MemberView<I>) -> bool,
+    ) -> bool {
+        self.recent
+            .iter()
+            .all(|(position, was)| match position.1 == first.1 {
+                true => is_candidate(was),
+                false => *position > first || !is_candidate(was),
+            })
+    }
+}

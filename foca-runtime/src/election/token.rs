@@ -1,0 +1,108 @@
+//! The fencing token of this node.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::SocketAddr;
+
+/// A raised token lands at a pseudorandom one of this many values above its floor, so that the two sides of a partition
+/// do not pick the same one.
+const SPREAD: u64 = 1 << 20;
+
+/// Largest backoff of [`Token::raise_blindly`]: a day and a half in milliseconds. Without a limit, a program that steps
+/// down after every job would overflow its tokens.
+const BACKOFF_MAX: u64 = 1 << 27;
+
+/// A token that only grows.
+pub(super) struct Token {
+    value: u64,
+    /// Distinguishes the jitter of this process from that of all others.
+    salt: (SocketAddr, u64),
+    backoff: u64,
+    /// How often `value` was handed to the application.
+    uses: u32,
+}
+
+impl Token {
+    /// The first token of a member is its generation, as in released versions.
+    pub(super) const fn new(addr: SocketAddr, generation: u64) -> Self {
+        Self {
+            value: generation,
+            salt: (addr, generation),
+            backoff: 0,
+            uses: 0,
+        }
+    }
+
+    pub(super) const fn value(&self) -> u64 {
+        self.value
+    }
+
+    /// Hands the token to the application.
+    pub(super) const fn take(&mut self) -> u64 {
+        self.uses = self.uses.saturating_add(1);
+        self.value
+    }
+
+    /// Makes the token greater than `floor`. Returns whether it was not.
+    pub(super) fn raise_above(&mut self, floor: u64) -> bool {
+        if self.value > floor {
+            return false;
+        }
+        let mut hasher = DefaultHasher::new();
+        (self.salt, floor).hash(&mut hasher);
+        self.value = floor.saturating_add(1 + hasher.finish() % SPREAD);
+        self.uses = 0;
+        true
+    }
+
+    /// Raises the token after a rejection that did not name the store's token.
+    ///
+    /// Jumping to the present time overtakes every writer with a correct clock. For the others the step doubles, for as
+    /// long as each token is rejected at its first use.
+    pub(super) fn raise_blindly(&mut self, floor: u64, clock_millis: u64) {
+        self.backoff = match self.uses {
+            1 => (self.backoff * 2).clamp(SPREAD, BACKOFF_MAX),
+            _ => 0,
+        };
+        let floor = floor.max(self.value).max(clock_millis);
+        self.raise_above(floor.saturating_add(self.backoff));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: u64 = 1_800_000_000_000;
+
+    fn token(port: u16) -> Token {
+        Token::new(([10, 0, 0, 1], port).into(), NOW + u64::from(port))
+    }
+
+    #[test]
+    fn two_sides_that_outbid_each_other_keep_their_magnitude_and_rarely_collide() {
+        let mut sides = [token(1), token(2)];
+        let (mut stored, mut collisions) = (0, 0);
+        for _ in 0..10_000 {
+            for side in &mut sides {
+                while side.take() < stored {
+                    side.raise_blindly(0, NOW);
+                }
+                collisions += u32::from(side.value() == stored);
+                stored = side.value();
+            }
+        }
+        assert!(collisions <= 1, "{collisions}");
+        assert!(stored < NOW + NOW / 50, "{stored}");
+    }
+
+    #[test]
+    fn blind_raises_overtake_a_clock_that_is_a_day_ahead() {
+        let mut token = token(1);
+        let mut rejections = 0;
+        while token.take() < NOW + 86_400_000 {
+            token.raise_blindly(0, NOW);
+            rejections += 1;
+        }
+        assert!(rejections <= 7, "{rejections}");
+    }
+}

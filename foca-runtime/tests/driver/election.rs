@@ -1,0 +1,282 @@
+//! Leader election under faults. `foca-sim check --runtime` checks the same guarantees at random.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use foca_runtime::{Config, MemberView};
+
+use crate::ending::now_or_never;
+use crate::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// The generation of the first worker.
+const EPOCH: u64 = 1_800_000_000_000;
+
+fn is_worker(member: &MemberView) -> bool {
+    member.tag("role") == "worker"
+}
+
+struct Workers {
+    net: Net,
+    members: Vec<Member>,
+}
+
+impl Workers {
+    /// Worker 0 is the most senior one, and leads.
+    fn start(count: u16) -> Self {
+        let mut workers = Self {
+            net: Net::new(),
+            members: Vec::new(),
+        };
+        for n in 0..count {
+            workers.add(EPOCH + u64::from(n) * 200);
+        }
+        workers.run(6 * SECOND);
+        workers
+    }
+
+    fn add(&mut self, generation: u64) {
+        let n = self.members.len() as u16;
+        let member = self.net.start(n, generation, |node| {
+            let node = node.config(Config::lan()).seeds([0, 1].map(Net::addr));
+            node.tags([("role", "worker")])
+        });
+        let _ = member.handle.leading(is_worker);
+        self.members.push(member);
+    }
+
+    fn run(&mut self, time: Duration) {
+        self.net.run(&mut Vec::from_iter(&mut self.members), time);
+    }
+
+    /// The workers that lead, with their tokens.
+    fn leaders(&self) -> Vec<(usize, u64)> {
+        let members = self.members.iter().enumerate();
+        let tokens = members.map(|(n, member)| Some((n, member.handle.leading(is_worker)?)));
+        tokens.flatten().collect()
+    }
+
+    fn leader(&self) -> (usize, u64) {
+        let leaders = self.leaders();
+        assert_eq!(leaders.len(), 1, "{leaders:?}");
+        leaders[0]
+    }
+
+    fn set_isolated(&self, n: u16, is_isolated: bool) {
+        self.net.socket(n, |socket| {
+            socket.is_held = is_isolated;
+            socket.held.clear();
+            socket.sends_fail = is_isolated.then_some(ErrorKind::HostUnreachable);
+        });
+    }
+
+    /// Follows the recipe that compares tokens only. Returns the accepted writes.
+    fn write_for(&mut self, stored: &mut u64, seconds: u32) -> Vec<(usize, u64)> {
+        let mut accepted = Vec::new();
+        for _ in 0..2 * seconds {
+            self.run(SECOND / 2);
+            for (n, token) in self.leaders() {
+                if token < *stored {
+                    self.members[n].handle.step_down();
+                } else {
+                    *stored = token;
+                    accepted.push((n, token));
+                }
+            }
+        }
+        accepted
+    }
+}
+
+#[test]
+fn sides_of_a_partition_never_share_a_token() {
+    let mut workers = Workers::start(2);
+    workers.set_isolated(0, true);
+    let mut writers = BTreeMap::new();
+    for (n, token) in workers.write_for(&mut 0, 90) {
+        assert_eq!(*writers.entry(token).or_insert(n), n, "{token}");
+    }
+    assert!(writers.len() > 2, "both sides write: {writers:?}");
+}
+
+#[test]
+fn one_step_down_overtakes_a_stray_writer() {
+    let mut workers = Workers::start(2);
+    workers.run(180 * SECOND);
+    let mut stored = EPOCH + 180_000;
+    assert!(!workers.write_for(&mut stored, 4).is_empty());
+    assert!(stored < EPOCH + 86_400_000, "{stored}");
+}
+
+#[test]
+fn rejected_leader_outbids_any_token_after_the_handover_delay() {
+    let mut workers = Workers::start(3);
+    let election = workers.members[0].handle.election(is_worker);
+    election.rejected(EPOCH - 1);
+    assert_eq!(workers.leader(), (0, EPOCH), "an outdated report");
+    election.rejected(2 * EPOCH);
+    assert_eq!(election.leadership(), None);
+    workers.run(2 * SECOND);
+    let leadership = election.leadership().unwrap();
+    assert!(leadership.token > 2 * EPOCH);
+    assert_eq!(leadership.holder, format!("10.0.0.1:7000#{EPOCH}"));
+
+    // The successor needs no rejection of its own.
+    workers.run(2 * SECOND);
+    workers.members[0].driver = None;
+    workers.run(15 * SECOND);
+    let (successor, token) = workers.leader();
+    assert!(successor == 1 && token > leadership.token);
+}
+
+#[test]
+fn first_job_has_a_leader_with_or_without_an_earlier_call() {
+    let mut workers = Workers::start(3);
+    workers.run(15 * SECOND);
+    assert_eq!(workers.leader(), (0, EPOCH));
+
+    let net = Net::new();
+    let (mut first, mut second) = net.pair();
+    net.run(&mut [&mut first, &mut second], 15 * SECOND);
+    assert_eq!(first.handle.leading(|_| true), Some(1));
+    assert_eq!(second.handle.leading(|_| true), None);
+}
+
+#[test]
+fn flaky_member_returns_as_the_youngest() {
+    let mut workers = Workers::start(3);
+    let mut last_token = workers.leader().1;
+    for _ in 0..3 {
+        workers.set_isolated(0, true);
+        workers.run(25 * SECOND);
+        workers.set_isolated(0, false);
+        for _ in 0..100 {
+            workers.run(SECOND / 5);
+            assert!(workers.members[1].handle.leading(is_worker).is_some());
+        }
+        let (leader, token) = workers.leader();
+        assert!(leader == 1 && token >= last_token);
+        last_token = token;
+    }
+    workers.members[1].handle.step_down();
+    workers.run(5 * SECOND);
+    assert_eq!(workers.leader().0, 2);
+}
+
+#[test]
+fn leader_of_a_pair_yields_after_a_partition() {
+    let mut workers = Workers::start(2);
+    workers.set_isolated(0, true);
+    workers.run(25 * SECOND);
+    workers.set_isolated(0, false);
+    workers.run(20 * SECOND);
+    assert_eq!(workers.leader().0, 1);
+}
+
+#[test]
+fn paused_leader_does_not_lead_when_it_resumes() {
+    let mut workers = Workers::start(3);
+    let others = &mut Vec::from_iter(&mut workers.members[1..]);
+    workers.net.run(others, 15 * SECOND);
+    for _ in 0..100 {
+        workers.run(SECOND / 10);
+        assert_eq!(workers.leader().0, 1);
+    }
+}
+
+#[test]
+fn change_of_leader_is_no_change_of_members() {
+    let mut workers = Workers::start(3);
+    let mut updates = workers.members[2].handle.watch();
+    let mut election = workers.members[2].handle.election(is_worker);
+    assert!(updates.try_next().is_some());
+    assert_eq!(now_or_never(election.changed()), Some(Ok(())));
+    assert_eq!(now_or_never(election.changed()), None);
+
+    workers.members[0].handle.step_down();
+    workers.run(5 * SECOND);
+    assert_eq!(now_or_never(election.changed()), Some(Ok(())));
+    let leader = election.leader().unwrap();
+    assert_eq!(leader.id, workers.members[1].handle.identity());
+    assert_eq!(Vec::from_iter(leader.tags().keys()), ["role"]);
+    assert!(updates.try_next().is_none());
+}
+
+#[test]
+fn minority_has_no_leader_with_a_quorum() {
+    let mut workers = Workers::start(3);
+    let elections = [0, 1].map(|n| workers.members[n].handle.election(is_worker).quorum(2));
+    assert!(elections[0].leadership().is_some());
+    workers.set_isolated(0, true);
+    workers.run(25 * SECOND);
+    assert_eq!(elections[0].leader(), None);
+    assert!(elections[1].leadership().is_some());
+}
+
+#[test]
+fn newcomer_with_a_slow_clock_goes_to_the_back() {
+    let mut workers = Workers::start(2);
+    assert_eq!(workers.leader().0, 0);
+    workers.add(EPOCH - 3_600_000);
+    workers.run(10 * SECOND);
+    assert_eq!(workers.leader(), (0, EPOCH));
+}
+
+#[test]
+fn senior_member_that_becomes_a_candidate_waits_for_the_leader_to_stop() {
+    let mut workers = Workers::start(2);
+    let senior = workers.members[0].handle.clone();
+    senior.set_tags([("role", "web")]).unwrap();
+    workers.run(5 * SECOND);
+    let (_, token) = workers.leader();
+    senior.set_tags([("role", "worker")]).unwrap();
+    assert_eq!(workers.leader().0, 1);
+    workers.run(5 * SECOND);
+    assert!(workers.leader().0 == 0 && workers.leader().1 > token);
+}
+
+/// Released versions compare generations.
+#[test]
+fn rank_moves_into_the_generation_for_a_candidate_without_a_record() {
+    let mut workers = Workers::start(1);
+    let mut released = workers.net.start(1, EPOCH + 1, |node| {
+        let node = node.config(Config::lan()).seeds([Net::addr(0)]);
+        node.tags([("role", "worker")])
+    });
+    let leader = &mut workers.members[0];
+    workers.net.run(&mut [leader, &mut released], 10 * SECOND);
+    leader.handle.step_down();
+    workers.net.run(&mut [leader, &mut released], 3 * SECOND);
+    assert_eq!(leader.handle.leading(is_worker), None);
+    assert!(leader.handle.identity().generation() > EPOCH + 1);
+}
+
+#[test]
+fn wire_without_metadata_hands_over_by_generation() {
+    let net = Net::new();
+    let [mut first, mut second] = [0, 1].map(|n| {
+        net.start(n, 10 + u64::from(n), |node| {
+            node.config(Config::lan().foca2()).seeds([Net::addr(0)])
+        })
+    });
+    net.run(&mut [&mut first, &mut second], 10 * SECOND);
+    assert_eq!(first.handle.leading(|_| true), Some(10));
+    first.handle.step_down();
+    net.run(&mut [&mut first, &mut second], 10 * SECOND);
+    assert_eq!(first.handle.leading(|_| true), None);
+    assert_eq!(second.handle.leading(|_| true), Some(11));
+}
+
+#[test]
+fn record_does_not_hide_a_map_that_counts_as_tags() {
+    let net = Net::new();
+    let map = BTreeMap::from([("role".to_owned(), "worker".to_owned())]);
+    let mut member = net.member_with(0, |node| node.meta(&map));
+    net.run(&mut [&mut member], SECOND);
+    let _ = member.handle.leading(is_worker);
+    net.run(&mut [&mut member], 3 * SECOND);
+    assert_eq!(member.handle.leading(is_worker), Some(1));
+    assert_eq!(member.handle.view().me().unwrap().meta(), Some(&map));
+}
