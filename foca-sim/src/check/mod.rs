@@ -2,7 +2,7 @@
 //!
 //! A [`Plan`] is the cluster and the faults of a seed. [`check`] runs it and returns each broken [`Rule`]. [`shrink`]
 //! looks for a shorter plan that breaks the same rule. `docs/SIMULATOR.md` lists the rules, `time_limits.rs` says how
-//! long they wait.
+//! long they wait. [`runtime`] runs such plans against the layers above the protocol.
 
 mod act;
 mod broadcasts;
@@ -21,6 +21,7 @@ mod plan;
 mod processes;
 mod reached;
 mod run;
+pub mod runtime;
 mod settings;
 mod shrink;
 mod stage;

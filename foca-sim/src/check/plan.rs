@@ -57,6 +57,16 @@ impl Plan {
     /// with the changes of `selection`.
     #[must_use]
     pub fn new(seed: u64, nodes_max: u16, selection: &Selection) -> Self {
+        Self::with_config(seed, nodes_max, selection, None)
+    }
+
+    /// The same with this configuration instead of a drawn one.
+    pub(crate) fn with_config(
+        seed: u64,
+        nodes_max: u16,
+        selection: &Selection,
+        config: Option<Config>,
+    ) -> Self {
         let mut dice = Dice::new(seed ^ DOMAIN);
         let features = draw_features(&mut dice);
         let on = |feature| features.contains(&feature) && !selection.without.contains(&feature);
@@ -69,7 +79,8 @@ impl Plan {
         let nodes = selection.nodes.unwrap_or(drawn).max(NODES_MIN);
         let features: BTreeSet<_> = features.iter().copied().filter(|it| on(*it)).collect();
         let mut settings_dice = Dice::new(dice.below(u64::MAX));
-        let config = settings::draw_config(&mut settings_dice, nodes, &features);
+        let config =
+            config.unwrap_or_else(|| settings::draw_config(&mut settings_dice, nodes, &features));
         let mut link_dice = Dice::new(dice.below(u64::MAX));
         let link = settings::draw_link(&mut link_dice, config.probe_period, &features);
         // Some answers from the other region come too late for a probe.

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::subject::Subject;
-use crate::Network;
+use crate::{Machine, Network};
 
 /// How a fault affects a process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -18,29 +17,43 @@ pub(crate) enum Stop {
 }
 
 /// The current faults of each process.
-#[derive(Default)]
-pub(crate) struct Stops(BTreeMap<usize, (u16, Stop)>);
+pub(crate) struct Stops<A = u16>(BTreeMap<usize, (A, Stop)>);
 
-impl Stops {
+impl<A> Default for Stops<A> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<A: Copy + Eq> Stops<A> {
+    pub(crate) fn is_paused(&self, addr: A) -> bool {
+        self.0.values().any(|stop| *stop == (addr, Stop::Paused))
+    }
+
+    /// Forgets the faults of a process that has ended.
+    pub(crate) fn clear(&mut self, addr: A) {
+        self.0.retain(|_, (stopped, _)| *stopped != addr);
+    }
+
     pub(crate) fn begin(
         &mut self,
-        network: &mut Network<Subject>,
+        network: &mut Network<impl Machine<Addr = A>>,
         fault: usize,
-        addr: u16,
+        addr: A,
         stop: Stop,
     ) {
         self.0.insert(fault, (addr, stop));
         self.apply(network, addr);
     }
 
-    pub(crate) fn end(&mut self, network: &mut Network<Subject>, fault: usize) {
+    pub(crate) fn end(&mut self, network: &mut Network<impl Machine<Addr = A>>, fault: usize) {
         if let Some((addr, _)) = self.0.remove(&fault) {
             self.apply(network, addr);
         }
     }
 
     /// Applies all current faults to the process at an address, if there is one.
-    fn apply(&self, network: &mut Network<Subject>, addr: u16) {
+    fn apply(&self, network: &mut Network<impl Machine<Addr = A>>, addr: A) {
         if network.machine(&addr).is_none() {
             return;
         }

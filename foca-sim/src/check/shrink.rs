@@ -34,13 +34,34 @@ pub fn shrink(
     mutate: &Mutate,
     progress: &mut dyn FnMut(u32, &Plan),
 ) -> Option<Shrunk> {
-    let plan = Plan::new(seed, nodes_max, selection);
+    let plan_of = |selection: &Selection| Plan::new(seed, nodes_max, selection);
+    let (selection, violation, runs) = minimize(selection, &plan_of, &mut |runs, plan| {
+        progress(runs, plan);
+        let outcome = match rule == Rule::Replay {
+            true => check_mutated(plan, mutate),
+            false => run(plan, mutate),
+        };
+        let mut violations = outcome.violations.into_iter();
+        violations.find(|violation| violation.rule == rule)
+    })?;
+    Some(Shrunk {
+        plan: plan_of(&selection),
+        selection,
+        violation,
+        runs,
+    })
+}
+
+/// Shortens a selection for as long as `fails` returns a violation for its plan. Also returns the number of runs.
+pub(crate) fn minimize<V>(
+    selection: &Selection,
+    plan_of: &dyn Fn(&Selection) -> Plan,
+    fails: &mut dyn FnMut(u32, &Plan) -> Option<V>,
+) -> Option<(Selection, V, u32)> {
+    let plan = plan_of(selection);
     let mut search = Search {
-        seed,
-        nodes_max,
-        rule,
-        mutate,
-        progress,
+        plan_of,
+        fails,
         runs: 0,
     };
     let whole = Selection {
@@ -58,47 +79,28 @@ pub fn shrink(
     search.drop_nodes(&mut best);
     search.halve(&mut best);
     search.drop_faults(&mut best);
-    let (selection, violation) = best;
-    Some(Shrunk {
-        plan: Plan::new(seed, nodes_max, &selection),
-        selection,
-        violation,
-        runs: search.runs,
-    })
+    Some((best.0, best.1, search.runs))
 }
 
-struct Search<'a> {
-    seed: u64,
-    nodes_max: u16,
-    rule: Rule,
-    mutate: &'a Mutate,
-    progress: &'a mut dyn FnMut(u32, &Plan),
+struct Search<'a, V> {
+    plan_of: &'a dyn Fn(&Selection) -> Plan,
+    fails: &'a mut dyn FnMut(u32, &Plan) -> Option<V>,
     runs: u32,
 }
 
-type Best = (Selection, Violation);
+type Best<V> = (Selection, V);
 
-impl Search<'_> {
-    fn breaks(&mut self, selection: &Selection) -> Option<Violation> {
+impl<V> Search<'_, V> {
+    fn breaks(&mut self, selection: &Selection) -> Option<V> {
         if self.runs >= RUNS_MAX {
             return None;
         }
         self.runs += 1;
-        let plan = Plan::new(self.seed, self.nodes_max, selection);
-        (self.progress)(self.runs, &plan);
-        let outcome = if self.rule == Rule::Replay {
-            check_mutated(&plan, self.mutate)
-        } else {
-            run(&plan, self.mutate)
-        };
-        outcome
-            .violations
-            .into_iter()
-            .find(|it| it.rule == self.rule)
+        (self.fails)(self.runs, &(self.plan_of)(selection))
     }
 
     /// Keeps a shorter plan if it breaks the rule as well.
-    fn try_out(&mut self, best: &mut Best, shorter: Selection) -> bool {
+    fn try_out(&mut self, best: &mut Best<V>, shorter: Selection) -> bool {
         if shorter == best.0 {
             return false;
         }
@@ -111,7 +113,7 @@ impl Search<'_> {
     }
 
     /// Removes half of the faults at first, then smaller parts, down to single ones.
-    fn drop_faults(&mut self, best: &mut Best) {
+    fn drop_faults(&mut self, best: &mut Best<V>) {
         let count = best.0.keep.as_ref().map_or(0, BTreeMap::len);
         let mut part = count.div_ceil(2);
         while part > 0 {
@@ -129,8 +131,8 @@ impl Search<'_> {
         }
     }
 
-    fn drop_features(&mut self, best: &mut Best) {
-        let plan = Plan::new(self.seed, self.nodes_max, &best.0);
+    fn drop_features(&mut self, best: &mut Best<V>) {
+        let plan = (self.plan_of)(&best.0);
         let on: BTreeSet<Feature> = plan.features;
         for feature in on {
             let mut shorter = best.0.clone();
@@ -139,7 +141,7 @@ impl Search<'_> {
         }
     }
 
-    fn drop_nodes(&mut self, best: &mut Best) {
+    fn drop_nodes(&mut self, best: &mut Best<V>) {
         let most = best.0.nodes.unwrap_or(NODES_MIN);
         for nodes in [3, 4, 5, 6, 8, 12, 16, 24]
             .into_iter()
@@ -156,7 +158,7 @@ impl Search<'_> {
         }
     }
 
-    fn halve(&mut self, best: &mut Best) {
+    fn halve(&mut self, best: &mut Best<V>) {
         let indices: Vec<usize> = best
             .0
             .keep

@@ -1,5 +1,7 @@
 //! `foca-sim check`: random faults under many seeds, with the rules of the protocol checked.
 
+mod runtime;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::process::ExitCode;
@@ -7,8 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use foca_sim::check::{
-    Feature, NODES_MAX, NODES_MIN, Outcome as Checked, Plan, Rule, Selection, Shrunk, check,
-    shrink, unmutated,
+    Feature, NODES_MAX, Outcome as Checked, Plan, Rule, Selection, Shrunk, check, shrink, unmutated,
 };
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
@@ -20,6 +21,9 @@ use super::table::counted;
 /// Arguments of `foca-sim check`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
+    /// Check the runtime instead of the protocol: elections, readiness, graceful leave, events and queries.
+    #[arg(long, conflicts_with = "coverage")]
+    runtime: bool,
     /// How many seeds.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: u64,
@@ -30,9 +34,9 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = ["seeds", "first_seed"])]
     seed: Option<u64>,
     /// Members of the largest cluster; each seed draws its own size, and a crowd (see `--without crowds`) up to
-    /// four times that.
-    #[arg(long, default_value_t = NODES_MAX, value_parser = clap::value_parser!(u16).range(3..=10_000))]
-    nodes_max: u16,
+    /// four times that [default: 40, or 9 with --runtime]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(3..=10_000))]
+    nodes_max: Option<u16>,
     /// So many members, whatever the seed says.
     #[arg(long, value_parser = clap::value_parser!(u16).range(3..=10_000))]
     nodes: Option<u16>,
@@ -100,11 +104,32 @@ impl Args {
         self.refuse_unknown_faults(&selection)?;
         // A panic in a run is a finding, reported with its seed.
         std::panic::set_hook(Box::new(|_| {}));
+        match self.runtime {
+            true => Ok(self.check_runtime(&seeds, &selection)),
+            false => Ok(self.check_protocol(&seeds, &selection)),
+        }
+    }
+
+    fn nodes_max(&self) -> u16 {
+        self.nodes_max.unwrap_or(match self.runtime {
+            true => foca_sim::check::runtime::NODES_MAX,
+            false => NODES_MAX,
+        })
+    }
+
+    fn plan(&self, seed: u64, selection: &Selection) -> Plan {
+        match self.runtime {
+            true => foca_sim::check::runtime::plan(seed, self.nodes_max(), selection),
+            false => Plan::new(seed, self.nodes_max(), selection),
+        }
+    }
+
+    fn check_protocol(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
         let progress = bar(seeds.len() as u64);
         let results: Vec<(u64, Checked)> = seeds
             .par_iter()
             .map(|seed| {
-                let plan = Plan::new(*seed, self.nodes_max, &selection);
+                let plan = self.plan(*seed, selection);
                 if self.show {
                     progress.suspend(|| eprintln!("{}", describe(&plan)));
                 }
@@ -131,26 +156,22 @@ impl Args {
             if self.json {
                 let mut line = to_json(*seed, outcome);
                 if !outcome.violations.is_empty() {
-                    let plan = Plan::new(*seed, self.nodes_max, &selection);
-                    line["again"] = self.replay(*seed, plan.nodes, &selection).into();
+                    let plan = self.plan(*seed, selection);
+                    line["again"] = self.replay(*seed, plan.nodes, selection).into();
                 }
                 println!("{line}");
             } else if !outcome.violations.is_empty() {
-                self.tell(*seed, &selection, outcome);
+                self.tell(*seed, selection, outcome);
             }
         }
         if !self.json {
             summary(&results);
             if self.coverage {
-                self.cover(&seeds, &selection);
+                self.cover(seeds, selection);
                 reached(&results);
             }
         }
-        Ok(if failed {
-            ExitCode::FAILURE
-        } else {
-            ExitCode::SUCCESS
-        })
+        ExitCode::from(u8::from(failed))
     }
 
     /// A fault that is not in the plan is refused: a run without it would not replay anything.
@@ -158,7 +179,7 @@ impl Args {
         let (Some(seed), Some(keep)) = (self.seed, &selection.keep) else {
             return Ok(());
         };
-        let plan = Plan::new(seed, self.nodes_max, selection);
+        let plan = self.plan(seed, selection);
         let planned: BTreeSet<usize> = plan.faults.iter().map(|it| it.index).collect();
         match keep.keys().find(|index| !planned.contains(index)) {
             Some(index) => Err(format!(
@@ -173,7 +194,7 @@ impl Args {
         let mut counts: BTreeMap<Feature, (u64, u64)> = BTreeMap::new();
         let (mut members, mut faults) = (0, 0);
         for seed in seeds {
-            let plan = Plan::new(*seed, self.nodes_max, selection);
+            let plan = self.plan(*seed, selection);
             members += u64::from(plan.nodes);
             faults += plan.faults.len();
             for feature in &plan.features {
@@ -192,7 +213,7 @@ impl Args {
 
     /// Prints the broken rule of a seed, the command that replays it, and a shorter schedule.
     fn tell(&self, seed: u64, selection: &Selection, outcome: &Checked) {
-        let plan = Plan::new(seed, self.nodes_max, selection);
+        let plan = self.plan(seed, selection);
         println!("SEED {seed} FAILED\n{}", describe(&plan));
         for (at, observer, event) in outcome.reports.iter().filter(|_| self.reports) {
             println!("  {at} {observer}: {event:?}");
@@ -206,7 +227,7 @@ impl Args {
             let spinner = ProgressBar::new_spinner();
             let shrunk = shrink(
                 seed,
-                self.nodes_max,
+                self.nodes_max(),
                 selection,
                 rule,
                 &unmutated,
@@ -244,8 +265,11 @@ impl Args {
     /// The command that replays exactly this plan.
     fn replay(&self, seed: u64, nodes: u16, selection: &Selection) -> String {
         let mut command = format!("foca-sim check --seed {seed} --nodes {nodes}");
-        if self.nodes_max != NODES_MAX {
-            command += &format!(" --nodes-max {}", self.nodes_max.max(NODES_MIN));
+        if self.runtime {
+            command += " --runtime";
+        }
+        if let Some(nodes_max) = self.nodes_max {
+            command += &format!(" --nodes-max {nodes_max}");
         }
         if !selection.without.is_empty() {
             let without: Vec<_> = selection.without.iter().map(ToString::to_string).collect();
@@ -413,7 +437,7 @@ mod tests {
         for keep in [None, Some(&[][..]), Some(&[(0, 1), (3, 1), (7, 16)][..])] {
             let wanted = shorter(keep);
             let read = parsed(&given.replay(7, 5, &wanted));
-            assert_eq!((read.seed, read.nodes_max), (Some(7), 90));
+            assert_eq!((read.seed, read.nodes_max), (Some(7), Some(90)));
             assert_eq!(selection(&read), wanted);
         }
     }

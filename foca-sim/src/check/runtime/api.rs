@@ -1,0 +1,47 @@
+//! The calls that version 0.1.0 of the runtime lacks.
+//!
+//! `ci/invariants-on-released` replaces this file, to show that the invariants fail on that version.
+
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use foca_runtime::{Election, Handle, NodeId};
+
+use super::process::{is_candidate, poll_once};
+
+/// The election object of an application.
+pub(super) struct Elector(Election);
+
+impl Elector {
+    pub(super) fn new(node: &Handle, quorum: usize) -> Self {
+        Self(node.election(is_candidate).quorum(quorum))
+    }
+
+    /// Consumes pending changes. `waker` is woken by the next one.
+    pub(super) fn subscribe(&mut self, waker: &Waker) {
+        while poll_once(self.0.changed(), waker) == Poll::Ready(Ok(())) {}
+    }
+
+    /// The token and the holder, while this node leads.
+    pub(super) fn leadership(&self) -> Option<(u64, String)> {
+        let leadership = self.0.leadership()?;
+        Some((leadership.token, leadership.holder))
+    }
+
+    pub(super) fn agrees_on(&self, leader: NodeId) -> bool {
+        self.0.leader().is_some_and(|member| member.id == leader)
+    }
+
+    pub(super) fn rejected(&self, stored_token: u64) {
+        self.0.rejected(stored_token);
+    }
+}
+
+/// Leaves the cluster and ends the driver. Returns whether the node reports success.
+pub(super) async fn leave(node: Handle, timeout: Duration) -> bool {
+    node.shut_down(timeout).await
+}
+
+pub(super) fn is_live(node: &Handle) -> bool {
+    !node.has_ended()
+}

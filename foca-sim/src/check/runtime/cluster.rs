@@ -1,0 +1,304 @@
+//! Hosts, the processes on them, and the record of a run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::task::{Context, Waker};
+use std::time::Duration;
+
+use foca_core::{Instant, State};
+use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
+use foca_sim_network::random::Dice;
+
+use super::api::{self, Elector};
+use super::invariant::{Invariant, Violation};
+use super::process::{Endpoint, Flag, Process, host_addr};
+use crate::Network;
+use crate::check::processes::Stops;
+use crate::check::{Feature, Plan};
+use crate::levels::DriverMachine;
+
+/// The wall clock at the start of a run, in milliseconds since the Unix epoch.
+const EPOCH_MILLIS: u64 = 1_800_000_000_000;
+
+/// Largest error of a wall clock, in either direction.
+const SKEW_MILLIS_MAX: u64 = 3_600_000;
+
+/// The first hosts are the seeds of all.
+const SEEDS_MAX: u16 = 5;
+
+/// The agent's default.
+pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How a process has ended, or is ending.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Fate {
+    Running,
+    Leaving,
+    Crashed,
+}
+
+/// How the applications of a run use elections.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Recipe {
+    /// `leading` and `step_down`, with a store that compares tokens only.
+    Polling,
+    /// An election object with this quorum.
+    Election { quorum: usize },
+}
+
+pub(super) struct Cluster<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) network: Network<Endpoint>,
+    pub(super) stops: Stops<SocketAddr>,
+    pub(super) dice: Dice,
+    pub(super) recipe: Recipe,
+    /// By host.
+    pub(super) processes: BTreeMap<u16, Process>,
+    /// By the number of the process.
+    pub(super) fates: Vec<Fate>,
+    /// How often each host has changed its address.
+    pub(super) moves: BTreeMap<u16, u8>,
+    /// Hosts whose process is to start again as soon as it has left.
+    pub(super) restarts_pending: BTreeSet<u16>,
+    /// The length of the tag `padding`.
+    pub(super) padding: usize,
+    pub(super) violations: Vec<Violation>,
+    pub(super) log: Vec<(Instant, String)>,
+}
+
+impl<'a> Cluster<'a> {
+    pub(super) fn new(plan: &'a Plan) -> Self {
+        let mut dice = Dice::new(plan.seed).aside(1);
+        let recipe = match dice.below(3) {
+            0 => Recipe::Polling,
+            1 => Recipe::Election { quorum: 1 },
+            _ => Recipe::Election {
+                quorum: usize::from(plan.nodes) / 2 + 1,
+            },
+        };
+        Self {
+            plan,
+            network: Network::new(plan.seed).with_link(plan.link.clone()),
+            stops: Stops::default(),
+            padding: [0, 0, 200, 3_000][dice.below(4) as usize],
+            dice,
+            recipe,
+            processes: BTreeMap::new(),
+            fates: Vec::new(),
+            moves: BTreeMap::new(),
+            restarts_pending: BTreeSet::new(),
+            violations: Vec::new(),
+            log: vec![(Instant::ZERO, format!("{recipe:?}"))],
+        }
+    }
+
+    pub(super) const fn now(&self) -> Instant {
+        self.network.now()
+    }
+
+    pub(super) fn addr(&self, host: u16) -> SocketAddr {
+        host_addr(host, self.moves.get(&host).copied().unwrap_or_default())
+    }
+
+    /// The correct time.
+    pub(super) fn clock_millis(&self) -> u64 {
+        EPOCH_MILLIS + self.now().as_micros() / 1_000
+    }
+
+    pub(super) fn quorum(&self) -> usize {
+        match self.recipe {
+            Recipe::Polling => 1,
+            Recipe::Election { quorum } => quorum,
+        }
+    }
+
+    /// Starts a process with the usual seeds.
+    pub(super) fn start(&mut self, host: u16) {
+        let seeds = (0..self.plan.nodes.min(SEEDS_MAX)).map(|seed| self.addr(seed));
+        let is_candidate = self.quorum() > 1 || host % 4 != 3;
+        self.start_with(host, seeds.collect(), is_candidate);
+    }
+
+    pub(super) fn start_with(&mut self, host: u16, seeds: Vec<SocketAddr>, is_candidate: bool) {
+        let addr = self.addr(host);
+        let number = self.fates.len();
+        let mut generation = self.clock_millis();
+        if self.plan.has(Feature::Jumps) {
+            let mut skew = Dice::new(self.plan.seed).aside(u64::from(host) + 2);
+            generation = generation + skew.below(2 * SKEW_MILLIS_MAX) - SKEW_MILLIS_MAX;
+        }
+        let config = NodeConfig::new(NodeId::new(addr, generation), PostcardCodec)
+            .config(self.plan.config.clone())
+            .random_seed(self.dice.below(u64::MAX))
+            .events_max(1)
+            .seeds(seeds)
+            .name(format!("host-{host}"))
+            .tags(tags(number, is_candidate, 0, self.padding));
+        let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
+        let node = driver.handle().clone();
+        let elector = match self.recipe {
+            Recipe::Polling => {
+                let _ = node.leading(super::process::is_candidate);
+                None
+            }
+            Recipe::Election { quorum } => Some(Elector::new(&node, quorum)),
+        };
+        let process = Process {
+            number,
+            addr,
+            started: self.now(),
+            is_ready: false,
+            is_candidate,
+            version: 0,
+            elector,
+            election_changed: Flag::raised(),
+            leads: false,
+            has_written: false,
+            updates: node.watch(),
+            events: node.user_events(),
+            events_received: BTreeSet::new(),
+            queries: node.questions(),
+            queries_sent: Vec::new(),
+            leaving: None,
+            node,
+        };
+        let mtu = usize::MAX;
+        self.network.insert(addr, Endpoint { driver, mtu });
+        self.processes.insert(host, process);
+        self.fates.push(Fate::Running);
+        self.note(format!("{host} starts as {addr}#{generation}"));
+    }
+
+    /// Runs application code of a host at the present time, if it has a process.
+    pub(super) fn call<R>(
+        &mut self,
+        host: u16,
+        call: impl FnOnce(&mut Process, &Handle) -> R,
+    ) -> Option<R> {
+        let process = self.processes.get_mut(&host)?;
+        let addr = process.addr;
+        self.network.with(&addr, |endpoint, now| {
+            endpoint.driver.command(now, |node| call(process, node))
+        })
+    }
+
+    /// Gives a process new tags.
+    pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
+        let padding = self.padding;
+        self.call(host, |process, node| {
+            let next = tags(process.number, is_candidate, process.version + 1, padding);
+            if node.set_tags(next).is_ok() {
+                process.version += 1;
+                process.is_candidate = is_candidate;
+            }
+        });
+    }
+
+    /// Starts a graceful leave. The process exits when that is over.
+    pub(super) fn leave(&mut self, host: u16) {
+        let number = self.call(host, |process, node| {
+            let mut leaving = Box::pin(api::leave(node.clone(), LEAVE_TIMEOUT));
+            if process.leaving.is_none() {
+                let _ = leaving
+                    .as_mut()
+                    .poll(&mut Context::from_waker(Waker::noop()));
+                process.leaving = Some(leaving);
+            }
+            process.number
+        });
+        if let Some(number) = number {
+            self.fates[number] = Fate::Leaving;
+            self.note(format!("{host} leaves"));
+        }
+    }
+
+    /// Ends a process without a leave. Returns whether there was one.
+    pub(super) fn crash(&mut self, host: u16) -> bool {
+        let Some(process) = self.processes.get(&host) else {
+            return false;
+        };
+        self.fates[process.number] = Fate::Crashed;
+        self.note(format!("{host} crashes"));
+        self.exit(host);
+        true
+    }
+
+    /// Removes a process. Half of the hosts answer with ICMP errors afterwards.
+    pub(super) fn exit(&mut self, host: u16) {
+        let Some(process) = self.processes.remove(&host) else {
+            return;
+        };
+        self.stops.clear(process.addr);
+        match self.dice.below(2) {
+            0 => self.network.kill(&process.addr),
+            _ => self.network.remove(&process.addr),
+        };
+    }
+
+    /// The first difference between a view and the running processes.
+    pub(super) fn disagreement(&self) -> Option<String> {
+        let running: Vec<_> = self
+            .processes
+            .values()
+            .map(|process| (process.node.identity(), process.version.to_string()))
+            .collect();
+        self.processes.iter().find_map(|(host, process)| {
+            let view = process.node.view();
+            let wrong = running.iter().find(|(id, version)| {
+                view.get(&id.socket_addr()).is_none_or(|member| {
+                    member.id != *id
+                        || member.state != State::Alive
+                        || member.tag("version") != version
+                })
+            });
+            match wrong {
+                Some((id, _)) => Some(format!("{host} lacks {id} or its tags")),
+                None if view.len() > running.len() => Some(format!("{host} lists {view:?}")),
+                None => (!process.is_ready).then(|| format!("{host} is not ready")),
+            }
+        })
+    }
+
+    /// The hosts that led at the last tick.
+    pub(super) fn leaders(&self) -> Vec<u16> {
+        let leading = self.processes.iter().filter(|(_, process)| process.leads);
+        leading.map(|(host, _)| *host).collect()
+    }
+
+    pub(super) fn candidates(&self) -> usize {
+        let processes = self.processes.values();
+        processes.filter(|process| process.is_candidate).count()
+    }
+
+    pub(super) fn note(&mut self, line: String) {
+        self.log.push((self.now(), line));
+    }
+
+    /// Keeps the first violation of each invariant.
+    pub(super) fn violate(&mut self, invariant: Invariant, seen: String) {
+        let mut known = self.violations.iter();
+        if !known.any(|violation| violation.invariant == invariant) {
+            let at = self.now();
+            self.violations.push(Violation {
+                invariant,
+                at,
+                seen,
+            });
+        }
+    }
+}
+
+fn tags(
+    process: usize,
+    is_candidate: bool,
+    version: u32,
+    padding: usize,
+) -> [(&'static str, String); 4] {
+    let role = if is_candidate { "worker" } else { "web" };
+    [
+        ("process", process.to_string()),
+        ("role", role.to_owned()),
+        ("version", version.to_string()),
+        ("padding", "x".repeat(padding)),
+    ]
+}

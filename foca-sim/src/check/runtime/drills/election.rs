@@ -1,0 +1,134 @@
+//! Drills for leader election.
+
+use std::time::Duration;
+
+use super::FAULT;
+use crate::check::processes::Stop;
+use crate::check::runtime::cluster::Recipe;
+use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::run::{Run, TICK};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Time in which the majority has a new leader, with room to spare.
+const FAILOVER_WITHIN: Duration = Duration::from_secs(60);
+
+/// How long a leader may stay in a minority, as `docs/METADATA.md` states it.
+fn minority_leads_within(_nodes: u16) -> Duration {
+    Duration::from_secs(300)
+}
+
+fn leader(run: &Run<'_>) -> u16 {
+    let leaders = run.cluster.leaders();
+    *leaders.first().expect("a recovered cluster has a leader")
+}
+
+pub(super) fn step_down(run: &mut Run<'_>) {
+    let leader = leader(run);
+    run.cluster.call(leader, |_, node| node.step_down());
+    if run.recover() && run.cluster.recipe != Recipe::Polling && run.cluster.leaders() == [leader] {
+        let seen = format!("{leader} leads again after it stepped down");
+        run.cluster.violate(Invariant::Leader, seen);
+    }
+}
+
+/// A process outside the cluster writes once. For an election object its clock may be decades ahead.
+pub(super) fn stray_writer(run: &mut Run<'_>) {
+    let ahead = match run.cluster.recipe {
+        Recipe::Polling => 0,
+        Recipe::Election { .. } => 1 << run.cluster.dice.below(41),
+    };
+    let token = run.cluster.clock_millis() + ahead;
+    run.workload.store.stray_write(token);
+}
+
+/// The leader is paused, cut off, or cannot send, until another member has taken over. It never reaches the store
+/// meanwhile, so nothing but its return tells it to yield.
+pub(super) fn outage_of_leader(run: &mut Run<'_>) {
+    let leader = leader(run);
+    let addr = run.cluster.addr(leader);
+    run.workload.is_reliable = false;
+    run.workload.cut_off_from_store = Some(leader);
+    let cluster = &mut run.cluster;
+    match cluster.dice.below(3) {
+        0 => cluster
+            .stops
+            .begin(&mut cluster.network, FAULT, addr, Stop::Paused),
+        1 => run.faults.isolate(cluster, FAULT, vec![leader]),
+        _ => run
+            .faults
+            .cut(cluster, FAULT, move |from, _| from == leader),
+    }
+    run.advance_until(FAILOVER_WITHIN, |cluster| {
+        let mut others = cluster
+            .processes
+            .iter()
+            .filter(|(host, _)| **host != leader);
+        others.any(|(_, process)| process.has_written)
+    });
+    let longer = run.random_time(20 * SECOND);
+    run.advance(longer);
+    run.cluster.stops.end(&mut run.cluster.network, FAULT);
+    run.faults.heal(&mut run.cluster, FAULT);
+    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.disagreement().is_none());
+    run.advance(10 * SECOND);
+    run.workload.cut_off_from_store = None;
+    if run.cluster.leaders().contains(&leader) {
+        let seen = format!("{leader} leads again after it was declared down");
+        run.cluster.violate(Invariant::Demotion, seen);
+    }
+}
+
+/// A partition leaves the leader with fewer than half of the members.
+pub(super) fn leader_in_minority(run: &mut Run<'_>) {
+    let leader = leader(run);
+    let nodes = run.cluster.plan.nodes;
+    let size = 1 + run.cluster.dice.below(u64::from((nodes - 1) / 2)) as u16;
+    let minority: Vec<u16> = (0..size).map(|offset| (leader + offset) % nodes).collect();
+    run.workload.is_reliable = false;
+    run.faults
+        .isolate(&mut run.cluster, FAULT, minority.clone());
+    if run.cluster.quorum() > 1 {
+        let began = run.cluster.now();
+        let limit = minority_leads_within(nodes);
+        let has_leader = |leaders: Vec<u16>| leaders.iter().any(|host| minority.contains(host));
+        // A rejected leader pauses for the handover delay, so a short gap proves nothing.
+        let mut led_for = Duration::ZERO;
+        while led_for <= limit && run.cluster.now() < began + led_for + 10 * SECOND {
+            run.advance(TICK);
+            if has_leader(run.cluster.leaders()) {
+                led_for = run.cluster.now().duration_since(began);
+            }
+        }
+        run.minority_led_for = run.minority_led_for.max(Some(led_for));
+        if led_for > limit {
+            let seen = format!("{minority:?} of {nodes} have a leader after {limit:?}");
+            run.cluster.violate(Invariant::Quorum, seen);
+        }
+    } else {
+        run.advance(40 * SECOND);
+    }
+    run.faults.heal(&mut run.cluster, FAULT);
+}
+
+/// All processes restart, and run their first job long after they are ready.
+pub(super) fn cold_start(run: &mut Run<'_>) {
+    let nodes = run.cluster.plan.nodes;
+    for host in 0..nodes {
+        run.cluster.crash(host);
+    }
+    run.workload.runs_jobs = false;
+    for host in 0..nodes {
+        let gap = run.random_time(SECOND / 5);
+        run.advance(gap);
+        run.cluster.start(host);
+    }
+    run.advance(20 * SECOND);
+    run.workload.runs_jobs = true;
+    run.advance(TICK);
+    let leaders = run.cluster.leaders();
+    if leaders.len() != 1 {
+        let seen = format!("{leaders:?} run the first job");
+        run.cluster.violate(Invariant::FirstJob, seen);
+    }
+}

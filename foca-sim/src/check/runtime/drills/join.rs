@@ -1,0 +1,137 @@
+//! Drills for joining, readiness and liveness.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::FAULT;
+use crate::Link;
+use crate::check::processes::Stop;
+use crate::check::runtime::api;
+use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::process::ALIAS_PORT;
+use crate::check::runtime::run::Run;
+use crate::check::runtime::workload::JOIN_TIMEOUT;
+
+/// Hosts beyond those of the plan, on which newcomers start.
+pub(super) const SPARE_HOSTS: u16 = 2;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A spare host, at an address that no member remembers.
+fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
+    let host = run.cluster.plan.nodes + index;
+    *run.cluster.moves.entry(host).or_default() += 1;
+    host
+}
+
+/// Established members whose tags this host has.
+fn tags_known(run: &Run<'_>, host: u16) -> u16 {
+    let view = run.cluster.processes[&host].node.view();
+    let workers = view.iter().filter(|member| member.tag("role") == "worker");
+    workers.count() as u16
+}
+
+/// Two newcomers reach each other at once, and the running cluster a moment later.
+pub(super) fn two_newcomers(run: &mut Run<'_>) {
+    let hosts = [spare_host(run, 0), spare_host(run, 1)];
+    let seeds = [run.random_host(), hosts[0], hosts[1]].map(|host| run.cluster.addr(host));
+    run.faults.isolate(&mut run.cluster, FAULT, hosts.to_vec());
+    for host in hosts {
+        run.cluster.start_with(host, seeds.to_vec(), false);
+    }
+    let outage = run.random_time(2 * SECOND);
+    run.advance(outage);
+    run.faults.heal(&mut run.cluster, FAULT);
+    run.advance_until(2 * JOIN_TIMEOUT, |cluster| {
+        hosts.iter().any(|host| cluster.processes[host].is_ready)
+    });
+    for host in hosts {
+        let process = &run.cluster.processes[&host];
+        if process.is_ready && process.node.members_count() < hosts.len() {
+            let seen = format!("{host} is ready, and knows no running member");
+            run.cluster.violate(Invariant::Island, seen);
+        }
+    }
+}
+
+/// A newcomer joins over a link on which the metadata takes several round trips of up to half a second.
+pub(super) fn slow_join(run: &mut Run<'_>) {
+    let host = spare_host(run, 0);
+    let latency = run.random_time(SECOND / 4);
+    let link = Link {
+        latency: latency..=latency + SECOND / 500,
+        ..Link::default()
+    };
+    run.cluster.network.set_link(link);
+    let seed = run.random_host();
+    let seed = run.cluster.addr(seed);
+    run.cluster.start_with(host, vec![seed], false);
+    run.advance_until(6 * JOIN_TIMEOUT, |cluster| {
+        cluster.processes[&host].is_ready
+    });
+    let (known, nodes) = (tags_known(run, host), run.cluster.plan.nodes);
+    if known < nodes {
+        let seen = format!("{host} is ready with the tags of {known} of {nodes} members");
+        run.cluster.violate(Invariant::ReadyTags, seen);
+    }
+    run.cluster.network.set_link(Link::default());
+}
+
+pub(super) fn seed_alias(run: &mut Run<'_>) {
+    let host = spare_host(run, 0);
+    let seed = run.random_host();
+    let alias = SocketAddr::new(run.cluster.addr(seed).ip(), ALIAS_PORT);
+    run.cluster.start_with(host, vec![alias], false);
+    let has_joined = run.advance_until(JOIN_TIMEOUT / 2, |cluster| {
+        let process = &cluster.processes[&host];
+        process.is_ready && process.node.members_count() > 0
+    });
+    if !has_joined {
+        let seen = format!("{host} does not join through {alias}");
+        run.cluster.violate(Invariant::SeedAlias, seen);
+        run.cluster.crash(host);
+    }
+}
+
+/// A newcomer receives no packet above 1,200 bytes.
+pub(super) fn small_mtu(run: &mut Run<'_>) {
+    const IP_AND_UDP_HEADERS: usize = 28;
+    let host = spare_host(run, 0);
+    let seed = run.random_host();
+    let seed = run.cluster.addr(seed);
+    run.cluster.start_with(host, vec![seed], false);
+    let addr = run.cluster.addr(host);
+    let set_mtu = |run: &mut Run<'_>, mtu| {
+        let network = &mut run.cluster.network;
+        network.with(&addr, |endpoint, _| endpoint.mtu = mtu);
+    };
+    set_mtu(run, 1_200 - IP_AND_UDP_HEADERS);
+    if !run.advance_until(60 * SECOND, |cluster| cluster.disagreement().is_none()) {
+        let seen = format!("{host} has the tags of {} members", tags_known(run, host));
+        run.cluster.violate(Invariant::SmallMtu, seen);
+    }
+    set_mtu(run, usize::MAX);
+}
+
+/// One member is paused and another one cut off.
+pub(super) fn stall(run: &mut Run<'_>) {
+    let stalled = run.random_host();
+    let isolated = (stalled + 1) % run.cluster.plan.nodes;
+    run.workload.is_reliable = false;
+    let cluster = &mut run.cluster;
+    let addr = cluster.addr(stalled);
+    cluster
+        .stops
+        .begin(&mut cluster.network, FAULT, addr, Stop::Paused);
+    run.faults.isolate(cluster, FAULT, vec![isolated]);
+    let longer = run.random_time(10 * SECOND);
+    run.advance(15 * SECOND + longer);
+    for (host, expected) in [(stalled, false), (isolated, true)] {
+        if run.cluster.call(host, |_, node| api::is_live(node)) != Some(expected) {
+            let seen = format!("{host} is live: {}", !expected);
+            run.cluster.violate(Invariant::Liveness, seen);
+        }
+    }
+    run.cluster.stops.end(&mut run.cluster.network, FAULT);
+    run.faults.heal(&mut run.cluster, FAULT);
+}

@@ -1,0 +1,35 @@
+//! Drills for graceful leaves.
+
+use std::time::Duration;
+
+use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::run::Run;
+
+/// Time in which a flushed event reaches all members, by anti-entropy if gossip missed one.
+const DELIVERS_WITHIN: Duration = Duration::from_secs(60);
+
+/// Some or most members send an event and leave, together or in quick succession.
+pub(super) fn wave(run: &mut Run<'_>) {
+    let nodes = run.cluster.plan.nodes;
+    let staying = 1 + run.cluster.dice.below(2) as u16 * (run.random_host() % (nodes - 1));
+    let gap = [0, 1, 100][run.cluster.dice.below(3) as usize] * Duration::from_millis(1);
+    run.workload.failed_leaves.clear();
+    let mut events = Vec::new();
+    for host in staying..nodes {
+        events.extend(run.workload.send_event(&mut run.cluster, host));
+        run.cluster.leave(host);
+        run.advance(gap);
+    }
+    let is_delivered = run.advance_until(DELIVERS_WITHIN, |cluster| {
+        cluster.processes.len() == usize::from(staying)
+            && cluster.processes.values().all(|process| {
+                let received = &process.events_received;
+                events.iter().all(|event| received.contains(event))
+            })
+    });
+    let failed = &run.workload.failed_leaves;
+    if !is_delivered || !failed.is_empty() {
+        let seen = format!("all events delivered: {is_delivered}; failed leaves: {failed:?}");
+        run.cluster.violate(Invariant::Flush, seen);
+    }
+}

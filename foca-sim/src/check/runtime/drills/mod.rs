@@ -1,0 +1,81 @@
+//! Single faults that are injected into a recovered cluster.
+
+mod election;
+mod join;
+mod leave;
+
+use std::time::Duration;
+
+use foca_sim_network::random::Dice;
+
+use super::run::Run;
+
+/// Drills in one run.
+const DRILLS_PER_RUN: usize = 3;
+
+/// The index of a drill's fault. Those of the plan have ended by then.
+const FAULT: usize = 0;
+
+type Drill = fn(&mut Run<'_>);
+
+const DRILLS: [(&str, Drill); 11] = [
+    ("step down", election::step_down),
+    ("stray writer", election::stray_writer),
+    ("outage of the leader", election::outage_of_leader),
+    ("leader in the minority", election::leader_in_minority),
+    ("cold start", election::cold_start),
+    ("two newcomers", join::two_newcomers),
+    ("slow join", join::slow_join),
+    ("seed alias", join::seed_alias),
+    ("small MTU", join::small_mtu),
+    ("stall", join::stall),
+    ("wave of leaves", leave::wave),
+];
+
+impl Run<'_> {
+    pub(super) fn run_drills(&mut self) {
+        // Dice of their own, so that a shrunk plan has the same drills.
+        let mut dice = Dice::new(self.cluster.plan.seed).aside(u64::MAX);
+        for _ in 0..DRILLS_PER_RUN {
+            if self.restore_cluster() && !self.recover() {
+                return;
+            }
+            let (name, drill) = DRILLS[dice.below(DRILLS.len() as u64) as usize];
+            self.cluster.note(format!("drill: {name}"));
+            self.cluster.dice = Dice::new(dice.below(u64::MAX));
+            drill(self);
+            if !self.recover() {
+                return;
+            }
+        }
+    }
+
+    /// Brings the cluster back to its planned hosts, all of them candidates. Returns whether that changed anything.
+    fn restore_cluster(&mut self) -> bool {
+        let cluster = &mut self.cluster;
+        let nodes = cluster.plan.nodes;
+        let was_complete = cluster.processes.keys().copied().eq(0..nodes)
+            && cluster.candidates() == usize::from(nodes);
+        for host in nodes..nodes + join::SPARE_HOSTS {
+            cluster.leave(host);
+        }
+        for host in 0..nodes {
+            if !cluster.processes.contains_key(&host) {
+                cluster.start(host);
+            }
+            if !cluster.processes[&host].is_candidate {
+                cluster.retag(host, true);
+            }
+        }
+        !was_complete
+    }
+
+    /// A random time below `limit`.
+    fn random_time(&mut self, limit: Duration) -> Duration {
+        Duration::from_micros(self.cluster.dice.below(limit.as_micros() as u64))
+    }
+
+    fn random_host(&mut self) -> u16 {
+        self.cluster.dice.below(self.cluster.plan.nodes.into()) as u16
+    }
+}

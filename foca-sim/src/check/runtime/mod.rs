@@ -1,0 +1,137 @@
+//! Checks the guarantees of the runtime under random faults: elections, readiness, graceful leave, events and queries.
+//!
+//! Each process is a real driver with a name, tags and a small application. A run has three phases: the faults of the
+//! [`plan`], recovery, and a few drills that inject one fault each into the recovered cluster, for guarantees that need a
+//! known starting point. `docs/SIMULATOR.md` lists the [`Invariant`]s.
+
+mod api;
+mod cluster;
+mod drills;
+mod faults;
+mod invariant;
+mod process;
+mod run;
+mod store;
+mod workload;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use foca_core::{Config, Instant};
+use foca_sim_network::random::Dice;
+
+pub use self::invariant::{Invariant, Violation};
+use self::run::Run;
+use super::shrink::minimize;
+use super::{Feature, Plan, Selection};
+
+/// Default largest number of members, except for crowds.
+pub const NODES_MAX: u16 = 9;
+
+/// Longest delay of a datagram.
+const DELAY_MAX: Duration = Duration::from_secs(60);
+
+/// Features that a reliable run may have: processes come and go, and clocks disagree.
+const RELIABLE: [Feature; 6] = [
+    Feature::Crashes,
+    Feature::Restarts,
+    Feature::Leaves,
+    Feature::Moves,
+    Feature::Jumps,
+    Feature::Crowds,
+];
+
+/// Network faults and pauses. The features in neither list concern the protocol alone.
+const UNRELIABLE: [Feature; 11] = [
+    Feature::Loss,
+    Feature::Bursts,
+    Feature::Duplicates,
+    Feature::Reordering,
+    Feature::Pauses,
+    Feature::Blocks,
+    Feature::Slowness,
+    Feature::Cuts,
+    Feature::Partitions,
+    Feature::Isolation,
+    Feature::Narrowness,
+];
+
+/// The result of one run.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The first violation of each invariant.
+    pub violations: Vec<Violation>,
+    /// A hash over everything that was sent and delivered.
+    pub trace_hash: u64,
+    /// What happened: processes, leaders, drills and changes of views.
+    pub log: Vec<(Instant, String)>,
+    /// Datagrams sent.
+    pub datagrams: u64,
+    /// Virtual time that passed.
+    pub virtual_time: Duration,
+    /// How long the minority side of a partition kept its leader despite a quorum, if the run had that drill.
+    pub minority_led_for: Option<Duration>,
+}
+
+/// The plan of a seed, with the preset `lan`. Every fourth seed has neither network faults nor pauses.
+#[must_use]
+pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
+    let is_reliable = seed.is_multiple_of(4);
+    let unsupported = Feature::ALL
+        .iter()
+        .map(|(feature, _)| *feature)
+        .filter(|feature| !RELIABLE.contains(feature))
+        .filter(|feature| is_reliable || !UNRELIABLE.contains(feature));
+    let mut selection = selection.clone();
+    selection.without.extend(unsupported);
+    let mut plan = Plan::with_config(seed, nodes_max, &selection, Some(Config::lan()));
+    if plan.has(Feature::Reordering) {
+        plan.link.reordered_by = DELAY_MAX * (1 + Dice::new(seed).below(100) as u32) / 100;
+    }
+    plan
+}
+
+/// Runs a plan. Every eighth seed runs twice, to check that runs are reproducible.
+#[must_use]
+pub fn check(plan: &Plan) -> Outcome {
+    let mut outcome = run(plan);
+    if plan.seed % 8 == 1 && run(plan) != outcome {
+        outcome.violations.push(Violation {
+            invariant: Invariant::Replay,
+            at: Instant::ZERO,
+            seen: "a second run of the plan differs".to_owned(),
+        });
+    }
+    outcome
+}
+
+/// Looks for a shorter plan that violates the same invariant, as [`shrink`](super::shrink()) does. `None` if the plan
+/// does not violate it.
+#[must_use]
+pub fn shrink(
+    seed: u64,
+    nodes_max: u16,
+    selection: &Selection,
+    invariant: Invariant,
+) -> Option<(Selection, Violation)> {
+    let plan_of = |selection: &Selection| plan(seed, nodes_max, selection);
+    let (selection, violation, _) = minimize(selection, &plan_of, &mut |_, plan| {
+        let mut violations = check(plan).violations.into_iter();
+        violations.find(|violation| violation.invariant == invariant)
+    })?;
+    Some((selection, violation))
+}
+
+fn run(plan: &Plan) -> Outcome {
+    let mut run = Run::new(plan);
+    if let Err(payload) = catch_unwind(AssertUnwindSafe(|| run.execute())) {
+        let message = payload
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or_else(|| payload.downcast_ref::<&str>().copied());
+        let message = message.unwrap_or("a panic without a message").to_owned();
+        run.cluster.violate(Invariant::Panic, message);
+    }
+    run.into_outcome()
+}

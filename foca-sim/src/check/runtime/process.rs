@@ -1,0 +1,124 @@
+//! A simulated process: a driver, and the state of the application around it.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+use foca_core::Instant;
+use foca_runtime::{Handle, MemberView, NodeId, Questions, Updates, UserEvents};
+
+use super::api::Elector;
+use crate::Machine;
+use crate::levels::DriverMachine;
+
+/// The port that members advertise.
+const PORT: u16 = 7946;
+
+/// A second port of every host, which is forwarded to [`PORT`] like a virtual IP.
+pub(super) const ALIAS_PORT: u16 = 17946;
+
+/// The address of a host after so many moves.
+pub(super) fn host_addr(host: u16, moves: u8) -> SocketAddr {
+    let [high, low] = host.to_be_bytes();
+    SocketAddr::from(([10, moves, high, low], PORT))
+}
+
+pub(super) fn host_of(addr: &SocketAddr) -> u16 {
+    match addr.ip() {
+        IpAddr::V4(ip) => ip.to_bits() as u16,
+        IpAddr::V6(ip) => ip.to_bits() as u16,
+    }
+}
+
+pub(super) fn is_candidate(member: &MemberView) -> bool {
+    member.tag("role") == "worker"
+}
+
+pub(super) fn poll_once<F: Future>(future: F, waker: &Waker) -> Poll<F::Output> {
+    pin!(future).poll(&mut Context::from_waker(waker))
+}
+
+/// A driver behind the network stack of its host.
+pub(super) struct Endpoint {
+    pub(super) driver: DriverMachine,
+    /// Longer datagrams are dropped silently.
+    pub(super) mtu: usize,
+}
+
+impl Machine for Endpoint {
+    type Addr = SocketAddr;
+
+    fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
+        if datagram.len() <= self.mtu {
+            self.driver.handle_datagram(now, datagram);
+        }
+    }
+
+    fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
+        self.driver.handle_refused(now, datagram);
+    }
+
+    fn handle_timeout(&mut self, now: Instant) {
+        self.driver.handle_timeout(now);
+    }
+
+    fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
+        let (to, len) = self.driver.poll_transmit(now, out)?;
+        Some((SocketAddr::new(to.ip(), PORT), len))
+    }
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        self.driver.poll_timeout()
+    }
+
+    fn reads_on(&self) -> bool {
+        self.driver.reads_on()
+    }
+}
+
+/// The application of a running process.
+pub(super) struct Process {
+    /// Counts all processes of a run.
+    pub(super) number: usize,
+    pub(super) addr: SocketAddr,
+    pub(super) node: Handle,
+    pub(super) started: Instant,
+    pub(super) is_ready: bool,
+    pub(super) is_candidate: bool,
+    /// The tag `version`.
+    pub(super) version: u32,
+    /// `None` in an application that calls `leading` and `step_down`.
+    pub(super) elector: Option<Elector>,
+    pub(super) election_changed: Arc<Flag>,
+    /// Whether it led at the last tick, and whether its write was accepted then.
+    pub(super) leads: bool,
+    pub(super) has_written: bool,
+    pub(super) updates: Updates,
+    pub(super) events: UserEvents<NodeId, u64>,
+    pub(super) events_received: BTreeSet<u64>,
+    pub(super) queries: Questions,
+    pub(super) queries_sent: Vec<Pin<Box<dyn Future<Output = ()>>>>,
+    pub(super) leaving: Option<Pin<Box<dyn Future<Output = bool>>>>,
+}
+
+/// A waker that remembers being woken.
+pub(super) struct Flag(AtomicBool);
+
+impl Flag {
+    pub(super) fn raised() -> Arc<Self> {
+        Arc::new(Self(AtomicBool::new(true)))
+    }
+
+    pub(super) fn take(&self) -> bool {
+        self.0.swap(false, Ordering::Relaxed)
+    }
+}
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,197 @@
+//! The phases of a run: faults, recovery, drills.
+
+use std::time::Duration;
+
+use foca_core::Instant;
+
+use super::cluster::{Cluster, Recipe};
+use super::faults::Faults;
+use super::invariant::Invariant;
+use super::workload::Workload;
+use super::{Outcome, UNRELIABLE};
+use crate::Link;
+use crate::check::{Plan, heals_within};
+
+/// Interval at which applications run and invariants are checked.
+pub(super) const TICK: Duration = Duration::from_millis(250);
+
+/// Time in which an election must have a leader once views agree.
+const ELECTS_WITHIN: Duration = Duration::from_secs(10);
+
+/// The same with `step_down`, which has to guess the stored token. Clocks are up to two hours apart.
+const GUESSES_WITHIN: Duration = Duration::from_secs(120);
+
+/// How long a leader must stay to count as established.
+const STABLE_FOR: Duration = Duration::from_secs(3);
+
+pub(super) struct Run<'a> {
+    pub(super) cluster: Cluster<'a>,
+    pub(super) faults: Faults,
+    pub(super) workload: Workload,
+    pub(super) minority_led_for: Option<Duration>,
+    next_tick: Instant,
+}
+
+enum Step {
+    Start(u16),
+    Begin(usize),
+    End(usize),
+}
+
+impl<'a> Run<'a> {
+    pub(super) fn new(plan: &'a Plan) -> Self {
+        let is_reliable = !UNRELIABLE.iter().any(|feature| plan.has(*feature));
+        Self {
+            cluster: Cluster::new(plan),
+            faults: Faults::default(),
+            workload: Workload::new(is_reliable),
+            minority_led_for: None,
+            next_tick: Instant::ZERO + TICK,
+        }
+    }
+
+    pub(super) fn execute(&mut self) {
+        let plan = self.cluster.plan;
+        self.inject_faults();
+        self.cluster.note("all faults end".to_owned());
+        self.cluster.network.set_link(Link::default());
+        self.workload.is_busy = false;
+        if !self.recover() {
+            return;
+        }
+        // Drills start from a network without delayed datagrams.
+        if plan.link.reordered_per_million > 0 {
+            self.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+            if !self.recover() {
+                return;
+            }
+        }
+        self.run_drills();
+    }
+
+    fn inject_faults(&mut self) {
+        let plan = self.cluster.plan;
+        let mut steps = Vec::new();
+        for host in 0..plan.nodes {
+            let at = Duration::from_millis(self.cluster.dice.below(1_500));
+            steps.push((at, Step::Start(host)));
+        }
+        for (position, planned) in plan.faults.iter().enumerate() {
+            let end = (planned.at + planned.lasts).min(plan.calm_at);
+            steps.push((planned.at, Step::Begin(position)));
+            steps.push((end, Step::End(position)));
+        }
+        steps.sort_by_key(|(at, _)| *at);
+        for (at, step) in steps {
+            self.advance_to(Instant::ZERO + at);
+            let cluster = &mut self.cluster;
+            match step {
+                Step::Start(host) => cluster.start(host),
+                Step::Begin(position) => self.faults.begin(cluster, &plan.faults[position]),
+                Step::End(position) => self.faults.end(cluster, &plan.faults[position]),
+            }
+        }
+        self.advance_to(Instant::ZERO + plan.calm_at);
+    }
+
+    /// Waits for agreed views and an established leader. Returns whether there are.
+    pub(super) fn recover(&mut self) -> bool {
+        let plan = self.cluster.plan;
+        let deadline = self.cluster.now() + heals_within(&plan.config, plan.nodes);
+        let limit = match self.cluster.recipe {
+            Recipe::Polling => GUESSES_WITHIN,
+            Recipe::Election { .. } => ELECTS_WITHIN,
+        };
+        let mut agreed_since = None;
+        let mut elected_since = None;
+        loop {
+            self.advance(TICK);
+            let now = self.cluster.now();
+            if let Some(difference) = self.cluster.disagreement() {
+                if now > deadline {
+                    self.cluster.violate(Invariant::Views, difference);
+                    return false;
+                }
+                (agreed_since, elected_since) = (None, None);
+                continue;
+            }
+            let agreed = *agreed_since.get_or_insert(now);
+            match self.election_problem() {
+                None if now >= *elected_since.get_or_insert(now) + STABLE_FOR => {
+                    self.workload.is_reliable = true;
+                    return true;
+                }
+                None => {}
+                Some(problem) if now >= agreed + limit => {
+                    let seen = format!("{problem}, {limit:?} after views agreed");
+                    self.cluster.violate(Invariant::Leader, seen);
+                    return false;
+                }
+                Some(_) => elected_since = None,
+            }
+        }
+    }
+
+    fn election_problem(&mut self) -> Option<String> {
+        let cluster = &mut self.cluster;
+        let leaders = cluster.leaders();
+        if leaders.len() != usize::from(cluster.candidates() >= cluster.quorum()) {
+            return Some(format!("{leaders:?} lead"));
+        }
+        let leader = &cluster.processes[leaders.first()?];
+        if !leader.has_written {
+            return Some(format!("the store rejects {leaders:?}"));
+        }
+        let leader = leader.node.identity();
+        let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
+        let dissenter = hosts.into_iter().find(|host| {
+            let agrees = cluster.call(*host, |process, _| {
+                let elector = process.elector.as_ref();
+                elector.is_none_or(|elector| elector.agrees_on(leader))
+            });
+            agrees != Some(true)
+        })?;
+        Some(format!("{dissenter} does not name {leader} as the leader"))
+    }
+
+    pub(super) fn advance(&mut self, time: Duration) {
+        self.advance_to(self.cluster.now() + time);
+    }
+
+    /// Advances tick by tick until `is_done`, for at most `limit`. Returns whether it is done.
+    pub(super) fn advance_until(
+        &mut self,
+        limit: Duration,
+        is_done: impl Fn(&Cluster<'_>) -> bool,
+    ) -> bool {
+        let deadline = self.cluster.now() + limit;
+        while !is_done(&self.cluster) {
+            if self.cluster.now() >= deadline {
+                return false;
+            }
+            self.advance_to(self.next_tick);
+        }
+        true
+    }
+
+    fn advance_to(&mut self, until: Instant) {
+        while self.next_tick <= until {
+            self.cluster.network.run_until(self.next_tick);
+            self.workload.tick(&mut self.cluster);
+            self.next_tick = self.next_tick + TICK;
+        }
+        self.cluster.network.run_until(until);
+    }
+
+    pub(super) fn into_outcome(self) -> Outcome {
+        let network = &self.cluster.network;
+        Outcome {
+            trace_hash: network.trace_hash(),
+            datagrams: network.stats().datagrams_sent,
+            virtual_time: network.now().duration_since(Instant::ZERO),
+            violations: self.cluster.violations,
+            log: self.cluster.log,
+            minority_led_for: self.minority_led_for,
+        }
+    }
+}

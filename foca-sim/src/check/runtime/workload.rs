@@ -1,0 +1,264 @@
+//! What the applications do at each tick, and the invariants that hold at all times.
+
+use std::collections::BTreeSet;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use foca_runtime::{Change, MemberView, Why};
+
+use super::cluster::{Cluster, Fate};
+use super::invariant::Invariant;
+use super::process::{is_candidate, poll_once};
+use super::store::{Store, Write};
+
+/// The default of `NodeConfig::patience`.
+pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) struct Workload {
+    pub(super) store: Store,
+    /// Whether applications send events and queries, change tags and step down at random.
+    pub(super) is_busy: bool,
+    /// Whether leaders run their job.
+    pub(super) runs_jobs: bool,
+    /// Whether there are no network faults or pauses, and no effects of earlier ones.
+    pub(super) is_reliable: bool,
+    /// A host that cannot reach the store.
+    pub(super) cut_off_from_store: Option<u16>,
+    /// Numbers events and queries.
+    messages: u64,
+    queries_read: BTreeSet<u64>,
+    /// Hosts whose leave reported a failure.
+    pub(super) failed_leaves: Vec<u16>,
+}
+
+impl Workload {
+    pub(super) fn new(is_reliable: bool) -> Self {
+        Self {
+            store: Store::default(),
+            is_busy: true,
+            runs_jobs: true,
+            is_reliable,
+            cut_off_from_store: None,
+            messages: 0,
+            queries_read: BTreeSet::new(),
+            failed_leaves: Vec::new(),
+        }
+    }
+
+    pub(super) fn tick(&mut self, cluster: &mut Cluster<'_>) {
+        let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
+        for host in hosts {
+            if cluster.stops.is_paused(cluster.addr(host)) {
+                continue;
+            }
+            self.check_readiness(cluster, host);
+            self.receive(cluster, host);
+            self.watch(cluster, host);
+            if self.runs_jobs {
+                self.run_job(cluster, host);
+            }
+            if self.is_busy {
+                self.act(cluster, host);
+            }
+            self.finish_leave(cluster, host);
+        }
+        let leaders = cluster.leaders();
+        if self.is_reliable && leaders.len() > 1 {
+            cluster.violate(Invariant::Overlap, format!("{leaders:?} lead"));
+        }
+    }
+
+    fn check_readiness(&mut self, cluster: &mut Cluster<'_>, host: u16) {
+        if cluster.processes[&host].is_ready {
+            return;
+        }
+        let now = cluster.now();
+        let age = cluster.call(host, |process, node| {
+            process.is_ready = node.not_ready().is_none();
+            process
+                .is_ready
+                .then(|| now.duration_since(process.started))
+        });
+        if let Some(age) = age.flatten() {
+            cluster.note(format!("{host} is ready"));
+            // A member whose seeds are all down is as good as partitioned.
+            self.is_reliable &= age < JOIN_TIMEOUT;
+        }
+    }
+
+    /// Reads events, and answers queries.
+    fn receive(&mut self, cluster: &mut Cluster<'_>, host: u16) {
+        let Some(process) = cluster.processes.get_mut(&host) else {
+            return;
+        };
+        let waker = Waker::noop();
+        let mut duplicate = None;
+        while let Poll::Ready(Some(event)) = poll_once(process.events.next(), waker) {
+            if !process.events_received.insert(event.value) {
+                duplicate = Some(event.value);
+            }
+        }
+        let mut queries = Vec::new();
+        while let Poll::Ready(Some(query)) = poll_once(process.queries.next(), waker) {
+            queries.push(query);
+        }
+        let cx = &mut Context::from_waker(waker);
+        let sent = &mut process.queries_sent;
+        sent.retain_mut(|query| query.as_mut().poll(cx).is_pending());
+        if let Some(event) = duplicate {
+            let seen = format!("{host} receives event {event} again");
+            cluster.violate(Invariant::EventOnce, seen);
+        }
+        for query in queries {
+            let number = query.name.parse().expect("queries are named by number");
+            if !self.queries_read.insert(number) {
+                let seen = format!("{host} reads query {number} of {} again", query.from);
+                cluster.violate(Invariant::QueryOnce, seen);
+            }
+            cluster.call(host, |_, _| query.answer("ok"));
+        }
+    }
+
+    fn watch(&self, cluster: &mut Cluster<'_>, host: u16) {
+        let process = cluster.processes.get_mut(&host);
+        let update = process.and_then(|process| process.updates.try_next());
+        for change in update.map(|update| update.changes).unwrap_or_default() {
+            if let Change::Gone(member, why) = &change {
+                self.judge_departure(cluster, host, member, *why);
+            }
+            if matches!(change, Change::Gone(..) | Change::Up(_)) {
+                cluster.note(format!("{host} sees: {change}"));
+            }
+        }
+    }
+
+    fn judge_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: Why) {
+        let number = member.tag("process").parse::<usize>().ok();
+        let Some(number) = number.filter(|_| self.is_reliable) else {
+            return;
+        };
+        let invariant = match (cluster.fates[number], why) {
+            (Fate::Running, Why::Replaced | Why::Down) => Invariant::Handover,
+            (Fate::Leaving, Why::Down) => Invariant::Leave,
+            _ => return,
+        };
+        cluster.violate(
+            invariant,
+            format!("{host} reports {} as {why:?}", member.id),
+        );
+    }
+
+    /// Follows the documented recipe. An election object is consulted only by a leader, or after it has woken us.
+    fn run_job(&mut self, cluster: &mut Cluster<'_>, host: u16) {
+        let process = &cluster.processes[&host];
+        let has_changed = process.election_changed.take();
+        let (led, had_written) = (process.leads, process.has_written);
+        if !has_changed && !led && process.elector.is_some() {
+            return;
+        }
+        let attempt = cluster.call(host, |process, node| {
+            let credentials = match &mut process.elector {
+                Some(elector) => {
+                    if has_changed {
+                        elector.subscribe(&process.election_changed.clone().into());
+                    }
+                    let leadership = elector.leadership();
+                    leadership.map(|(token, holder)| (token, Some(holder)))
+                }
+                None => node.leading(is_candidate).map(|token| (token, None)),
+            };
+            process.leads = credentials.is_some();
+            process.has_written = false;
+            let (token, holder) = credentials.filter(|_| self.cut_off_from_store != Some(host))?;
+            let write = self.store.write(process.number, token, holder);
+            match (&write, &process.elector) {
+                (Write::Rejected(stored), Some(elector)) => elector.rejected(*stored),
+                (Write::Rejected(_), None) => node.step_down(),
+                (Write::Accepted | Write::SharedWith(_), _) => process.has_written = true,
+            }
+            Some((token, write))
+        });
+        match attempt.flatten() {
+            Some((token, Write::SharedWith(other))) => {
+                let seen = format!("{host} and process {other} write with token {token}");
+                cluster.violate(Invariant::Fencing, seen);
+            }
+            Some((token, Write::Rejected(stored))) => {
+                cluster.note(format!("{host} is rejected: {token} for {stored}"));
+            }
+            Some((token, Write::Accepted)) if !had_written => {
+                cluster.note(format!("{host} leads with {token}"));
+            }
+            None if led && !cluster.processes[&host].leads => {
+                cluster.note(format!("{host} does not lead"))
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    /// Does something now and then.
+    fn act(&mut self, cluster: &mut Cluster<'_>, host: u16) {
+        let process = &cluster.processes[&host];
+        let (leads, is_candidate) = (process.leads, process.is_candidate);
+        match cluster.dice.below(1_000) {
+            0..30 => self.send_query(cluster, host),
+            30..40 => drop(self.send_event(cluster, host)),
+            40..45 => cluster.retag(host, is_candidate),
+            45..47 => cluster.retag(host, !is_candidate),
+            47..57 if leads => {
+                cluster.note(format!("{host} steps down"));
+                cluster.call(host, |process, node| {
+                    node.step_down();
+                    process.leads = false;
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the number of the event if the node accepted it.
+    pub(super) fn send_event(&mut self, cluster: &mut Cluster<'_>, host: u16) -> Option<u64> {
+        self.messages += 1;
+        let number = self.messages;
+        let sent = cluster.call(host, |_, node| node.send_event(&number))?;
+        sent.ok().map(|()| number)
+    }
+
+    fn send_query(&mut self, cluster: &mut Cluster<'_>, host: u16) {
+        self.messages += 1;
+        let name = self.messages.to_string();
+        let choice = cluster.dice.below(1 << 16) as usize;
+        let timeout = Duration::from_millis(200 + cluster.dice.below(5_000));
+        cluster.call(host, |process, node| {
+            let view = node.view();
+            let target = view.iter().nth(choice % view.len().max(1))?.id;
+            let node = node.clone();
+            let mut query = Box::pin(async move {
+                let _ = node.ask(&target, &name, b"", timeout).await;
+            });
+            let cx = &mut Context::from_waker(Waker::noop());
+            if query.as_mut().poll(cx).is_pending() {
+                process.queries_sent.push(query);
+            }
+            Some(())
+        });
+    }
+
+    fn finish_leave(&mut self, cluster: &mut Cluster<'_>, host: u16) {
+        let process = cluster.processes.get_mut(&host);
+        let Some(leaving) = process.and_then(|process| process.leaving.as_mut()) else {
+            return;
+        };
+        let Poll::Ready(has_succeeded) = poll_once(leaving, Waker::noop()) else {
+            return;
+        };
+        if !has_succeeded {
+            self.failed_leaves.push(host);
+        }
+        cluster.note(format!("{host} exits, success: {has_succeeded}"));
+        cluster.exit(host);
+        if cluster.restarts_pending.remove(&host) {
+            cluster.start(host);
+        }
+    }
+}

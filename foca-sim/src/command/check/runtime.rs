@@ -1,0 +1,126 @@
+//! `foca-sim check --runtime`.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use foca_sim::check::Selection;
+use foca_sim::check::runtime::{Invariant, Outcome, check, shrink};
+use rayon::prelude::*;
+use serde_json::json;
+
+use super::{Args, bar, counted, describe};
+
+impl Args {
+    pub(super) fn check_runtime(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
+        let progress = bar(seeds.len() as u64);
+        let results: Vec<(u64, Outcome)> = seeds
+            .par_iter()
+            .map(|seed| {
+                let plan = self.plan(*seed, selection);
+                if self.show {
+                    progress.suspend(|| eprintln!("{}", describe(&plan)));
+                }
+                let mut outcome = check(&plan);
+                progress.inc(1);
+                if outcome.violations.is_empty() || !self.reports {
+                    outcome.log = Vec::new();
+                }
+                (*seed, outcome)
+            })
+            .collect();
+        progress.finish_and_clear();
+        let has_failed = results
+            .iter()
+            .any(|(_, outcome)| !outcome.violations.is_empty());
+        if has_failed {
+            crate::print::tells_failure();
+        }
+        for (seed, outcome) in &results {
+            if self.json {
+                println!("{}", self.runtime_json(*seed, selection, outcome));
+            } else if !outcome.violations.is_empty() {
+                self.print_violations(*seed, selection, outcome);
+            }
+        }
+        if !self.json {
+            print_summary(&results);
+        }
+        ExitCode::from(u8::from(has_failed))
+    }
+
+    fn print_violations(&self, seed: u64, selection: &Selection, outcome: &Outcome) {
+        let plan = self.plan(seed, selection);
+        println!("SEED {seed} FAILED\n{}", describe(&plan));
+        for (at, line) in &outcome.log {
+            println!("  {at} {line}");
+        }
+        for violation in &outcome.violations {
+            println!("{violation}");
+        }
+        println!("again:  {}", self.replay(seed, plan.nodes, selection));
+        for violation in outcome.violations.iter().filter(|_| !self.no_shrink) {
+            let invariant = violation.invariant;
+            let Some((shorter, violation)) = shrink(seed, self.nodes_max(), selection, invariant)
+            else {
+                println!("{invariant}: not violated in a second run, so the runs differ");
+                continue;
+            };
+            let plan = self.plan(seed, &shorter);
+            println!("shrunk to\n{}\n{violation}", describe(&plan));
+            println!("again:  {}", self.replay(seed, plan.nodes, &shorter));
+        }
+        println!();
+    }
+
+    fn runtime_json(
+        &self,
+        seed: u64,
+        selection: &Selection,
+        outcome: &Outcome,
+    ) -> serde_json::Value {
+        let nodes = self.plan(seed, selection).nodes;
+        let violations = outcome.violations.iter().map(|violation| {
+            json!({
+                "rule": violation.invariant.to_string(),
+                "at_seconds": violation.at.as_micros() as f64 / 1e6,
+                "seen": violation.seen,
+            })
+        });
+        json!({
+            "seed": seed,
+            "nodes": nodes,
+            "violations": violations.collect::<Vec<_>>(),
+            "trace_hash": format!("{:016x}", outcome.trace_hash),
+            "datagrams": outcome.datagrams,
+            "virtual_seconds": outcome.virtual_time.as_secs_f64(),
+            "minority_led_for_seconds": outcome.minority_led_for.map(|time| time.as_secs_f64()),
+            "again": self.replay(seed, nodes, selection),
+        })
+    }
+}
+
+fn print_summary(results: &[(u64, Outcome)]) {
+    let mut failures: BTreeMap<Invariant, Vec<String>> = BTreeMap::new();
+    for (seed, outcome) in results {
+        for violation in &outcome.violations {
+            let seeds = failures.entry(violation.invariant).or_default();
+            seeds.push(seed.to_string());
+        }
+    }
+    let outcomes = || results.iter().map(|(_, outcome)| outcome);
+    let virtual_time: Duration = outcomes().map(|outcome| outcome.virtual_time).sum();
+    let datagrams: u64 = outcomes().map(|outcome| outcome.datagrams).sum();
+    println!(
+        "{}, {:.0} virtual minutes and {datagrams} datagrams",
+        counted(results.len() as u64, "seed"),
+        virtual_time.as_secs_f64() / 60.0
+    );
+    for (invariant, seeds) in &failures {
+        let count = counted(seeds.len() as u64, "seed");
+        println!("{invariant}: violated by {count}: {}", seeds.join(" "));
+    }
+    if failures.is_empty() {
+        println!("every invariant holds");
+    }
+}
