@@ -71,6 +71,7 @@ pub enum Unsent {
     /// It will never be sent, for a reason of the local socket: no buffer is left, or the datagram is too long.
     ///
     /// Do not use this if the system reports that the receiver is unreachable. Such a datagram counts as sent, and the
-    /// receiver as silent. Otherwise a dead member would stay listed.
+    /// receiver as silent. Otherwise a dead member would stay listed. For the same reason, stop reporting an error that
+    /// persists for many probe periods.
     Failed,
 }

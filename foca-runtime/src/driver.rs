@@ -46,7 +46,8 @@ pub const ROUNDS_PER_POLL_MAX: usize = 8;
 ///
 /// They are counted and cost one datagram each, because destinations come from the network. An
 /// unreachable member is treated like one that does not answer. An error of the local socket
-/// ([`SocketError::is_our_own`]) causes no suspicion.
+/// ([`SocketError::is_our_own`]) causes no suspicion for ten probe periods. If such errors persist,
+/// they count as packet loss until there has been none for 60 probe periods.
 ///
 /// [`RECEIVES_PER_ROUND_MAX`]: crate::RECEIVES_PER_ROUND_MAX
 /// [`SENDS_PER_ROUND_MAX`]: crate::SENDS_PER_ROUND_MAX

@@ -10,6 +10,7 @@ use foca_core::{Broadcasts, Codec, Instant, Unsent};
 
 use crate::join::lookup::{Lookup, Resolver};
 use crate::run::shared::Shared;
+use crate::socket::send_grace::SendGrace;
 use crate::{Io, Peer, SocketError};
 
 /// Maximum number of datagrams read before deadlines are judged, in one poll or in several. More
@@ -45,6 +46,7 @@ pub(crate) struct Rounds<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     outgoing: Vec<u8>,
     /// Destination and length of the datagram in `outgoing` that the socket did not take.
     pub(crate) unsent: Option<(SocketAddr, usize)>,
+    send_grace: SendGrace,
     receive_again: Option<Instant>,
     /// Datagrams read since deadlines were last judged, if time was up before the socket was empty.
     read_before: usize,
@@ -87,6 +89,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
             received: vec![0; received_bytes],
             outgoing: Vec::new(),
             unsent: None,
+            send_grace: SendGrace::default(),
             receive_again: None,
             read_before: 0,
             lookup: Lookup::new(resolver),
@@ -290,12 +293,15 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
                     let kind = SocketError::of(&error);
                     state.stats.send_errors.count(kind);
                     state.sending.of_sending(now, to, &error);
-                    if kind.is_our_own() {
+                    let probe_period = state.node.config().probe_period;
+                    if kind.is_our_own() && self.send_grace.on_error(now, probe_period) {
                         state.node.handle_unsent(now, Unsent::Failed);
-                    } else if waited.is_some() {
-                        // An unreachable member is as silent as a failed one, so the datagram
-                        // counts as sent.
-                        state.node.handle_sent(now);
+                    } else {
+                        state.stats.send_errors_as_loss += u64::from(kind.is_our_own());
+                        // The datagram counts as sent and lost, so that its probe can fail.
+                        if waited.is_some() {
+                            state.node.handle_sent(now);
+                        }
                     }
                 }
             }

@@ -18,6 +18,9 @@ foca_core::counters! {
         /// Errors on sending. None of them ends the driver, because destinations come from the
         /// network.
         pub send_errors: SocketErrors,
+        /// Send errors of the local host, such as `ENOBUFS`, that were treated as packet loss because they had persisted
+        /// for ten probe periods.
+        pub send_errors_as_loss: u64,
         /// Datagrams that the host at their destination refused, as far as the system reports it.
         pub datagrams_refused: u64,
         /// How often receiving was suspended because of `RECEIVE_ERRORS_MAX` consecutive errors.

@@ -140,14 +140,15 @@ const OF_KIND: [(ErrorKind, SocketError); 12] = [
 ];
 
 /// Error codes that mean that there is no socket.
+///
+/// A code that an ICMP message can produce must not be here, or any router could end the driver.
 #[cfg(unix)]
-const FATAL_CODES: [i32; 7] = [
+const FATAL_CODES: [i32; 6] = [
     libc::EBADF,
     libc::EFAULT,
     libc::EINVAL,
     libc::ENOTCONN,
     libc::ENOTSOCK,
-    libc::EOPNOTSUPP,
     libc::ESHUTDOWN,
 ];
 
@@ -165,7 +166,11 @@ const fn of_code(code: i32) -> Option<SocketError> {
     match code {
         libc::ENOBUFS => Some(SocketError::NoBuffers),
         libc::EMSGSIZE => Some(SocketError::TooLong),
-        libc::EHOSTDOWN => Some(SocketError::Unreachable),
+        // ICMP "host unknown", "source route failed" and "parameter problem".
+        libc::EHOSTDOWN | libc::EOPNOTSUPP | libc::EPROTO => Some(SocketError::Unreachable),
+        // ICMP "source host isolated".
+        #[cfg(any(target_os = "linux", target_os = "android"))]
+        libc::ENONET => Some(SocketError::Unreachable),
         libc::ENOPROTOOPT => Some(SocketError::Refused),
         _ => None,
     }

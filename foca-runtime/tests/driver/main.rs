@@ -13,6 +13,8 @@ mod joining;
 mod leading;
 mod log;
 mod metadata;
+mod mock_io;
+mod os_errors;
 mod prometheus;
 mod questions;
 mod reading_first;

@@ -1,0 +1,65 @@
+//! Grace period for send errors of the local host.
+//!
+//! A probe that never left says nothing about its target, so it should cause no suspicion. But a queue or filter can
+//! drop packets indefinitely, and then no crashed peer would ever be detected. After the grace period such errors count
+//! as packet loss, which is how they look on a socket without `IP_RECVERR`.
+
+use std::time::Duration;
+
+use foca_core::Instant;
+
+/// Length of the grace period, in probe periods.
+const GRACE_PERIODS: u32 = 10;
+
+/// Probe periods without an error after which the next one starts a new grace period.
+///
+/// A successful send cannot end a burst, because a filter may affect only some destinations. This is far longer than the
+/// time between two probes of a node with poor local health.
+const RESET_PERIODS: u32 = 60;
+
+/// Tracks the current burst of local send errors.
+#[derive(Default)]
+pub(crate) struct SendGrace {
+    burst: Option<Burst>,
+}
+
+struct Burst {
+    first: Instant,
+    last: Instant,
+}
+
+impl SendGrace {
+    /// Records an error. Returns whether it falls within the grace period.
+    pub(crate) fn on_error(&mut self, now: Instant, probe_period: Duration) -> bool {
+        let reset = probe_period.saturating_mul(RESET_PERIODS);
+        let first = match &self.burst {
+            Some(burst) if now.duration_since(burst.last) < reset => burst.first,
+            Some(_) | None => now,
+        };
+        self.burst = Some(Burst { first, last: now });
+        now.duration_since(first) < probe_period.saturating_mul(GRACE_PERIODS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn grace_period_restarts_only_after_a_quiet_interval() {
+        let mut grace = SendGrace::default();
+        let errors = [
+            (100, true),
+            (109, true),
+            (110, false),
+            (169, false),
+            (229, true),
+            (239, false),
+        ];
+        for (second, is_excused) in errors {
+            let now = Instant::ZERO + Duration::from_secs(second);
+            let probe_period = Duration::from_secs(1);
+            assert_eq!(grace.on_error(now, probe_period), is_excused, "{second}");
+        }
+    }
+}
