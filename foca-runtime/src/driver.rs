@@ -81,6 +81,7 @@ impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     /// Closes the socket before it reports the end.
     fn end(&mut self) {
         if self.rounds.take().is_some() {
+            self.shared.watchdog.on_end();
             self.shared.end();
         }
     }
@@ -94,6 +95,7 @@ impl<T: Io + Unpin, I: Peer, C: Codec<I>, B: Broadcasts<I>> Future for Driver<T,
         let Some(rounds) = &mut driver.rounds else {
             return Poll::Ready(Ok(()));
         };
+        driver.shared.watchdog.on_poll(rounds.io.now());
         rounds.notice_standstill();
         let time_is_up = rounds.io.now() + POLL_TIME_MAX;
         for _ in 0..ROUNDS_PER_POLL_MAX {
@@ -102,7 +104,7 @@ impl<T: Io + Unpin, I: Peer, C: Codec<I>, B: Broadcasts<I>> Future for Driver<T,
                 return Poll::Ready(Ok(()));
             }
             match rounds.round(cx, time_is_up) {
-                Ok(Work::Nothing) if driver.shared.park(cx.waker()) => return Poll::Pending,
+                Ok(Work::Nothing) if rounds.park(cx.waker()) => return Poll::Pending,
                 Ok(Work::Nothing | Work::Done) if rounds.io.now() < time_is_up => {}
                 Ok(_) => break,
                 Err(error) => {

@@ -10,6 +10,7 @@ mod error;
 mod events;
 mod handle;
 mod join;
+mod liveness;
 mod meta;
 mod node;
 mod node_id;
@@ -63,6 +64,7 @@ pub use run::rounds::{
 };
 pub use run::start::{StartError, start};
 pub use run::stats::DriverStats;
+pub use run::watchdog::Liveness;
 pub use secrets::secret::{PASSPHRASE_CHARS_MIN, SECRET_FILE_BYTES_MAX, Secret, SecretError};
 pub use silent::{SILENT_MAX, Silent};
 pub use socket::bind::bind_udp;

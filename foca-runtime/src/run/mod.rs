@@ -4,3 +4,4 @@ pub(crate) mod rounds;
 pub(crate) mod shared;
 pub(crate) mod start;
 pub(crate) mod stats;
+pub(crate) mod watchdog;

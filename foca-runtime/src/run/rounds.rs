@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Unsent};
@@ -52,6 +52,8 @@ pub(crate) struct Rounds<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     read_before: usize,
     /// When the timer ends for which we have slept.
     wakes_at: Option<Instant>,
+    /// The probe period when the timer was last set.
+    probe_period: Duration,
     /// How long the machine had been suspended when we looked last.
     suspended: Duration,
     lookup: Lookup,
@@ -81,9 +83,11 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
                 false => RECEIVED_BYTES_MAX,
             }
         };
+        let probe_period = shared.lock().node.config().probe_period;
         Self {
             shared,
             wakes_at: None,
+            probe_period,
             suspended: io.suspended(),
             io,
             received: vec![0; received_bytes],
@@ -108,6 +112,17 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         let work = work.max(self.take_refusals(cx));
         self.publish();
         Ok(work)
+    }
+
+    /// Prepares to wait after a round without work. Returns `false` if a handle used the node during that round.
+    pub(crate) fn park(&self, waker: &Waker) -> bool {
+        let is_parked = self.shared.park(waker);
+        if is_parked {
+            self.shared
+                .watchdog
+                .on_park(self.wakes_at, self.probe_period, waker);
+        }
+        is_parked
     }
 
     /// Notices that this process or the whole machine did not run since the last poll.
@@ -237,6 +252,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
                 // Publishing the view handles it.
                 return Work::Done;
             }
+            self.probe_period = state.node.config().probe_period;
             due.into_iter().chain(state.stop_by).chain(view).min()
         };
         self.wakes_at = due.into_iter().chain(self.receive_again).min();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
 
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
@@ -13,6 +13,7 @@ use crate::events::EventQueue;
 use crate::meta::asking::Asking;
 use crate::meta::user_events::EventLog;
 use crate::outage::Outage;
+use crate::run::watchdog::Watchdog;
 use crate::views::gone::Gone;
 use crate::views::newest::{Follow, Follower, Newest};
 use crate::watched::{Waiting, Watched, lock};
@@ -21,6 +22,7 @@ use crate::{Clock, DriverStats, Node, Peer};
 pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     state: Mutex<Locked<I, C, B>>,
     clock: Option<Clock>,
+    pub(crate) watchdog: Watchdog,
     pub(crate) events: Arc<Watched<EventQueue<I>>>,
     /// Events that members sent.
     pub(crate) user_events: Arc<Watched<EventLog<I>>>,
@@ -81,6 +83,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         now: Instant,
         clock: Option<Clock>,
     ) -> Arc<Self> {
+        let watchdog = Watchdog::new(now, clock.clone(), node.config().probe_period);
         let state = Locked {
             stability: Stability::new(now, node.identity().generation()),
             node,
@@ -107,6 +110,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         Arc::new(Self {
             state: Mutex::new(state),
             clock,
+            watchdog,
             events: EventQueue::new(events_max),
             user_events: EventLog::new(),
             questions: Watched::new(false),
@@ -116,6 +120,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Locked<I, C, B>> {
         lock(&self.state)
+    }
+
+    pub(crate) fn is_locked(&self) -> bool {
+        matches!(self.state.try_lock(), Err(TryLockError::WouldBlock))
     }
 
     /// Locks the node for the driver. Returns the time as well, which never goes backwards.

@@ -82,7 +82,8 @@ pub trait Io {
 
     /// The clock behind [`now`](Self::now), for commands given outside the driver.
     ///
-    /// Without one, commands are dated with the time of the driver's last round.
+    /// Without one, commands are dated with the time of the driver's last round, and
+    /// [`Handle::liveness`](crate::Handle::liveness) cannot detect a stall.
     fn clock(&self) -> Option<Clock> {
         None
     }

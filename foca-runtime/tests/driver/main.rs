@@ -11,6 +11,7 @@ mod gone;
 mod goodbye;
 mod joining;
 mod leading;
+mod liveness;
 mod log;
 mod metadata;
 mod mock_io;
