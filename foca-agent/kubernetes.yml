@@ -16,6 +16,8 @@ metadata: {name: foca}
 spec:
   serviceName: foca
   replicas: 3
+  # A pod is not ready until a peer answers, so the first one cannot start alone.
+  podManagementPolicy: Parallel
   selector: {matchLabels: {app: foca}}
   template:
     metadata: {labels: {app: foca}}
@@ -38,7 +40,7 @@ spec:
         ports:
         - {name: gossip, containerPort: 7946, protocol: UDP}
         - {name: http, containerPort: 7947}
-        readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2}
+        readinessProbe: {httpGet: {path: "/readyz?strict", port: http}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /livez, port: http}}
         volumeMounts: [{name: secret, mountPath: /etc/foca, readOnly: true}]
       volumes:

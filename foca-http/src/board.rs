@@ -15,6 +15,7 @@ use tower_service::Service;
 
 use crate::body::{Body, answer, json};
 use crate::events::events;
+use crate::health::{livez, readyz, wait_for_lock};
 use crate::history::History;
 use crate::hosts::Hosts;
 use crate::info::Info;
@@ -231,6 +232,15 @@ struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     refused: Refused,
 }
 
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+    /// Returns the handle once its methods will not block, or 503 if a stalled driver holds the node lock.
+    fn unlocked(&self) -> Result<&Handle<I, C, B>, Problem> {
+        wait_for_lock(&self.handle)
+            .map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "stalled", reason))?;
+        Ok(&self.handle)
+    }
+}
+
 impl<I, C, B> Routes for Node<I, C, B>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
@@ -247,17 +257,17 @@ where
         match request.uri.path() {
             "" | "/" => Ok(page()),
             "/metrics" => {
-                let text = metrics(self.handle.prometheus(), &self.refused);
+                let text = metrics(self.unlocked()?.prometheus(), &self.refused);
                 let text = text + &more.map_or_else(String::new, |more| (more.metrics)());
                 Ok(answer("text/plain; version=0.0.4; charset=utf-8", text))
             }
-            "/livez" => Ok(health(self.handle.has_ended().then(ended))),
-            "/readyz" => Ok(health(self.handle.not_ready())),
-            "/v1/members" => members(&self.handle.view(), query()?),
-            "/v1/targets" => targets(&self.handle.view(), query()?),
+            "/livez" => Ok(livez(&self.handle)),
+            "/readyz" => readyz(&self.handle, &request.uri),
+            "/v1/members" => members(&self.unlocked()?.view(), query()?),
+            "/v1/targets" => targets(&self.unlocked()?.view(), query()?),
             "/v1/info" => {
                 query()?.end()?;
-                let info = Info::of(&self.handle, &self.history);
+                let info = Info::of(self.unlocked()?, &self.history);
                 Ok(more.map_or_else(|| json(&info), |more| (more.info)(&info)))
             }
             "/v1/events" => events(&self.history, query()?, &request.headers),
@@ -267,20 +277,4 @@ where
             }
         }
     }
-}
-
-fn ended() -> String {
-    "this member has ended".to_owned()
-}
-
-/// For probes, which read the status, and people, who read why.
-fn health(problem: Option<String>) -> Response<Body> {
-    let status = match problem {
-        Some(_) => StatusCode::SERVICE_UNAVAILABLE,
-        None => StatusCode::OK,
-    };
-    let text = problem.unwrap_or_else(|| "ok".to_owned()) + "\n";
-    let mut response = answer("text/plain; charset=utf-8", text);
-    *response.status_mut() = status;
-    response
 }

@@ -5,6 +5,7 @@ mod board;
 mod body;
 mod events;
 mod filter;
+mod health;
 mod history;
 mod hosts;
 mod info;

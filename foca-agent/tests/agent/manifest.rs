@@ -22,6 +22,10 @@ fn manifest_for_kubernetes_is_valid() {
     let objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");
     assert_eq!(objects[0]["spec"]["publishNotReadyAddresses"], true);
     let container = &objects[1]["spec"]["template"]["spec"]["containers"][0];
+    // Under the default policy, the first pod would wait forever for a second one.
+    let readiness = &container["readinessProbe"]["httpGet"];
+    assert_eq!(readiness["path"], "/readyz?strict");
+    assert_eq!(objects[1]["spec"]["podManagementPolicy"], "Parallel");
     let secret = directory("manifest").join("secret.txt");
     std::fs::write(&secret, "a long enough passphrase").expect("a file");
     let texts = container["args"].as_array().expect("a list").iter();

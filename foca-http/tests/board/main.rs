@@ -3,5 +3,6 @@
 mod bounds;
 #[cfg(unix)]
 mod control;
+mod health;
 mod routes;
 mod site;

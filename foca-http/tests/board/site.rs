@@ -89,35 +89,47 @@ impl Site {
 
     /// Sends a request as it is, and reads until the end.
     pub(crate) fn ask(&self, request: &str) -> Answer {
-        let mut stream = self.connect();
-        // The server may answer and close before it has read everything.
-        let _ = stream.write_all(request.as_bytes());
-        let mut text = Vec::new();
-        let _ = stream.read_to_end(&mut text);
-        let text = String::from_utf8(text).expect("text");
-        let (head, body) = text.split_once("\r\n\r\n").expect("a head");
-        let status = head.split(' ').nth(1).and_then(|it| it.parse().ok());
-        Answer {
-            status: status.expect("a status"),
-            head: head.to_lowercase(),
-            body: body.to_owned(),
-        }
+        send(self.addr, request)
     }
 
     pub(crate) fn get(&self, path: &str) -> Answer {
-        self.ask(&format!("GET {path} HTTP/1.0\r\n\r\n"))
+        get(self.addr, path)
     }
 
     pub(crate) fn connect(&self) -> TcpStream {
-        let stream = TcpStream::connect(self.addr).expect("it listens");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a time");
-        stream
+        connect(self.addr)
     }
 
     /// Waits until a route returns what is looked for.
     pub(crate) fn wait<T>(&self, path: &str, look: impl Fn(&Answer) -> Option<T>) -> T {
         wait_for(path, || look(&self.get(path)))
     }
+}
+
+fn connect(addr: SocketAddr) -> TcpStream {
+    let stream = TcpStream::connect(addr).expect("it listens");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a time");
+    stream
+}
+
+fn send(addr: SocketAddr, request: &str) -> Answer {
+    let mut stream = connect(addr);
+    // The server may answer and close before it has read everything.
+    let _ = stream.write_all(request.as_bytes());
+    let mut text = Vec::new();
+    let _ = stream.read_to_end(&mut text);
+    let text = String::from_utf8(text).expect("text");
+    let (head, body) = text.split_once("\r\n\r\n").expect("a head");
+    let status = head.split(' ').nth(1).and_then(|code| code.parse().ok());
+    Answer {
+        status: status.expect("a status"),
+        head: head.to_lowercase(),
+        body: body.to_owned(),
+    }
+}
+
+pub(crate) fn get(addr: SocketAddr, path: &str) -> Answer {
+    send(addr, &format!("GET {path} HTTP/1.0\r\n\r\n"))
 }
 
 fn member(
