@@ -119,7 +119,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     /// The reason if the datagram was rejected. Then nothing has changed but the counter of that reason.
     pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
         let now = self.advance(now);
+        self.machine.local.start_datagram();
         let result = self.open_and_handle(now, datagram);
+        self.machine.local.end_datagram();
         if let Err(reject) = result {
             trace!(%reject, bytes = datagram.len(), "rejected");
             self.machine.stats.datagrams_rejected.count(reject);

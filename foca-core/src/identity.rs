@@ -29,8 +29,9 @@ pub trait Identity: Clone + Eq + fmt::Debug {
 
     /// An identity with this address whose generation is greater than `generation`. `None` if there is none.
     ///
-    /// The core calls it when a member reports a later generation of this node's own address. The default calls
-    /// [`renew`](Self::renew) at most [`RENEWALS_MAX`] times. Override it if a generation can be set directly.
+    /// The core calls it when a peer reports a later generation of this node's own address, at most once per datagram.
+    /// The default calls [`renew`](Self::renew) at most [`RENEWALS_MAX`] times. Override it if a generation can be set
+    /// directly.
     fn outrank(&self, generation: u64) -> Option<Self> {
         let mut next = self.renew()?;
         for _ in 1..RENEWALS_MAX {
@@ -50,7 +51,9 @@ pub trait Identity: Clone + Eq + fmt::Debug {
 }
 
 /// How often the default [`Identity::outrank`] renews before it gives up.
-pub const RENEWALS_MAX: usize = 16;
+///
+/// This takes a counter that restarts at 0 past any 16-bit value.
+pub const RENEWALS_MAX: usize = 65_536;
 
 /// Implements [`Identity`] for plain socket addresses.
 macro_rules! plain_address {
@@ -97,6 +100,15 @@ mod tests {
         fn placeholder(addr: &u8) -> Self {
             Self(*addr, 0)
         }
+    }
+
+    #[test]
+    fn outrank_takes_a_restarted_counter_past_16_bits() {
+        for remembered in [16, 1_000, 65_535] {
+            let next = Numbered(1, 0).outrank(remembered);
+            assert_eq!(next, Some(Numbered(1, remembered + 1)));
+        }
+        assert_eq!(Numbered(1, 0).outrank(65_536), None);
     }
 
     #[test]

@@ -162,6 +162,9 @@ crate::counters! {
         /// Times this node did not gossip at once about itself, because it had done so four times in that probe
         /// period or because `refutes_at_once` is off.
         pub defences_postponed: u64,
+        /// Later generations of this node's address that were skipped because it had already outranked one in the same
+        /// datagram.
+        pub outranks_deferred: u64,
         /// Members that came back after a Down declaration and get no longer suspicion (`patience`), because more
         /// than 64 came back.
         pub returns_forgotten: u64,

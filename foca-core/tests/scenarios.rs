@@ -41,6 +41,7 @@ mod gossip_updates;
 mod gossip_urgent;
 mod hostile;
 mod identity_change;
+mod identity_counter;
 mod identity_former_address;
 mod identity_leave;
 mod identity_own_address;

@@ -62,6 +62,19 @@ impl Outage {
     }
 }
 
+/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing` feature the core does that.
+#[cfg(not(feature = "tracing"))]
+pub(crate) fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
+    if let foca_core::Event::Conflict(theirs) = event {
+        tracing::warn!(
+            generation = theirs.generation(),
+            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
+             gives up after {} renewals, so a custom identity may need to implement it",
+            foca_core::RENEWALS_MAX
+        );
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,7 @@ use core::cmp::Ordering;
 
 use crate::config::settings::Wire;
 use crate::engine::machine::{Machine, Types};
-use crate::log::debug;
+use crate::log::{debug, warn};
 use crate::membership::local_member::incarnation_max;
 use crate::membership::precedence::Order;
 use crate::membership::reply_limit::{COST_HIGH, epoch};
@@ -135,7 +135,20 @@ impl<T: Types> Machine<T> {
 
     /// Another member has seen a later generation of our address: continues as a later one still, or gives up.
     fn outrank(&mut self, now: Instant, theirs: &T::I) -> bool {
+        if !self.local.may_outrank() {
+            // A peer that really knows this generation reports it again.
+            self.stats.outranks_deferred += 1;
+            return false;
+        }
         let next = self.local.id().outrank(theirs.generation());
+        if next.is_none() {
+            warn!(
+                generation = theirs.generation(),
+                "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
+                 gives up after {} renewals, so a custom identity may need to implement it",
+                crate::RENEWALS_MAX
+            );
+        }
         let conflict = Event::Conflict(theirs.clone());
         self.continue_as(now, next, theirs.generation(), Some(conflict))
     }

@@ -9,12 +9,17 @@ use crate::{Codec, Identity, Instant, Member, Rules, State, Status};
 /// Rounds of gossip about ourselves per probe period. Beyond that, updates about us are piggybacked only.
 const ROUNDS_MAX: u8 = 4;
 
+/// Calls of `Identity::outrank` per datagram. Each can cost `RENEWALS_MAX` renewals.
+const OUTRANKS_PER_DATAGRAM_MAX: u8 = 1;
+
 /// Ourselves.
 ///
 /// In this order: every datagram looks at what comes first.
 #[repr(C)]
 pub(crate) struct LocalMember<I> {
     status: Status,
+    /// How often the datagram being handled may still make us outrank a generation. `None` between datagrams.
+    outranks_left: Option<u8>,
     incarnation: u32,
     encoded: Vec<u8>,
     id: I,
@@ -37,6 +42,7 @@ impl<I: Identity> LocalMember<I> {
     pub(crate) fn new(id: I) -> Self {
         Self {
             status: Status::Alone,
+            outranks_left: None,
             incarnation: 0,
             encoded: Vec::new(),
             id,
@@ -106,6 +112,25 @@ impl<I: Identity> LocalMember<I> {
     /// Continues after our goodbye, which has to be overridden even at the last incarnation.
     pub(crate) const fn override_goodbye(&mut self) {
         self.incarnation = self.incarnation.saturating_add(1);
+    }
+
+    /// Applies the per-datagram limits until [`end_datagram`](Self::end_datagram).
+    pub(crate) const fn start_datagram(&mut self) {
+        self.outranks_left = Some(OUTRANKS_PER_DATAGRAM_MAX);
+    }
+
+    pub(crate) const fn end_datagram(&mut self) {
+        self.outranks_left = None;
+    }
+
+    /// Whether we may outrank another generation now. Records from the application are not limited.
+    pub(crate) const fn may_outrank(&mut self) -> bool {
+        match &mut self.outranks_left {
+            Some(0) => return false,
+            Some(left) => *left -= 1,
+            None => {}
+        }
+        true
     }
 
     /// Whether another round of gossip about ourselves may go out in this probe period.

@@ -351,6 +351,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             self.has_news = true;
             self.stability.on_change(self.now);
             self.has_left |= event == Event::Left;
+            #[cfg(not(feature = "tracing"))]
+            crate::outage::log_conflict(&event);
             if let Some(follower) = &mut self.follower {
                 follower.refresh(&self.node, &event);
             }

@@ -5,6 +5,7 @@ mod blocked_socket;
 mod cluster;
 mod commands;
 mod election;
+mod conflict;
 mod ending;
 mod events;
 mod gone;

@@ -1,0 +1,20 @@
+//! A member that cannot outrank the generation that its peers remember.
+
+use std::time::Duration;
+
+use foca_runtime::{Member, NodeId, Status};
+
+use crate::log::Log;
+use crate::sim::Net;
+
+#[test]
+fn conflict_is_logged_with_its_remedy() {
+    let log = Log::begin();
+    let net = Net::new();
+    let last = Member::alive(NodeId::new(Net::addr(1), u64::MAX));
+    let mut seed = net.member_with(0, |config| config.saved([last]));
+    let mut member = net.member(1);
+    net.run(&mut [&mut seed, &mut member], Duration::from_secs(10));
+    assert_eq!(member.handle.status(), Status::Defunct);
+    assert!(log.text().contains("Identity::outrank"), "{}", log.text());
+}
