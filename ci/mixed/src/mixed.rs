@@ -32,6 +32,14 @@ impl Version {
     }
 }
 
+/// Counts of completed queries.
+#[derive(Debug, Default, Eq, PartialEq)]
+pub(crate) struct Outcomes {
+    pub(crate) answered: usize,
+    /// Queries that failed the way they do with a peer that lacks them.
+    pub(crate) unsupported: usize,
+}
+
 pub(crate) enum Mixed {
     Released(Box<released::Host>),
     Today(Box<today::Host>),
@@ -64,6 +72,13 @@ impl Mixed {
             Version::Today => {
                 Self::Today(Box::new(Participant::start(&uses, id, seed, now, diary)))
             }
+        }
+    }
+
+    pub(crate) const fn has_queries(&self) -> bool {
+        match self {
+            Self::Released(_) => released::Host::HAS_QUERIES,
+            Self::Today(_) => today::Host::HAS_QUERIES,
         }
     }
 

@@ -5,6 +5,9 @@
 mod facts;
 #[path = "member.rs"]
 mod member;
+#[cfg_attr(feature = "queries", path = "queries.rs")]
+#[cfg_attr(not(feature = "queries"), path = "no_queries.rs")]
+mod queries;
 
 use released_runtime as runtime;
 

@@ -6,7 +6,7 @@ use foca_runtime::Instant;
 use foca_sim::Network;
 use foca_sim::scenario::{Diary, Id, News, Participant, address};
 
-use crate::mixed::{Mixed, Uses, Version, either};
+use crate::mixed::{Mixed, Outcomes, Uses, Version, either};
 
 const RUNS: u64 = 5;
 const MEMBERS: usize = 20;
@@ -52,7 +52,7 @@ fn run(uses: Uses, seed: u64) -> Result<(), String> {
     cluster.check_metadata(&last)?;
     cluster.check_events()?;
     cluster.check_peace()?;
-    cluster.check_questions()
+    cluster.check_queries()
 }
 
 struct Cluster {
@@ -146,29 +146,24 @@ impl Cluster {
         }
     }
 
-    /// Members of today answer each other. Those of the release do not, and nothing else happens.
-    fn check_questions(&mut self) -> Result<(), String> {
-        let (mut today, mut answers) = (0, (0, 0));
+    /// Members that support queries answer each other, whatever their version. Other members are not disturbed.
+    fn check_queries(&mut self) -> Result<(), String> {
+        let mut supporting = 0;
         self.for_each(|member, _, now| {
-            if let Mixed::Today(host) = member {
-                today += 1;
-                host.ask_all(now);
-            }
+            supporting += usize::from(member.has_queries());
+            either!(member, host => host.query_all(now));
         });
+        let mut outcomes = Outcomes::default();
         for _ in 0..50 {
             self.network.run_for(Duration::from_millis(100));
-            self.for_each(|member, _, _| {
-                if let Mixed::Today(host) = member {
-                    host.answer_all();
-                    let (answered, unanswered) = host.answers();
-                    answers = (answers.0 + answered, answers.1 + unanswered);
-                }
-            });
+            self.for_each(|member, _, _| either!(member, host => host.poll_queries(&mut outcomes)));
         }
-        let released = MEMBERS + NEWCOMERS - today;
-        let expected = (today * (today - 1), today * released);
-        if answers != expected {
-            return Err(format!("answered and not: {answers:?}, not {expected:?}"));
+        let expected = Outcomes {
+            answered: supporting * (supporting - 1),
+            unsupported: supporting * (MEMBERS + NEWCOMERS - supporting),
+        };
+        if outcomes != expected {
+            return Err(format!("queries: {outcomes:?}, not {expected:?}"));
         }
         self.check_calm()
     }
