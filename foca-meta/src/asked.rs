@@ -69,13 +69,17 @@ pub(crate) struct Asked<I> {
 }
 
 impl<I: Identity> Asked<I> {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
+        // Peers drop numbers that an earlier process used, so a restart needs new ones even if the seed is fixed. The
+        // hash also keeps the seed secret.
+        let mut start = SipHasher24::new_with_keys(seed, 4);
+        start.write(&generation.to_le_bytes());
+        start.write(&now.as_micros().to_le_bytes());
         Self {
             open: BTreeMap::new(),
             greeted: BTreeSet::new(),
             ended: VecDeque::new(),
-            // A restarted node must not use the numbers of its last life, and nobody may learn the seed.
-            next_number: SipHasher24::new_with_keys(seed, 4).finish() as u32,
+            next_number: start.finish() as u32,
             next: Instant::MAX,
             turn: (Instant::ZERO, 0),
             repeated: 0,

@@ -55,7 +55,7 @@ fn page(store: &Store<SocketAddr>, lines: &[Line], room: usize) -> (Vec<u8>, Vec
         store,
         codec: &PostcardCodec,
         to: &owner(1),
-        asked: &Asked::new(0),
+        asked: &Asked::new(0, 0, Instant::ZERO),
         heard: &Heard::new(),
     };
     let (mut out, mut lines) = (alloc::vec![0; room], lines.iter().copied().collect());

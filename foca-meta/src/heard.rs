@@ -1,4 +1,4 @@
-//! Questions that others ask this node. They are remembered while they can be repeated, so that none is answered twice.
+//! Incoming queries. The response is cached while the sender may retransmit; after that only the number is kept.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -9,10 +9,11 @@ use core::time::Duration;
 use foca_core::{Identity, Instant};
 
 use crate::letters::Peer;
+use crate::replay::ReplayFilter;
 use crate::settings::{QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX};
 use crate::talk::{Answer, Ask};
 
-/// How long a datagram can take longer than the first one of its question.
+/// How long a response stays cached after the timeout of its query.
 const LATE_MAX: Duration = Duration::from_secs(10);
 
 /// Shortest time between two searches for questions to forget.
@@ -44,19 +45,24 @@ struct Known<I> {
 pub(crate) struct Heard<I: Identity> {
     /// By the address of the asking member and its number.
     known: BTreeMap<(I::Addr, u32), Known<I>>,
+    /// Queries that were removed from `known`.
+    pub(crate) expired: ReplayFilter<I::Addr>,
     search_at: Instant,
     /// Questions that nobody has read yet.
     unread: VecDeque<UserQuestion<I>>,
     pub(crate) refused: u64,
+    pub(crate) stale: u64,
 }
 
 impl<I: Identity> Heard<I> {
     pub(crate) const fn new() -> Self {
         Self {
             known: BTreeMap::new(),
+            expired: ReplayFilter::new(),
             search_at: Instant::ZERO,
             unread: VecDeque::new(),
             refused: 0,
+            stale: 0,
         }
     }
 
@@ -69,6 +75,11 @@ impl<I: Identity> Heard<I> {
             return true;
         }
         self.forget(now);
+        if self.expired.contains(addr, ask.number) {
+            // No response: `Again` would tell the sender that the query was never delivered.
+            self.stale += 1;
+            return false;
+        }
         let of_member = (addr.clone(), 0)..=(addr.clone(), u32::MAX);
         let of_member = self.known.range(of_member);
         let open = of_member.filter(|(_, known)| known.answer == Answer::Working);
@@ -94,10 +105,16 @@ impl<I: Identity> Heard<I> {
         false
     }
 
-    /// Forgets the questions that nobody can repeat any more.
+    /// Drops the responses that no sender waits for any more.
     fn forget(&mut self, now: Instant) {
         if self.search_at <= now {
-            self.known.retain(|_, known| known.until > now);
+            self.known.retain(|(addr, number), known| {
+                let is_live = known.until > now;
+                if !is_live {
+                    self.expired.insert(addr, *number);
+                }
+                is_live
+            });
             self.search_at = now + SEARCH_PAUSE;
         }
     }

@@ -23,6 +23,7 @@ mod page;
 mod pulls;
 mod questions;
 mod receive;
+mod replay;
 mod settings;
 mod stats;
 mod store;

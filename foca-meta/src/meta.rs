@@ -97,7 +97,7 @@ impl<I: Identity> Meta<I> {
             letters: Letters::new(),
             answers: TokenBucket::new(Some(settings.answers_bytes_per_second)),
             events: Events::new(),
-            asked: Asked::new(seed),
+            asked: Asked::new(seed, foca.identity().generation(), now),
             heard: Heard::new(),
             changes: BTreeSet::new(),
             stats: MetaStats::default(),
@@ -340,6 +340,8 @@ impl<I: Identity> Meta<I> {
         stats.events_missed += self.events.unread;
         stats.questions_repeated = self.asked.repeated;
         stats.questions_refused = self.heard.refused;
+        stats.queries_stale = self.heard.stale;
+        stats.query_windows_evicted = self.heard.expired.evicted;
         stats
     }
 

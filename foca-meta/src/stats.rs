@@ -37,5 +37,10 @@ foca_core::counters! {
         pub questions_repeated: u64,
         /// Questions of other members not heard because 4,096 were remembered, or because 32 of that member had no answer.
         pub questions_refused: u64,
+        /// Queries dropped as late duplicates, or because they were overtaken by too many later ones of their sender.
+        pub queries_stale: u64,
+        /// Records of past queries evicted because more than 16,384 addresses, or more than 8 processes at one address,
+        /// sent queries.
+        pub query_windows_evicted: u64,
     }
 }

@@ -368,3 +368,78 @@ fn questions_travel_in_datagrams_of_their_own() {
         assert!(kinds.iter().all(|kind| *kind >= 128), "{kinds:?}");
     }
 }
+
+/// Records the datagrams that contain `text`.
+fn record(network: &mut Hosts, text: &'static [u8]) -> Rc<RefCell<Vec<Vec<u8>>>> {
+    let recorded = Rc::new(RefCell::new(Vec::new()));
+    let sink = Rc::clone(&recorded);
+    network.tap(move |_, _, _, datagram| {
+        if datagram.windows(text.len()).any(|window| window == text) {
+            sink.borrow_mut().push(datagram.to_vec());
+        }
+    });
+    recorded
+}
+
+/// Rule: ASK-3
+#[test]
+fn late_duplicate_is_dropped_after_partition_and_restart() {
+    let mut network = members(3, 8, Link::default());
+    let recorded = record(&mut network, b"pay");
+    ask(&mut network, (0, 1), ("echo", b"pay"), seconds(2)).expect("it fits");
+    network.run_for(seconds(1));
+    let duplicates = recorded.take();
+    let faults: [fn(&mut Hosts); 3] = [
+        |network| network.run_for(seconds(14)),
+        |network| {
+            network.partition(|from, to| (*from == addr(0)) != (*to == addr(0)));
+            network.run_for(seconds(700));
+            network.heal();
+            network.run_for(seconds(30));
+        },
+        // The same generation and the same seed, so nothing but the numbers shows the restart.
+        |network| {
+            network.remove(&addr(0));
+            join(network, Host::new(0, 1, network.now()), 1);
+            network.run_for(seconds(20));
+        },
+    ];
+    for (round, fault) in faults.into_iter().enumerate() {
+        fault(&mut network);
+        let fresh = ask(&mut network, (0, 1), ("echo", b"new"), seconds(2)).expect("it fits");
+        network.run_for(seconds(1));
+        for duplicate in &duplicates {
+            network.inject(&addr(1), duplicate);
+        }
+        network.run_for(seconds(1));
+        let (_, response) = answer(&network, 0, fresh).expect("it ended");
+        assert_eq!(response, Ok(b"new".into()), "round {round}");
+        assert_eq!(questions(&network, 1), round + 2, "round {round}");
+    }
+}
+
+/// Rule: ASK-3
+#[test]
+fn query_overtaken_by_expired_ones_is_delivered_once() {
+    let mut network = members(3, 9, Link::default());
+    ask(&mut network, (0, 1), ("echo", b"first"), seconds(1)).expect("it fits");
+    network.run_for(seconds(1));
+    let recorded = record(&mut network, b"delayed");
+    network.partition(|from, to| (*from, *to) == (addr(0), addr(1)));
+    ask(&mut network, (0, 1), ("echo", b"delayed"), millis(100)).expect("it fits");
+    network.heal();
+    for n in 0..600 {
+        ask(&mut network, (0, 1 + n % 2), ("echo", b""), seconds(1)).expect("it fits");
+        network.run_for(millis(100));
+    }
+    assert_eq!(questions(&network, 1), 301);
+    let delayed = recorded.take().remove(0);
+    for _ in 0..2 {
+        network.inject(&addr(1), &delayed);
+        network.run_for(seconds(60));
+        assert_eq!(questions(&network, 1), 302);
+        // Expires the cached response.
+        ask(&mut network, (1, 1), ("echo", b""), seconds(1)).expect("it fits");
+        network.with(&addr(1), |host, _| host.questions.pop());
+    }
+}

@@ -1,0 +1,235 @@
+//! Replay protection for queries whose response is no longer cached.
+//!
+//! A process numbers its queries sequentially from a random start, so the numbers that we have seen from it form a few
+//! ranges. Nothing here expires, because a duplicate can be delayed for any length of time.
+//!
+//! Windows are matched by number, not by generation: a process keeps its sequence when it renews its identity, and an
+//! identity without a generation does not reveal a restart.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+/// Addresses that are tracked. The least recently used one is evicted.
+const SENDERS_MAX: usize = 16_384;
+
+/// Windows per address, one for each process that ran there. The least recently used one is evicted.
+const WINDOWS_MAX: usize = 8;
+
+/// Ranges per window. Beyond that the oldest gap is closed, which drops a query that is still missing there.
+const RANGES_MAX: usize = 1_024;
+
+/// Ranges in all windows. Beyond that a window that grows is trimmed to [`RANGES_MIN`].
+const TOTAL_RANGES_MAX: usize = 65_536;
+const RANGES_MIN: usize = 8;
+
+/// A number further than this from a window belongs to another process.
+const GAP_MAX: u64 = 1 << 16;
+
+/// Numbers that one window covers. Without this limit a window would eventually reject every number.
+const SPAN_MAX: u64 = 1 << 24;
+
+/// The numbers of past queries, by sender address.
+pub(crate) struct ReplayFilter<A> {
+    senders: BTreeMap<A, Sender>,
+    /// The keys of `senders` by [`Sender::used`].
+    lru: BTreeMap<u64, A>,
+    inserts: u64,
+    ranges: usize,
+    /// Senders and windows evicted.
+    pub(crate) evicted: u64,
+}
+
+#[derive(Default)]
+struct Sender {
+    used: u64,
+    /// The most recently used window is last.
+    windows: Vec<Window>,
+}
+
+impl Sender {
+    fn ranges(&self) -> usize {
+        self.windows.iter().map(|window| window.ranges.len()).sum()
+    }
+}
+
+impl<A: Clone + Ord> ReplayFilter<A> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            senders: BTreeMap::new(),
+            lru: BTreeMap::new(),
+            inserts: 0,
+            ranges: 0,
+            evicted: 0,
+        }
+    }
+
+    /// Whether this query may have been delivered before.
+    pub(crate) fn contains(&self, addr: &A, number: u32) -> bool {
+        self.senders
+            .get(addr)
+            .is_some_and(|sender| sender.windows.iter().any(|window| window.contains(number)))
+    }
+
+    pub(crate) fn insert(&mut self, addr: &A, number: u32) {
+        let ranges_max = match self.ranges < TOTAL_RANGES_MAX {
+            true => RANGES_MAX,
+            false => RANGES_MIN,
+        };
+        let sender = self.senders.entry(addr.clone()).or_default();
+        self.lru.remove(&sender.used);
+        self.inserts += 1;
+        sender.used = self.inserts;
+        self.lru.insert(sender.used, addr.clone());
+
+        self.ranges -= sender.ranges();
+        let windows = &mut sender.windows;
+        let mut window = match windows.iter().rposition(|window| window.is_near(number)) {
+            Some(index) => windows.remove(index),
+            None => Window::new(number),
+        };
+        window.insert(number);
+        window.trim(ranges_max);
+        if windows.len() == WINDOWS_MAX {
+            windows.remove(0);
+            self.evicted += 1;
+        }
+        windows.push(window);
+        self.ranges += sender.ranges();
+
+        if self.senders.len() > SENDERS_MAX
+            && let Some((_, oldest)) = self.lru.pop_first()
+            && let Some(sender) = self.senders.remove(&oldest)
+        {
+            self.ranges -= sender.ranges();
+            self.evicted += 1;
+        }
+    }
+}
+
+/// The numbers seen from one process, extended to 64 bits so that they do not wrap.
+struct Window {
+    highest: u64,
+    /// Sorted, disjoint and half-open.
+    ranges: VecDeque<core::ops::Range<u64>>,
+}
+
+impl Window {
+    fn new(number: u32) -> Self {
+        Self {
+            highest: 1 << 32 | u64::from(number),
+            ranges: VecDeque::new(),
+        }
+    }
+
+    /// The extended number that is closest to the highest one.
+    fn extend(&self, number: u32) -> u64 {
+        let distance = number.wrapping_sub(self.highest as u32) as i32;
+        self.highest.wrapping_add_signed(distance.into())
+    }
+
+    fn is_near(&self, number: u32) -> bool {
+        let lowest = self
+            .ranges
+            .front()
+            .map_or(self.highest, |first| first.start);
+        (lowest - GAP_MAX..=self.highest + GAP_MAX).contains(&self.extend(number))
+    }
+
+    fn contains(&self, number: u32) -> bool {
+        let number = self.extend(number);
+        let index = self.ranges.partition_point(|range| range.end <= number);
+        self.ranges
+            .get(index)
+            .is_some_and(|range| range.contains(&number))
+    }
+
+    fn insert(&mut self, number: u32) {
+        let number = self.extend(number);
+        self.highest = self.highest.max(number);
+        let index = self.ranges.partition_point(|range| range.end < number);
+        let mut merged = number..number + 1;
+        while let Some(next) = self.ranges.get(index)
+            && next.start <= merged.end
+        {
+            merged = merged.start.min(next.start)..merged.end.max(next.end);
+            self.ranges.remove(index);
+        }
+        self.ranges.insert(index, merged);
+    }
+
+    fn trim(&mut self, ranges_max: usize) {
+        let floor = self.highest - SPAN_MAX;
+        while self.ranges.front().is_some_and(|first| first.end <= floor) {
+            self.ranges.pop_front();
+        }
+        if self.ranges.len() > ranges_max {
+            let start = self.ranges[0].start;
+            self.ranges.drain(..self.ranges.len() - ranges_max);
+            self.ranges[0].start = start;
+            self.ranges.shrink_to(2 * ranges_max);
+        }
+        if let Some(first) = self.ranges.front_mut() {
+            first.start = first.start.max(floor);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn filter_is_exact_within_its_limits(
+            inserts in prop::collection::vec((0..3_usize, 0..60_u32), 0..100)
+        ) {
+            // Three processes at one address. The numbers of the first one wrap.
+            let starts = [u32::MAX - 30, 1 << 31, 1 << 20];
+            let mut filter = ReplayFilter::new();
+            for (process, offset) in &inserts {
+                filter.insert(&0, starts[*process].wrapping_add(*offset));
+            }
+            for (process, start) in starts.into_iter().enumerate() {
+                for offset in 0..60 {
+                    let is_seen = filter.contains(&0, start.wrapping_add(offset));
+                    prop_assert_eq!(is_seen, inserts.contains(&(process, offset)));
+                }
+            }
+        }
+    }
+
+    /// Rule: ASK-4
+    #[test]
+    fn oldest_gaps_close_first() {
+        let mut filter = ReplayFilter::new();
+        (0..2_000).for_each(|n| filter.insert(&0, 2 * n));
+        assert_eq!(filter.ranges, RANGES_MAX);
+        assert!((0..2_000).all(|n| filter.contains(&0, 2 * n)));
+        assert!((1_000..2_000).all(|n| !filter.contains(&0, 2 * n + 1)));
+    }
+
+    #[test]
+    fn numbers_can_be_used_again_after_they_wrap() {
+        let mut filter = ReplayFilter::new();
+        for number in (0..=u32::MAX).step_by(1 << 16).chain([0]) {
+            assert!(!filter.contains(&0, number));
+            filter.insert(&0, number);
+        }
+    }
+
+    /// Rule: ASK-4
+    #[test]
+    fn memory_is_bounded() {
+        let mut filter = ReplayFilter::new();
+        for addr in 0..100 {
+            (0..1_000).for_each(|n| filter.insert(&addr, 2 * n));
+        }
+        assert!(filter.ranges <= TOTAL_RANGES_MAX + 100 * RANGES_MIN);
+        (1..=WINDOWS_MAX as u32).for_each(|process| filter.insert(&0, process << 20));
+        assert_eq!(filter.evicted, 1);
+        (100..=SENDERS_MAX).for_each(|addr| filter.insert(&addr, 0));
+        assert_eq!((filter.senders.len(), filter.evicted), (SENDERS_MAX, 2));
+        assert!(filter.contains(&0, 1 << 20) && !filter.contains(&1, 0));
+    }
+}
