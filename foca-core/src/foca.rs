@@ -183,7 +183,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.announce(now, to)
     }
 
-    /// Leaves the cluster: tells other members, and stops taking part.
+    /// Leaves the cluster gracefully: notifies every active member, and stops probing and responding.
     ///
     /// Drive the node until [`Event::Left`] reports that the goodbye was sent as many times as planned. If you stop
     /// earlier, some members may take the node for failed.
@@ -374,6 +374,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
             _ if datagram.len() < MAGIC.len() => return Err(Reject::TooShort),
             _ => return Err(Reject::WrongWire),
         };
+        if self.machine.awaits_feed() {
+            return self.machine.receive_feed(now, wire, opened, datagram.len());
+        }
         self.machine.receive(now, wire, opened, datagram.len())
     }
 

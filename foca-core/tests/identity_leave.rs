@@ -15,14 +15,17 @@ use State::{Alive, Down, Left, Suspect};
 const NOW: Instant = Instant::ZERO;
 
 /// The first datagrams leave at once, to distinct members.
-/// Rule: ID-14
+/// Rule: ID-14, ID-17, ID-18
 #[test]
 fn leave_is_sent_transmissions_times() {
     for (config, farewell) in on_both_wires(&Config::lan()).into_iter().zip([Left, Down]) {
         let mut node = knowing(config, (1..=8).map(|n| member(n, 0, Alive)));
         node.leave(NOW);
         assert_eq!(node.status(), Status::Left);
-        let first = sent(&mut node, NOW);
+        let mut first = sent(&mut node, NOW);
+        let notices = first.split_off(node.config().indirect_probes);
+        let notified: BTreeSet<_> = notices.iter().map(|(to, _)| *to).collect();
+        assert_eq!(notified.len(), if farewell == Left { 8 } else { 0 });
         let to: BTreeSet<_> = first.iter().map(|(to, _)| *to).collect();
         assert_eq!(to.len(), node.config().indirect_probes);
         assert_eq!(first.len(), to.len());
@@ -35,12 +38,14 @@ fn leave_is_sent_transmissions_times() {
             }
         };
         check(first);
+        check(notices);
         while let Some(now) = node.poll_timeout() {
             assert_eq!(node.poll_event(), None);
             node.handle_timeout(now);
             check(sent(&mut node, now));
         }
-        assert_eq!(goodbyes, usize::from(node.pace().transmissions));
+        let rounds = usize::from(node.pace().transmissions);
+        assert_eq!(goodbyes, rounds + 2 * notified.len());
         assert_eq!(told(&mut node), [Event::Left]);
     }
 }
@@ -59,18 +64,27 @@ fn every_datagram_carries_the_leave() {
         let goodbye = member(0, 0, farewell);
         let (mut goodbyes, wanted) = (0, usize::from(node.pace().transmissions));
         let mut now = NOW;
-        while told(&mut node).last() != Some(&Event::Left) {
+        let mut notices = 0;
+        loop {
             for (_, datagram) in sent(&mut node, now) {
                 let said = datagram.members.iter().filter(|it| **it == goodbye);
                 let said = said.count();
                 assert_eq!(said, 1, "after {goodbyes}");
+                if datagram.members.len() == 1 {
+                    notices += 1;
+                    continue;
+                }
                 assert!(datagram.members.len() > 20, "beside other news");
                 goodbyes += said;
+            }
+            if told(&mut node).last() == Some(&Event::Left) {
+                break;
             }
             now = node.poll_timeout().expect("more goodbyes");
             node.handle_timeout(now);
         }
         assert!(goodbyes >= wanted);
+        assert_eq!(notices, if farewell == Left { 2 * 200 } else { 0 });
     }
 }
 

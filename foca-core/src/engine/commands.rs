@@ -6,6 +6,7 @@ use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::Payload;
 use crate::engine::timers::Timer;
 use crate::gossip::broadcasts::LENGTH_BYTES;
+use crate::gossip::leave_notices::LeaveNotices;
 use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::membership::update_source::Source;
 use crate::wire::addressing::EnvelopeBytes;
@@ -30,25 +31,6 @@ impl<T: Types> Machine<T> {
             true => Ok(()),
             false => Err(AnnounceError::OutboxFull),
         }
-    }
-
-    pub(crate) fn leave(&mut self, now: Instant) {
-        if self.local.has_stopped() {
-            return;
-        }
-        self.stop(Status::Left);
-        if self.members.table().active_len() == 0 {
-            self.push_event(Event::Left);
-            return;
-        }
-        self.members.queue_ourselves();
-        self.gossip_now(now);
-        let every = self
-            .members
-            .pace()
-            .gossip
-            .unwrap_or(self.config.probe_period);
-        self.schedule_gossip(now + every);
     }
 
     pub(crate) fn set_identity(&mut self, now: Instant, next: T::I) -> Result<(), IdentityError> {
@@ -87,6 +69,7 @@ impl<T: Types> Machine<T> {
     fn resume(&mut self, now: Instant) {
         if self.local.has_stopped() {
             self.local.set_status(Status::Alone);
+            self.notices = LeaveNotices::none();
         }
         self.restart_probes(now);
         // Answers are for the former identity, and we may be where we asked.

@@ -3,7 +3,7 @@
 use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{Outgoing, Payload};
 use crate::engine::timers::Timer;
-use crate::{Broadcasts, Event, Instant, Message, State, Status};
+use crate::{Broadcasts, Instant, Message, State, Status};
 
 impl<T: Types> Machine<T> {
     /// Sets the next regular round.
@@ -14,9 +14,7 @@ impl<T: Types> Machine<T> {
 
     pub(crate) fn gossip_due(&mut self, now: Instant) {
         let has_left = self.local.status() == Status::Left;
-        if has_left && !self.members.updates().has_own() {
-            self.schedule.stop(Timer::Gossip);
-            self.push_event(Event::Left);
+        if has_left && self.continue_leave(now) {
             return;
         }
         let is_worth_a_round = self.is_worth_a_round();
@@ -124,7 +122,7 @@ impl<T: Types> Machine<T> {
     /// One datagram could not hold all updates: the next round comes as soon as the burst rate allows.
     pub(crate) fn hasten_gossip(&mut self) {
         let can_burst = self.config.gossip_burst_bytes_per_second.is_some();
-        if can_burst && self.schedule.is_set(Timer::Gossip) {
+        if can_burst && self.schedule.is_set(Timer::Gossip) && !self.notices.are_pending() {
             let at = self.gossip.pacer.early_round();
             self.schedule.set(Timer::Gossip, at);
         }

@@ -8,6 +8,7 @@ use crate::engine::inbox::{Extension, Inbox};
 use crate::engine::outbox::{Outbox, Outgoing, Payload, SizeLimit};
 use crate::engine::timers::{Schedule, Timer};
 use crate::gossip::dissemination::Dissemination;
+use crate::gossip::leave_notices::LeaveNotices;
 use crate::membership::local_member::LocalMember;
 use crate::membership::members::Members;
 use crate::sync::session::AntiEntropy;
@@ -53,6 +54,7 @@ pub(crate) struct Machine<T: Types> {
     pub(crate) random: Random,
     pub(crate) policy: T::B,
     pub(crate) sync: AntiEntropy<T::I>,
+    pub(crate) notices: LeaveNotices<T::I>,
     /// The datagram of an extension that was not taken yet.
     pub(crate) extension: Option<Box<Extension<T::I>>>,
     /// Who did not answer our last failed probe.
@@ -86,6 +88,7 @@ impl<T: Types> Machine<T> {
             random,
             policy,
             sync: AntiEntropy::new(config.reconciliation_bytes_per_second),
+            notices: LeaveNotices::none(),
             config,
             extension: None,
             silent: None,

@@ -9,6 +9,7 @@ pub(crate) mod declare_down;
 pub(crate) mod extensions;
 pub(crate) mod gossip;
 pub(crate) mod inbox;
+pub(crate) mod leave;
 pub(crate) mod machine;
 pub(crate) mod outbox;
 pub(crate) mod payload;

@@ -4,4 +4,5 @@
 pub(crate) mod broadcasts;
 pub(crate) mod discovery;
 pub(crate) mod dissemination;
+pub(crate) mod leave_notices;
 pub(crate) mod pacer;

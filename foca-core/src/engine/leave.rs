@@ -1,0 +1,136 @@
+//! Graceful leave.
+//!
+//! Gossip alone is not enough: members that leave at the same time relay nothing, and we cannot know which ones stay. So
+//! every active member also gets a leave notice of its own.
+
+use core::time::Duration;
+
+use crate::config::settings::Wire;
+use crate::engine::machine::{Machine, Types};
+use crate::engine::outbox::Payload;
+use crate::engine::timers::Timer;
+use crate::gossip::leave_notices::LeaveNotices;
+use crate::{Event, Identity, Instant, Message, Opened, Reject, Rules, Status};
+
+/// Notices are paced, so that a large cluster does not overflow the send buffer.
+const NOTICES_PER_BATCH: usize = 128;
+const BATCH_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Until we have started this many probes, some members may not have heard that we joined.
+const NEWCOMER_PROBES: u64 = 3;
+
+impl<T: Types> Machine<T> {
+    pub(crate) fn leave(&mut self, now: Instant) {
+        if self.local.has_stopped() {
+            return;
+        }
+        self.stop(Status::Left);
+        if self.members.table().active_len() == 0 {
+            self.push_event(Event::Left);
+            return;
+        }
+        self.members.queue_ourselves();
+        self.gossip_now(now);
+        let every = self
+            .members
+            .pace()
+            .gossip
+            .unwrap_or(self.config.probe_period);
+        self.schedule_gossip(now + every);
+        // Under the other rules a leave looks like a crash anyway.
+        if self.config.rules() == Rules::Native {
+            self.start_notices(now);
+        }
+    }
+
+    fn start_notices(&mut self, now: Instant) {
+        let is_newcomer = self.stats.probes_started < NEWCOMER_PROBES;
+        self.notices = LeaveNotices {
+            repeat: is_newcomer,
+            accepts_feed: is_newcomer,
+            ..LeaveNotices::none()
+        };
+        let table = self.members.table();
+        // In a tiny cluster the first gossip round has reached every member.
+        if table.active_len() > self.config.indirect_probes {
+            // In random order, or members that leave together would all send to the same peer at the same time.
+            let slots = table.draw_active(&mut self.random);
+            self.notices.recipients = slots.map(|slot| table[slot].member.id.clone()).collect();
+            self.send_notices(now);
+        }
+    }
+
+    /// Sends the next batch, and sets the timer for the batch or gossip round after it.
+    fn send_notices(&mut self, now: Instant) {
+        let room = self.config.outbox_max.saturating_sub(self.outbox.len());
+        for _ in 0..room.min(NOTICES_PER_BATCH) {
+            let Some(to) = self.notices.recipients.get(self.notices.sent) else {
+                break;
+            };
+            self.send_with(to.clone(), Message::Gossip, Payload::OwnRecord);
+            self.notices.sent += 1;
+        }
+        let next = match self.notices.are_pending() {
+            true => now + BATCH_INTERVAL,
+            false => self.gossip.pacer.next_round.max(now),
+        };
+        self.schedule.set(Timer::Gossip, next);
+    }
+
+    /// Handles the gossip timer during a leave. Returns `false` if an ordinary gossip round is due instead.
+    pub(crate) fn continue_leave(&mut self, now: Instant) -> bool {
+        let is_gossiping = self.members.updates().has_own();
+        if !self.notices.are_pending() {
+            if is_gossiping {
+                return false;
+            }
+            if core::mem::take(&mut self.notices.repeat) {
+                self.notices.sent = 0;
+            }
+        }
+        self.send_notices(now);
+        if !is_gossiping && !self.notices.are_pending() && !self.notices.repeat {
+            self.notices = LeaveNotices::none();
+            self.schedule.stop(Timer::Gossip);
+            self.push_event(Event::Left);
+        }
+        true
+    }
+
+    /// Whether we left so soon after joining that the `Feed` of our seed may still be in flight.
+    pub(crate) const fn awaits_feed(&self) -> bool {
+        self.notices.accepts_feed
+    }
+
+    /// Adds the members in that `Feed` to the recipients. The seed has already gossiped our join to them, and it may be
+    /// leaving too. Every other datagram is rejected.
+    pub(crate) fn receive_feed(
+        &mut self,
+        now: Instant,
+        wire: Wire,
+        opened: Opened<'_>,
+        received_bytes: usize,
+    ) -> Result<(), Reject> {
+        let codec = &self.addressing.codec;
+        let (header, _) = self
+            .inbox
+            .decode(codec, &self.local, (wire, false), opened.payload)
+            .map_err(|_| Reject::Stopped)?;
+        let is_requested = matches!(header.message, Message::Feed { echo }
+            if self.addressing.proves(now, header.src.addr(), echo));
+        if !is_requested || opened.is_old {
+            return Err(Reject::Stopped);
+        }
+        self.stats.datagrams_accepted += 1;
+        self.stats.bytes_accepted += received_bytes as u64;
+        self.notices.accepts_feed = false;
+        for (member, _) in self.inbox.members.drain(..) {
+            let addr = member.id.addr();
+            if addr != self.local.id().addr() && self.members.table().find(addr).is_none() {
+                self.notices.recipients.push(member.id);
+            }
+        }
+        self.send_notices(now);
+        Ok(())
+    }
+}

@@ -1,0 +1,28 @@
+//! Progress of the notices that a graceful leave sends to every member.
+
+use alloc::vec::Vec;
+
+/// The recipients of leave notices.
+pub(crate) struct LeaveNotices<I> {
+    pub(crate) recipients: Vec<I>,
+    pub(crate) sent: usize,
+    /// Whether to send all notices again at the end, because a member ignores the notice of a sender it does not know yet.
+    pub(crate) repeat: bool,
+    /// Whether a `Feed` may still add recipients. Only one does, which bounds them.
+    pub(crate) accepts_feed: bool,
+}
+
+impl<I> LeaveNotices<I> {
+    pub(crate) const fn none() -> Self {
+        Self {
+            recipients: Vec::new(),
+            sent: 0,
+            repeat: false,
+            accepts_feed: false,
+        }
+    }
+
+    pub(crate) const fn are_pending(&self) -> bool {
+        self.sent < self.recipients.len()
+    }
+}
