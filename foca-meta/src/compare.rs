@@ -54,7 +54,9 @@ impl<I: Identity> Meta<I> {
         self.lonely = 0;
         self.tell_soon(now, foca);
         self.stats.comparisons += 1;
-        self.letters.push(&Peer::unasked(id), Line::Sum);
+        let peer = Peer::unasked(id);
+        self.letters.push(&peer, Line::Sum);
+        self.request_clock(&peer);
         if core::mem::take(&mut self.lacked) * LACKED_PARTS > self.store.shown() {
             self.vain = 0;
         }
@@ -71,11 +73,19 @@ impl<I: Identity> Meta<I> {
     }
 
     /// Shows the sender what we have where its sums are not ours.
-    pub(crate) fn compare_sums(&mut self, from: &Peer<I>, range: Range, sums: &[u32]) {
+    pub(crate) fn compare_sums(
+        &mut self,
+        now: Instant,
+        from: &Peer<I>,
+        range: Range,
+        sums: &[u32],
+    ) {
         for (number, sum) in sums.iter().enumerate() {
             let part = range.part(number, sums.len());
             if self.store.sum(part) != *sum {
                 self.letters.push(from, Line::Show(part));
+            } else if part == Range::ALL {
+                self.note_equal_store(now);
             }
         }
     }

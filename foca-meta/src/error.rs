@@ -26,7 +26,7 @@ pub enum EventError {
     TooLong,
     /// So many earlier events of this node are still being spread: [`EVENTS_UNTOLD_MAX`](crate::EVENTS_UNTOLD_MAX).
     TooMany,
-    /// This node has left, or was declared down for good.
+    /// This node is leaving, has left, or was declared down for good.
     Stopped,
     /// Its type cannot be encoded: see the documentation of `postcard`.
     Encoding,
@@ -137,6 +137,34 @@ impl fmt::Debug for AskError {
     }
 }
 
+/// Events or metadata of a leaving node that may not have reached every member.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct FlushError {
+    /// The number of events in the flush.
+    pub events: usize,
+    /// Whether the flush included this node's metadata.
+    pub metadata: bool,
+    /// Active peers that did not acknowledge all of it. Zero if no peer was reachable.
+    pub peers: usize,
+}
+
+impl fmt::Display for FlushError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("could not flush ")?;
+        match (self.events, self.metadata) {
+            (0, _) => f.write_str("metadata")?,
+            (events, false) => write!(f, "{events} event(s)")?,
+            (events, true) => write!(f, "{events} event(s) and metadata")?,
+        }
+        match self.peers {
+            0 => f.write_str(": no peer is reachable"),
+            peers => write!(f, ": no acknowledgement from {peers} peer(s)"),
+        }
+    }
+}
+
+impl core::error::Error for FlushError {}
 impl core::error::Error for MetaError {}
 impl core::error::Error for AskError {}
 impl core::error::Error for EventError {}

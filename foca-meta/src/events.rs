@@ -47,6 +47,9 @@ pub(crate) struct Events<I> {
     forgotten: Place,
     /// Own events that wait for the clock of another member.
     pub(crate) drafts: VecDeque<Arc<[u8]>>,
+    /// Own events that were sent before we knew any peer, and when. They were delivered here, and get their time for
+    /// the peers once the clock is set.
+    pub(crate) backlog: VecDeque<(Instant, Arc<[u8]>)>,
     /// Events that wait for earlier ones, and until when.
     arriving: BTreeMap<Place, (Instant, UserEvent<I>)>,
     delivered: Place,
@@ -65,6 +68,7 @@ impl<I> Events<I> {
             known: BTreeSet::new(),
             forgotten: (0, 0),
             drafts: VecDeque::new(),
+            backlog: VecDeque::new(),
             arriving: BTreeMap::new(),
             delivered: (0, 0),
             late: 0,
@@ -103,6 +107,20 @@ impl<I> Events<I> {
     /// Whether an event can have this time.
     pub(crate) const fn is_credible(&self, time: u32) -> bool {
         self.ahead(time) <= JUMP_MAX
+    }
+
+    /// Own events that no peer can fetch yet.
+    pub(crate) fn unpublished(&self) -> usize {
+        self.drafts.len() + self.backlog.len()
+    }
+
+    /// Adds an event to the backlog, which advances the clock as any event does.
+    pub(crate) fn defer(&mut self, sent: Instant, bytes: Arc<[u8]>) {
+        self.clock += 1;
+        self.backlog.push_back((sent, bytes));
+        if self.backlog.len() > EVENTS_MAX {
+            self.backlog.pop_front();
+        }
     }
 
     pub(crate) fn len(&self) -> usize {

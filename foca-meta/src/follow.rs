@@ -71,6 +71,7 @@ impl<I: Identity> Meta<I> {
         let (_, before) = core::mem::replace(&mut self.me, (foca.identity().clone(), name));
         let published = self.store.remove(before).map(|item| item.bytes);
         self.store.remove(name);
+        self.own_items.remove(&before);
         self.own.draft = self.own.draft.take().or(published);
         self.own.hasten();
         self.changes.insert(self.me.0.addr().clone());

@@ -15,6 +15,8 @@ pub(crate) enum Line {
     Sum,
     /// What there is in this range: sums of its parts, or the versions in it.
     Show(Range),
+    /// A request to list what the peer holds at the position of this item. It always gets a response.
+    Check(Name),
     /// We have learnt this.
     Tell(Name),
     /// We have this.

@@ -11,6 +11,7 @@ mod asked;
 mod compare;
 mod error;
 mod events;
+mod flush;
 mod follow;
 #[cfg(test)]
 mod golden;
@@ -20,6 +21,7 @@ mod letters;
 mod meta;
 mod own;
 mod page;
+mod publish;
 mod pulls;
 mod questions;
 mod receive;
@@ -32,7 +34,7 @@ mod talk;
 mod tell;
 mod wire;
 
-pub use error::{AskError, EventError, MetaError};
+pub use error::{AskError, EventError, FlushError, MetaError};
 pub use events::UserEvent;
 pub use heard::UserQuestion;
 pub use meta::Meta;

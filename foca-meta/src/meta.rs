@@ -9,6 +9,7 @@ use foca_core::{Broadcasts, Codec, Event, Foca, Identity, Instant, Status};
 use crate::asked::Asked;
 use crate::error::{EventError, MetaError};
 use crate::events::{Events, UserEvent};
+use crate::flush::{Flush, OwnItems};
 use crate::hashes::{Hashes, Name};
 use crate::heard::Heard;
 use crate::letters::{Letters, Peer};
@@ -34,6 +35,7 @@ use foca_base::token_bucket::TokenBucket;
 /// 5. After a suspension of the machine, call [`handle_suspension`](Self::handle_suspension).
 /// 6. [`poll_change`](Self::poll_change) and [`poll_user_event`](Self::poll_user_event) tell what is new, and so do
 ///    [`poll_question`](Self::poll_question) and [`poll_answer`](Self::poll_answer).
+/// 7. Before [`Foca::leave`], call [`start_flush`](Self::start_flush), or recent events may be lost.
 pub struct Meta<I: Identity> {
     pub(crate) settings: MetaSettings,
     pub(crate) started: Instant,
@@ -44,6 +46,9 @@ pub struct Meta<I: Identity> {
     /// Who we were last, and the name of our metadata.
     pub(crate) me: (I, Name),
     pub(crate) own: Own,
+    pub(crate) own_items: OwnItems,
+    pub(crate) flush: Option<Flush<I>>,
+    pub(crate) expects_peers: bool,
     pub(crate) store: Store<I>,
     /// What is told in the next rounds.
     pub(crate) news: VecDeque<Name>,
@@ -85,6 +90,9 @@ impl<I: Identity> Meta<I> {
             hashes,
             me: (me, name),
             own: Own::new(),
+            own_items: OwnItems::new(),
+            flush: None,
+            expects_peers: false,
             store: Store::new(),
             news: VecDeque::new(),
             tell_at: Instant::MAX,
@@ -163,7 +171,7 @@ impl<I: Identity> Meta<I> {
         foca: &Foca<I, C, B>,
     ) -> Result<(), EventError> {
         self.follow_identity(now, foca);
-        if matches!(foca.status(), Status::Left | Status::Defunct) {
+        if matches!(foca.status(), Status::Left | Status::Defunct) || self.flush.is_some() {
             return Err(EventError::Stopped);
         }
         if bytes.len() > EVENT_BYTES_MAX || !fits(bytes.len(), &[&self.me.0; 3], foca) {
@@ -176,6 +184,10 @@ impl<I: Identity> Meta<I> {
         }
         self.events.drafts.push_back(bytes.into());
         self.publish_events(now, foca);
+        if !self.events.drafts.is_empty() {
+            // The next anti-entropy round fetches the clock.
+            self.compare_soon(now);
+        }
         Ok(())
     }
 
@@ -193,6 +205,9 @@ impl<I: Identity> Meta<I> {
             | Event::MemberLeft(id)
             | Event::Renamed { to: id, .. } => {
                 self.asked.hasten(now, id.addr());
+                if let Some(flush) = &mut self.flush {
+                    flush.release(now, id.addr());
+                }
                 self.follow(now, id.addr(), foca);
             }
             Event::Joined => {
@@ -240,6 +255,9 @@ impl<I: Identity> Meta<I> {
             self.vain = 0;
             self.compare_soon(now);
         }
+        if self.flush.as_ref().is_some_and(|flush| flush.due <= now) {
+            self.continue_flush(now, foca);
+        }
         self.ask_due(now, foca);
         self.pull(now, foca);
     }
@@ -254,6 +272,7 @@ impl<I: Identity> Meta<I> {
             self.pulls.due(),
             self.events.due(),
             self.asked.due(),
+            self.flush.as_ref().map_or(Instant::MAX, |flush| flush.due),
             own,
         ];
         next.into_iter().min().filter(|next| *next != Instant::MAX)

@@ -21,6 +21,8 @@ pub(crate) struct Own {
     pub(crate) version: u32,
     /// What waits to become the next version.
     pub(crate) draft: Option<Arc<[u8]>>,
+    /// Whether the draft is held back during a flush.
+    pub(crate) is_frozen: bool,
     /// When the last version began to spread.
     changed_at: Instant,
     /// What changes of all members have cost since then.
@@ -34,6 +36,7 @@ impl Own {
         Self {
             version: 0,
             draft: None,
+            is_frozen: false,
             changed_at: Instant::ZERO,
             spent: 0,
             share: 100,
@@ -48,11 +51,12 @@ impl Own {
     /// The next version does not have to wait.
     pub(crate) const fn hasten(&mut self) {
         (self.changed_at, self.spent) = (Instant::ZERO, 0);
+        self.is_frozen = false;
     }
 
     /// When the draft may spread: once all changes since our last one have had their time.
     pub(crate) fn due(&self, bytes_per_second: NonZeroU32) -> Instant {
-        let Some(draft) = &self.draft else {
+        let Some(draft) = self.draft.as_ref().filter(|_| !self.is_frozen) else {
             return Instant::MAX;
         };
         if self.version == 0 {

@@ -7,7 +7,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::asked::Asked;
 use crate::events::age_at;
-use crate::hashes::Name;
+use crate::hashes::{Name, position};
 use crate::heard::Heard;
 use crate::letters::Line;
 use crate::store::Store;
@@ -80,6 +80,7 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
                 let sum = self.store.sum(Range::ALL);
                 writer.whole(|it| write_sums(it, Range::ALL, &[sum]))
             }
+            Line::Check(name) => writer.whole(|writer| write_check(writer, name)),
             Line::Show(range) => return self.show(range, is_first, writer),
             Line::Tell(name) | Line::Have(name) => {
                 let Some(item) = self.store.get(name) else {
@@ -189,6 +190,13 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
             })
         }
     }
+}
+
+/// Writes a sum for the position of `name` that is wrong on purpose, so that the peer lists what it holds there.
+fn write_check(writer: &mut Writer<'_>, name: Name) -> Option<()> {
+    // An empty position has the sum 0.
+    const WRONG_SUM: u32 = 1;
+    write_sums(writer, Range::of_prefix(position(name), 32)?, &[WRONG_SUM])
 }
 
 /// Whether a datagram has room for so many bytes, with these identities in its headers.

@@ -58,11 +58,11 @@ impl<I: Identity> Meta<I> {
         foca: &mut Foca<I, C, B>,
     ) {
         match entry {
-            Entry::Sums { range, sums } => self.compare_sums(from, range, &sums),
+            Entry::Sums { range, sums } => self.compare_sums(now, from, range, &sums),
             // See `complete`.
             Entry::Whole(_) => {}
-            Entry::News(version) => self.hear(from, version, true),
-            Entry::Have(version) => self.hear(from, version, false),
+            Entry::News(version) => self.hear(now, from, version, true),
+            Entry::Have(version) => self.hear(now, from, version, false),
             Entry::Want { name, offset } => {
                 self.letters.push(from, Line::send(name, offset));
             }
@@ -81,7 +81,8 @@ impl<I: Identity> Meta<I> {
     }
 
     /// The sender has this version of an item.
-    fn hear(&mut self, from: &Peer<I>, version: Version, is_news: bool) {
+    fn hear(&mut self, now: Instant, from: &Peer<I>, version: Version, is_news: bool) {
+        self.note_holder(now, &from.id, version);
         let name = version.name;
         if name == self.me.1 {
             return self.hear_of_us(version);
@@ -125,6 +126,7 @@ impl<I: Identity> Meta<I> {
             self.own.version = version.version;
             let bytes = item.bytes.clone();
             self.own.draft.get_or_insert(bytes);
+            self.own.is_frozen = false;
         }
     }
 }

@@ -84,11 +84,7 @@ impl<I: Identity> Meta<I> {
         if !self.events.is_credible(time) || self.store.any(name).is_some() {
             return;
         }
-        let (is_new, forgotten) = self.events.remember(time, name);
-        if let Some(forgotten) = forgotten {
-            self.store.remove(forgotten);
-        }
-        if !is_new {
+        if !self.remember_event(time, name) {
             self.stats.events_missed += 1;
             return;
         }
@@ -100,9 +96,7 @@ impl<I: Identity> Meta<I> {
                 time,
                 bytes: Arc::clone(&bytes),
             };
-            self.events
-                .arrive(name, now + self.settings.events_wait, event);
-            self.events.handle_timeout(now);
+            self.deliver_event(now, name, event);
         }
         let mut item = self.item(name, from, time, bytes, Some((age, since)));
         if self.is_alone(foca) {
@@ -110,6 +104,23 @@ impl<I: Identity> Meta<I> {
         }
         self.store.insert(name, item);
         self.show(now, name, foca);
+    }
+
+    /// Adds an event to the latest ones and evicts the oldest. Returns `false` if it is too old itself.
+    pub(crate) fn remember_event(&mut self, time: u32, name: Name) -> bool {
+        let (is_new, evicted) = self.events.remember(time, name);
+        if let Some(evicted) = evicted {
+            self.store.remove(evicted);
+            self.own_items.remove(&evicted);
+        }
+        is_new
+    }
+
+    /// Queues an event for the application.
+    pub(crate) fn deliver_event(&mut self, now: Instant, name: Name, event: UserEvent<I>) {
+        let due = now + self.settings.events_wait;
+        self.events.arrive(name, due, event);
+        self.events.handle_timeout(now);
     }
 
     /// Whether an item can have so many bytes. Metadata of members that are gone makes room.

@@ -40,22 +40,8 @@ impl<I: Identity> Meta<I> {
             let (id, name) = self.me.clone();
             let item = self.item(name, id, self.own.version, bytes, None);
             self.store.insert(name, item);
+            self.own_items.insert(name, None);
             self.show(now, name, foca);
-        }
-    }
-
-    /// Gives our events a time. That has to wait for the clock of another member, unless nobody takes part.
-    pub(crate) fn publish_events<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        foca: &Foca<I, C, B>,
-    ) {
-        if !self.events.is_set && !self.is_alone(foca) {
-            return;
-        }
-        while let Some(bytes) = self.events.drafts.pop_front() {
-            let time = self.events.clock().wrapping_add(1);
-            self.take_event(now, self.me.0.clone(), time, 0, bytes, foca);
         }
     }
 

@@ -228,3 +228,25 @@ fn events_that_cannot_be_sent_are_refused() {
     let refused = meta.send_event(Instant::ZERO, &[0; 150], &host.foca);
     assert_eq!(refused, Err(EventError::TooLong));
 }
+
+/// Rule: EVENT-4
+#[test]
+fn event_sent_before_joining_is_not_too_old() {
+    let mut network = cluster(3, 10);
+    for round in 0..600_u32 {
+        assert_eq!(send(&mut network, 0, &round.to_be_bytes()), Ok(()));
+        network.run_for(millis(20));
+    }
+    network.run_for(seconds(2));
+    forget(&mut network);
+    let now = network.now();
+    join(&mut network, Host::new(3, 1, now), 0);
+    assert_eq!(send(&mut network, 3, b"early"), Ok(()));
+    network.run_for(seconds(2));
+    for n in 0..4 {
+        let early = received(&network, n)
+            .into_iter()
+            .filter(|event| event == b"early");
+        assert_eq!(early.count(), 1, "{n}");
+    }
+}

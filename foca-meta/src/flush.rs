@@ -1,0 +1,286 @@
+//! Delivery of our own events and metadata before a graceful leave.
+//!
+//! Every peer has to acknowledge every recent item. A quorum would not do, because the peers in it may be leaving too and
+//! would then relay nothing.
+//!
+//! The acknowledgement is ordinary anti-entropy, so released versions send it as well: [`Line::Check`] makes a peer list
+//! what it holds at the position of an item.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, State, Status};
+
+use crate::error::FlushError;
+use crate::hashes::{Name, is_event};
+use crate::letters::{Line, Peer};
+use crate::meta::Meta;
+use crate::wire::Version;
+
+/// Requests are paced, so that the responses fit into the receive buffer.
+const DATAGRAMS_PER_BATCH: usize = 64;
+const BATCH_INTERVAL: Duration = Duration::from_millis(5);
+
+/// A conservative estimate of the items that one datagram checks.
+const ITEMS_PER_DATAGRAM: usize = 32;
+
+/// Retransmissions within one `probe_rtt`.
+const RETRIES_PER_RTT: u32 = 10;
+
+/// Probe periods after which an item that some peer holds is left to gossip and anti-entropy. Metadata settles sooner,
+/// because it is hidden after the leave anyway.
+const EVENT_SETTLE_PERIODS: u32 = 30;
+const VALUE_SETTLE_PERIODS: u32 = 2;
+
+/// Our own items in the store, and when a peer was first seen to hold each.
+pub(crate) type OwnItems = BTreeMap<Name, Option<Instant>>;
+
+/// A flush in progress.
+pub(crate) struct Flush<I: Identity> {
+    deadline: Instant,
+    /// [`Instant::MAX`] once it has succeeded or timed out.
+    pub(crate) due: Instant,
+    /// The digests that each peer has acknowledged, by address and generation.
+    acks: BTreeMap<(I::Addr, u64), BTreeSet<u32>>,
+    /// Peers that lacked an item when this pass began, and still do.
+    waiting: BTreeSet<I::Addr>,
+    /// Peers that this pass has yet to contact.
+    queue: Vec<I>,
+}
+
+impl<I: Identity> Flush<I> {
+    /// A peer has acknowledged everything or has departed. After the last one there is no need to wait for the timer.
+    pub(crate) fn release(&mut self, now: Instant, addr: &I::Addr) {
+        if self.waiting.remove(addr) && self.waiting.is_empty() && self.due != Instant::MAX {
+            self.queue.clear();
+            self.due = now;
+        }
+    }
+}
+
+/// Flushing before a graceful leave.
+impl<I: Identity> Meta<I> {
+    /// Starts to deliver this node's recent events and metadata to every active member, until `deadline` at the latest.
+    ///
+    /// Drive the node while [`is_flushing`](Self::is_flushing), then call [`finish_flush`](Self::finish_flush) and
+    /// [`Foca::leave`]. Until then new events are refused and new metadata is held back. A second call can only bring the
+    /// deadline forward.
+    ///
+    /// A node that knows no active member keeps its events until the deadline if it holds members down, or if
+    /// [`expect_peers`](Self::expect_peers) was called.
+    pub fn start_flush<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        deadline: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        if let Some(flush) = &mut self.flush {
+            flush.deadline = flush.deadline.min(deadline);
+            if flush.due != Instant::MAX {
+                flush.due = flush.due.min(deadline);
+            }
+            return;
+        }
+        self.follow_identity(now, foca);
+        self.own.hasten();
+        self.publish_own(now, foca);
+        self.publish_events(now, foca);
+        let period = foca.config().probe_period;
+        self.own_items.retain(|name, seen| {
+            let periods = match is_event(*name) {
+                true => EVENT_SETTLE_PERIODS,
+                false => VALUE_SETTLE_PERIODS,
+            };
+            seen.is_none_or(|seen| now < seen + period.saturating_mul(periods))
+        });
+        self.flush = Some(Flush {
+            deadline,
+            due: now,
+            acks: BTreeMap::new(),
+            waiting: BTreeSet::new(),
+            queue: Vec::new(),
+        });
+        self.continue_flush(now, foca);
+    }
+
+    /// Declares that this node is meant to join a cluster, so a flush of events fails if it never meets a peer.
+    pub const fn expect_peers(&mut self) {
+        self.expects_peers = true;
+    }
+
+    /// Whether a flush has started and has neither succeeded nor timed out.
+    #[must_use]
+    pub fn is_flushing(&self) -> bool {
+        self.flush
+            .as_ref()
+            .is_some_and(|flush| flush.due != Instant::MAX)
+    }
+
+    /// Ends the flush, finished or not, and accepts events and metadata again.
+    ///
+    /// # Errors
+    ///
+    /// If an event or the metadata may not have reached every member.
+    pub fn finish_flush<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        foca: &Foca<I, C, B>,
+    ) -> Result<(), FlushError> {
+        if self.flush.is_none() {
+            return Ok(());
+        }
+        let (peers, is_stranded) = (self.lagging_peers(foca).len(), self.is_stranded(foca));
+        self.flush = None;
+        self.own.is_frozen = false;
+        if peers == 0 && !is_stranded {
+            return Ok(());
+        }
+        Err(FlushError {
+            events: self.unflushed_events(),
+            metadata: self.own_items.contains_key(&self.me.1),
+            peers,
+        })
+    }
+
+    /// Contacts the next batch of peers, or ends the flush.
+    pub(crate) fn continue_flush<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        // Otherwise a value that changes all the time would never be flushed.
+        self.own.is_frozen = true;
+        let starts_pass = self
+            .flush
+            .as_ref()
+            .is_some_and(|flush| flush.queue.is_empty());
+        let lagging = starts_pass.then(|| self.lagging_peers(foca));
+        let is_done = lagging.as_ref().is_some_and(Vec::is_empty)
+            && !self.is_stranded(foca)
+            && !self.may_miss_peers(foca);
+        let Some(flush) = &mut self.flush else {
+            return;
+        };
+        let has_stopped = matches!(foca.status(), Status::Left | Status::Defunct);
+        if is_done || has_stopped || now >= flush.deadline {
+            flush.due = Instant::MAX;
+            return;
+        }
+        if let Some(lagging) = lagging {
+            flush.waiting = lagging.iter().map(|id| id.addr().clone()).collect();
+            flush.queue = lagging;
+        }
+        let datagrams_per_peer = 1 + self.own_items.len() / ITEMS_PER_DATAGRAM;
+        let batch = DATAGRAMS_PER_BATCH.div_ceil(datagrams_per_peer);
+        let batch = flush
+            .queue
+            .split_off(flush.queue.len().saturating_sub(batch));
+        let pause = match flush.queue.is_empty() {
+            true => BATCH_INTERVAL.max(foca.config().probe_rtt / RETRIES_PER_RTT),
+            false => BATCH_INTERVAL,
+        };
+        flush.due = flush.deadline.min(now + pause);
+        for id in batch {
+            self.request_acks(now, id, foca);
+        }
+    }
+
+    /// Offers a peer the items that it has not acknowledged, and asks whether it has them.
+    fn request_acks<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        id: I,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        match foca.is_extended(&id) {
+            Some(true) => {}
+            Some(false) => return,
+            None => return foca.greet(now, &id),
+        }
+        let missing: Vec<Name> = self.unacknowledged(&id).collect();
+        let to = Peer::unasked(id);
+        for name in missing {
+            self.letters.push(&to, Line::Tell(name));
+            self.letters.push(&to, Line::Check(name));
+        }
+        self.request_clock(&to);
+    }
+
+    /// A peer has shown that it holds this version of an item.
+    pub(crate) fn note_holder(&mut self, now: Instant, from: &I, version: Version) {
+        let Some(seen) = self.own_items.get_mut(&version.name) else {
+            return;
+        };
+        let item = self.store.any(version.name);
+        if item.is_none_or(|item| item.digest != version.digest) {
+            return;
+        }
+        seen.get_or_insert(now);
+        let Some(flush) = &mut self.flush else {
+            return;
+        };
+        let peer = (from.addr().clone(), from.generation());
+        flush.acks.entry(peer).or_default().insert(version.digest);
+        if !self.lags(from)
+            && let Some(flush) = &mut self.flush
+        {
+            flush.release(now, from.addr());
+        }
+    }
+
+    /// A peer has shown that it holds everything that we hold.
+    pub(crate) fn note_equal_store(&mut self, now: Instant) {
+        for seen in self.own_items.values_mut() {
+            seen.get_or_insert(now);
+        }
+    }
+
+    fn unacknowledged(&self, id: &I) -> impl Iterator<Item = Name> {
+        let peer = (id.addr().clone(), id.generation());
+        let acks = self.flush.as_ref().and_then(|flush| flush.acks.get(&peer));
+        self.own_items.keys().copied().filter(move |name| {
+            self.store
+                .any(*name)
+                .is_some_and(|item| acks.is_none_or(|acks| !acks.contains(&item.digest)))
+        })
+    }
+
+    fn lags(&self, id: &I) -> bool {
+        self.events.unpublished() > 0 || self.unacknowledged(id).next().is_some()
+    }
+
+    fn lagging_peers<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> Vec<I> {
+        peers(foca).filter(|id| self.lags(id)).cloned().collect()
+    }
+
+    fn unflushed_events(&self) -> usize {
+        let published = self.own_items.keys().filter(|name| is_event(**name));
+        published.count() + self.events.unpublished()
+    }
+
+    /// Whether there are events and no peer to take them, although the cluster may have other members.
+    fn is_stranded<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
+        if self.unflushed_events() == 0 || peers(foca).next().is_some() {
+            return false;
+        }
+        let never_joined = self.expects_peers && foca.all_members().next().is_none();
+        never_joined || foca.all_members().any(|member| member.state == State::Down)
+    }
+
+    /// Whether we joined so recently that events could miss members that we have not heard of yet.
+    fn may_miss_peers<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
+        self.unflushed_events() > 0
+            && foca.status() == Status::Joined
+            && foca.pace().reconciliation.is_some()
+            && foca.stats().comparisons_equal == 0
+    }
+}
+
+/// Active members that support this layer or have not shown yet whether they do.
+fn peers<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+    foca: &Foca<I, C, B>,
+) -> impl Iterator<Item = &I> {
+    foca.members()
+        .map(|member| &member.id)
+        .filter(|id| foca.is_extended(id) != Some(false))
+}
