@@ -13,6 +13,7 @@ use foca_core::{
 };
 
 use crate::events::EventQueue;
+use crate::leave::{FLUSH_PERIODS, LeaveError};
 use crate::run::shared::{Phase, Shared};
 use crate::{DriverStats, Events, NodeId, Peer, Secret, SecretError};
 
@@ -61,10 +62,16 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// has been sent. The driver goes on, and [`set_identity`](Self::set_identity) returns to the
     /// cluster. Use only [`shut_down`](Self::shut_down) to end a program.
     ///
+    /// Recent events and metadata are flushed first, for at most two probe periods: see
+    /// [`leave_gracefully`](Self::leave_gracefully).
+    ///
     /// Nobody accepts a goodbye from a member that was declared down for good: [`left`](Self::left)
     /// returns at once then, and there is no event.
     pub fn leave(&self) {
-        self.0.command(|state, now| state.leave(now));
+        self.0.command(|state, now| {
+            let period = state.node.config().probe_period;
+            state.leave(now, now + period.saturating_mul(FLUSH_PERIODS));
+        });
     }
 
     /// Waits until the socket has taken the goodbye of [`leave`](Self::leave), or the driver has
@@ -142,7 +149,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// If the node cannot adopt that identity.
     pub fn set_identity(&self, next: I) -> Result<(), IdentityError> {
         self.0.command(|state, now| {
-            state.set_identity(now, next)?;
+            state.rejoin(now, next)?;
             if state.phase == Phase::Running {
                 self.0.goodbye.with(|is_over| *is_over = false);
             }
@@ -156,24 +163,39 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.0.command(|state, _| state.stop());
     }
 
-    /// Leaves the cluster and ends the driver, within this time if the driver is polled. The port
-    /// is free afterwards.
+    /// Flushes recent events and metadata, leaves the cluster and ends the driver, all within
+    /// `timeout` if the driver is polled. The port is free afterwards.
     ///
-    /// Returns whether a member can have received the goodbye: it was sent to at least one, or
-    /// there was none. Otherwise the others will report a crash.
+    /// The flush waits until every active peer has acknowledged them, for at most two thirds of
+    /// `timeout`. It takes no time if there are none. New events are refused from the first poll on.
     ///
     /// Nothing happens before the first poll. After it, the member shuts down even if this future
     /// is dropped.
+    ///
+    /// # Errors
+    ///
+    /// See [`LeaveError`]. A failed flush is also logged as a warning.
+    pub async fn leave_gracefully(&self, timeout: Duration) -> Result<(), LeaveError> {
+        let was_sent = self.shut_down(timeout).await;
+        match self.0.lock().flush_error {
+            Some(error) => Err(LeaveError::Unflushed(error)),
+            None if was_sent => Ok(()),
+            None => Err(LeaveError::NotSent),
+        }
+    }
+
+    /// As [`leave_gracefully`](Self::leave_gracefully), but a failed flush is only logged.
+    ///
+    /// Returns whether a member can have received the leave: it was sent to at least one, or there
+    /// was none. Otherwise the others will report a crash.
     pub async fn shut_down(&self, within: Duration) -> bool {
-        let others = self.0.command(|state, now| {
+        self.0.command(|state, now| {
             let is_sent = self.0.goodbye.with(|is_over| *is_over);
-            let others = state.node.members().len();
-            state.shut_down(now, now + within, is_sent);
-            others
+            state.shut_down(now, within, is_sent);
         });
         let events = self.0.events.watch();
         poll_fn(|cx| events.poll(cx, |queue| queue.poll_end())).await;
-        others == 0 || self.told_goodbye() > 0
+        self.members_count() == 0 || self.told_goodbye() > 0
     }
 
     /// Waits for the next event; `None` when the driver has ended and all events were read.
@@ -203,10 +225,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.0.lock().node.identity().clone()
     }
 
-    /// Whether this node takes part in the cluster.
+    /// Whether this node takes part in the cluster. It is `Left` from the start of a graceful leave.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.0.lock().node.status()
+        let state = self.0.lock();
+        match state.is_flushing {
+            true => Status::Left,
+            false => state.node.status(),
+        }
     }
 
     /// The protocol configuration.

@@ -11,6 +11,7 @@ mod events;
 mod handle;
 mod join;
 mod liveness;
+mod leave;
 mod meta;
 mod node;
 mod node_id;
@@ -43,15 +44,16 @@ pub use foca_core::{
 };
 pub use foca_meta::{
     ANSWER_BYTES_MAX, ASKED_MAX, AskError, EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_UNTOLD_MAX,
-    EventError, MetaError, MetaSettings, MetaStats, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX,
-    QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX, UserEvent, UserQuestion,
-    VALUE_BYTES_MAX,
+    EventError, FlushError, MetaError, MetaSettings, MetaStats, QUESTION_BYTES_MAX,
+    QUESTION_NAME_BYTES_MAX, QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX, UserEvent,
+    UserQuestion, VALUE_BYTES_MAX,
 };
 pub use handle::Handle;
 pub use join::advertised::{AdvertisedError, advertised};
 pub use join::lookup::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
 pub use join::seed::{Seed, SeedError};
 pub use join::seeds::SEEDS_PER_ROUND_MAX;
+pub use leave::LeaveError;
 pub use meta::named_event::{AnyEvent, NamedEvent};
 pub use meta::questions::{Question, Questions};
 pub use meta::user_events::{Received, UserEvents};

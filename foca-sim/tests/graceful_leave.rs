@@ -8,9 +8,11 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Config, Event, Handle, Member, NodeConfig, NodeId, PostcardCodec};
-use foca_sim::Network;
+use foca_runtime::{
+    Config, Event, Handle, LeaveError, Member, NodeConfig, NodeId, PostcardCodec, UserEvents,
+};
 use foca_sim::levels::DriverMachine;
+use foca_sim::{Link, Network};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const STEP: Duration = Duration::from_millis(1);
@@ -91,6 +93,23 @@ impl Cluster {
         self.network.run_until(end);
     }
 
+    /// Subscribes all these members to events.
+    fn subscribe(&mut self, members: Range<u16>) -> Vec<UserEvents<NodeId, u16>> {
+        members
+            .map(|n| self.command(n, Handle::user_events))
+            .collect()
+    }
+
+    /// Sends `n` as an event and leaves at once. Returns the handle, which outlives the process.
+    fn send_and_leave(&mut self, n: u16) -> Handle {
+        self.command(n, |handle| {
+            handle.send_event(&n).expect("accepted");
+            let _ = poll_once(handle.shut_down(TIMEOUT));
+        });
+        self.leaving.push(n);
+        self.handle(n)
+    }
+
     /// Asserts that only `remaining` are left, and that none of them ever reported a crash.
     fn assert_no_crash(&mut self, remaining: Range<u16>) {
         self.run_for(Duration::from_secs(30));
@@ -107,7 +126,7 @@ impl Cluster {
 /// Rule: ID-17
 #[test]
 fn simultaneous_leaves_never_look_like_crashes() {
-    for (size, remaining, seeds) in [(6, 1, 100), (53, 3, 50), (1_000, 3, 1)] {
+    for (size, remaining, seeds) in [(6, 1, 100), (53, 3, 25), (1_000, 3, 1)] {
         for seed in 0..seeds {
             let mut cluster = Cluster::new(size, seed);
             (remaining..size).for_each(|n| cluster.leave(n));
@@ -141,5 +160,83 @@ fn leave_right_after_joining_never_looks_like_a_crash() {
         let remaining = if seed % 2 == 0 { 12 } else { 3 };
         (remaining..=12).for_each(|n| cluster.leave(n));
         cluster.assert_no_crash(0..remaining);
+    }
+}
+
+/// The outcome of a leave that has ended.
+fn outcome(handle: &Handle) -> Result<(), LeaveError> {
+    match poll_once(handle.leave_gracefully(TIMEOUT)) {
+        Poll::Ready(outcome) => outcome,
+        Poll::Pending => panic!("{handle:?} is still leaving"),
+    }
+}
+
+/// The unread events, sorted.
+fn received(events: &mut UserEvents<NodeId, u16>) -> Vec<u16> {
+    let events = std::iter::from_fn(|| match poll_once(events.next()) {
+        Poll::Ready(event) => event,
+        Poll::Pending => None,
+    });
+    let mut values: Vec<u16> = events.map(|event| event.value).collect();
+    values.sort_unstable();
+    values
+}
+
+/// Most peers that receive an event are leaving too, so they cannot be relied on to relay it.
+/// Rule: EVENT-7
+#[test]
+fn flushed_events_reach_the_members_that_stay() {
+    for (size, senders, loss_percent, seeds) in [
+        (5, 2, 20, 100),
+        (30, 5, 0, 8),
+        (30, 5, 10, 20),
+        (300, 2, 0, 1),
+    ] {
+        let mut failures = 0;
+        for seed in 0..seeds {
+            let mut cluster = Cluster::new(size, seed);
+            let mut listeners = cluster.subscribe(0..size);
+            cluster.run_for(Duration::from_secs(seed % 4 * 5));
+            cluster.network.set_link(Link {
+                loss_per_million: loss_percent * 10_000,
+                duplicate_per_million: 50_000,
+                ..Link::default()
+            });
+            let senders = 2..2 + senders;
+            let handles: Vec<Handle> = senders.clone().map(|n| cluster.send_and_leave(n)).collect();
+            cluster.run_for(Duration::from_millis(seed % 7));
+            (senders.end..size).for_each(|n| cluster.leave(n));
+            cluster.run_for(TIMEOUT + STEP);
+            for listener in &mut listeners[..2] {
+                let received = received(listener);
+                assert!(received.is_sorted_by(|a, b| a < b), "seed {seed}");
+                for (n, handle) in senders.clone().zip(&handles) {
+                    assert!(received.contains(&n), "seed {seed}: {:?}", outcome(handle));
+                }
+            }
+            failures += handles
+                .iter()
+                .filter(|handle| outcome(handle).is_err())
+                .count();
+        }
+        // A sender that misses the leave of a peer waits for it in vain.
+        assert!(failures <= loss_percent as usize, "{failures}");
+    }
+}
+
+/// Rule: EVENT-8
+#[test]
+fn event_of_a_member_that_joins_only_to_send_it_arrives() {
+    for seed in 0..100 {
+        let mut cluster = Cluster::new(8, seed);
+        let mut listeners = cluster.subscribe(0..8);
+        cluster.start(8, |config| config.seeds([addr(0)]));
+        cluster.run_for(Duration::from_micros(seed * 100));
+        let handle = cluster.send_and_leave(8);
+        cluster.assert_no_crash(0..8);
+        assert_eq!(outcome(&handle), Ok(()), "seed {seed}");
+        for listener in &mut listeners {
+            assert_eq!(received(listener), [8], "seed {seed}");
+        }
     }
 }

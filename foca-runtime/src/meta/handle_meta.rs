@@ -52,8 +52,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// once.
     ///
     /// Members that join later do not receive it. State that they need belongs in the
-    /// [metadata](Self::set_meta). Wait a second before you [shut down](Self::shut_down), or perhaps
-    /// nobody receives it.
+    /// [metadata](Self::set_meta). A [graceful leave](Self::leave_gracefully) delivers accepted events
+    /// first.
     ///
     /// # Errors
     ///

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Config, ConfigError, Foca, Instant};
-use foca_meta::{AskError, EventError, Meta, MetaError, MetaStats, UserEvent, UserQuestion};
+use foca_meta::{
+    AskError, EventError, FlushError, Meta, MetaError, MetaStats, UserEvent, UserQuestion,
+};
 use serde::Serialize;
 
 use crate::meta::tags::Own;
@@ -93,6 +95,27 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         meta.send_event(now, &event.bytes, foca)?;
         self.event_types.send(event);
         Ok(())
+    }
+
+    /// Starts to flush events and metadata before a leave: see [`Meta::start_flush`].
+    pub(crate) fn start_flush(&mut self, now: Instant, deadline: Instant) {
+        if let Some(meta) = &mut self.meta {
+            if self.joining.has_others() {
+                meta.expect_peers();
+            }
+            meta.start_flush(now, deadline, &mut self.foca);
+        }
+    }
+
+    pub(crate) fn is_flushing(&self) -> bool {
+        self.meta.as_ref().is_some_and(|meta| meta.is_flushing())
+    }
+
+    pub(crate) fn finish_flush(&mut self) -> Result<(), FlushError> {
+        match &mut self.meta {
+            Some(meta) => meta.finish_flush(&self.foca),
+            None => Ok(()),
+        }
     }
 
     /// Takes note that the machine was suspended for this time, if `now` leaves it out.

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
+use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
-use foca_meta::UserEvent;
+use foca_meta::{FlushError, UserEvent};
 
 use crate::election::stability::Stability;
 use crate::events::EventQueue;
+use crate::leave::flush_deadline;
 use crate::meta::asking::Asking;
 use crate::meta::user_events::EventLog;
 use crate::outage::Outage;
@@ -66,6 +68,10 @@ pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) readers: usize,
     /// Whether the node has finished the goodbye of its present identity.
     has_left: bool,
+    /// Whether the node leaves as soon as its flush ends.
+    pub(crate) is_flushing: bool,
+    /// Why the flush of the latest leave failed.
+    pub(crate) flush_error: Option<FlushError>,
 }
 
 /// Whether a driver still runs the node.
@@ -106,6 +112,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             asking: Asking::default(),
             readers: 0,
             has_left: false,
+            is_flushing: false,
+            flush_error: None,
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -172,6 +180,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     pub(crate) fn publish(&self) {
         let (happened, received, waiting, answered, is_asked) = {
             let mut state = self.lock();
+            state.leave_if_flushed();
             state.collect();
             let waiting = state.show();
             let received = std::mem::take(&mut state.received);
@@ -239,6 +248,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let driver = {
             let mut state = self.lock();
             state.phase = Phase::Ended;
+            state.finish_flush();
             // An answer that has come counts.
             state.collect();
             state.asking.end_all();
@@ -278,11 +288,58 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
     }
 
-    /// Starts to leave the cluster.
-    pub(crate) fn leave(&mut self, now: Instant) {
-        self.node.leave(now);
+    /// Starts a graceful leave: flushes events and metadata, until `flush_by` at the latest, and then leaves.
+    pub(crate) fn leave(&mut self, now: Instant, flush_by: Instant) {
+        if self.node.status() == Status::Left {
+            return;
+        }
+        let deadline = match self.phase {
+            Phase::Running => flush_by,
+            Phase::Stopping | Phase::Ended => now,
+        };
+        // The flush has to know of members that have departed.
+        self.collect();
+        self.node.start_flush(now, deadline);
+        self.is_flushing = true;
+        self.leave_if_flushed();
+    }
+
+    fn leave_if_flushed(&mut self) {
+        if !self.is_flushing || self.node.is_flushing() {
+            return;
+        }
+        self.finish_flush();
+        self.node.leave(self.now);
         // Nobody accepts a goodbye from a node that was declared down for good.
         self.has_left |= self.node.status() == Status::Defunct;
+        // The driver may be past the send step of its round.
+        (self.touched, self.has_news) = (true, true);
+    }
+
+    fn finish_flush(&mut self) {
+        if !std::mem::take(&mut self.is_flushing) {
+            return;
+        }
+        self.flush_error = self.node.finish_flush().err();
+        if let Some(error) = self.flush_error {
+            tracing::warn!("graceful leave is incomplete: {error}");
+        }
+    }
+
+    /// Returns to the cluster as `next`, also from a leave that is still flushing.
+    pub(crate) fn rejoin(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
+        let only_leaves = self.is_flushing && self.stop_by.is_none();
+        if self.is_flushing && next == *self.node.identity() {
+            // The core takes the present identity back only after a leave.
+            self.node.leave(now);
+        }
+        self.set_identity(now, next)?;
+        if only_leaves {
+            // The node stays, so gossip delivers whatever is left.
+            let _ = self.node.finish_flush();
+            self.is_flushing = false;
+        }
+        Ok(())
     }
 
     /// Ends the driver as soon as it runs.
@@ -293,9 +350,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
     }
 
-    /// Ends the driver after the goodbye, at the latest at `by`.
-    pub(crate) fn shut_down(&mut self, now: Instant, by: Instant, is_sent: bool) {
-        self.leave(now);
+    /// Ends the driver after a graceful leave, or after `timeout`.
+    pub(crate) fn shut_down(&mut self, now: Instant, timeout: Duration, is_sent: bool) {
+        let by = now + timeout;
+        self.leave(now, flush_deadline(now, timeout));
         // Concludes an earlier goodbye again, which ends the driver.
         self.has_left |= is_sent;
         self.stop_by = Some(self.stop_by.map_or(by, |earlier| earlier.min(by)));
@@ -311,8 +369,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         if self.phase == Phase::Running {
             self.told_goodbye.clear();
         }
-        if self.stop_by.is_some() {
-            self.leave(now);
+        if let Some(by) = self.stop_by {
+            self.leave(now, flush_deadline(now, by.duration_since(now)));
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ mod election;
 mod conflict;
 mod ending;
 mod events;
+mod flush;
 mod gone;
 mod goodbye;
 mod joining;
