@@ -4,7 +4,6 @@ use std::io;
 use std::time::Duration;
 
 use foca_runtime_tokio::{Event, Handle, MetaSettings, NodeConfig, NodeId, PostcardCodec, Status};
-use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::arguments::MemberOptions;
@@ -22,7 +21,7 @@ use crate::signals::Signals;
 use crate::state::{GONE_TIME, State};
 use crate::{Failure, RunOptions, tags};
 
-/// Maximum time for saying goodbye.
+/// Timeout of a graceful leave, including the flush of events and tags.
 pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// How long an event waits for earlier ones. Handlers get `deploy v2` before `deploy v3`, though each spreads by chance.
@@ -164,18 +163,16 @@ async fn attend(handle: &Handle, report: &mut Report) -> Result<(), Failure> {
     }
 }
 
-/// Says goodbye, for [`LEAVE_TIME_MAX`] at most.
+/// Flushes events and tags and leaves the cluster, within [`LEAVE_TIME_MAX`].
 async fn leave(handle: &Handle, signal: &str, signals: &mut Signals) -> Result<(), Failure> {
     info!("{signal}: leaving the cluster");
-    let others = handle.members_count();
-    handle.leave();
     tokio::select! {
-        () = handle.left() => {}
-        () = sleep(LEAVE_TIME_MAX) => {
-            info!("the goodbye was repeated for {LEAVE_TIME_MAX:?}, which has to do");
-        }
+        // The runtime logs a failed flush, and an unsent leave is logged below. Neither changes the exit code, because a
+        // service manager would take that for a crash.
+        _ = handle.leave_gracefully(LEAVE_TIME_MAX) => {}
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     }
+    let others = handle.members_count();
     match handle.told_goodbye() {
         _ if others == 0 => info!("nobody to say goodbye to"),
         0 => warn!("nobody was told goodbye: nothing could be sent to any of {others} members"),
@@ -193,7 +190,7 @@ mod tests {
     use super::*;
     use crate::arguments::LogFormat;
     use crate::member::started;
-    use tokio::time::timeout;
+    use tokio::time::{sleep, timeout};
 
     /// Time-out of each condition in the test.
     const PATIENCE: Duration = Duration::from_secs(20);

@@ -5,6 +5,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::control::{Site, said};
 use crate::process::{Agent, Killed, Lines, PATIENCE, command, directory, within};
 
 /// The longest goodbye, with reserve for a loaded machine.
@@ -42,6 +43,35 @@ fn ctrl_c_leaves_within_the_time_limit() {
     a.signal("TERM");
     let (code, log) = a.end(LEAVE_PATIENCE);
     assert_eq!(code, Some(0), "{log}");
+}
+
+#[test]
+fn sigterm_flushes_events_or_warns() {
+    let site = Site::new("flush");
+    let (stayer, at_stayer) = site.start("stayer", &[]);
+    let seed = ["-a", &stayer.addr.to_string()];
+    for (name, is_reachable) in [("first", true), ("second", false)] {
+        let (leaver, at_leaver) = site.start(name, &seed);
+        assert_eq!(said(&at_leaver, "wait 2 --timeout 20s").0, 0);
+        if !is_reachable {
+            stayer.signal("STOP");
+        }
+        assert_eq!(said(&at_leaver, "event deploy v2").0, 0);
+        leaver.signal("TERM");
+        let (code, log) = leaver.end(LEAVE_PATIENCE);
+        assert_eq!(code, Some(0), "{log}");
+        assert_eq!(
+            log.contains("could not flush 1 event"),
+            !is_reachable,
+            "{log}"
+        );
+        if is_reachable {
+            within(PATIENCE, "the event arrives", || {
+                let (_, history) = said(&at_stayer, "log --since 1h");
+                history.contains("deploy v2").then_some(())
+            });
+        }
+    }
 }
 
 #[test]
