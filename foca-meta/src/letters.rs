@@ -17,6 +17,8 @@ pub(crate) enum Line {
     Show(Range),
     /// A request to list what the peer holds at the position of this item. It always gets a response.
     Check(Name),
+    /// The same in a datagram of its own, padded to the full size.
+    PaddedCheck(Name),
     /// We have learnt this.
     Tell(Name),
     /// We have this.

@@ -19,6 +19,7 @@ mod hashes;
 mod heard;
 mod letters;
 mod meta;
+mod mtu;
 mod own;
 mod page;
 mod publish;
@@ -39,8 +40,8 @@ pub use events::UserEvent;
 pub use heard::UserQuestion;
 pub use meta::Meta;
 pub use settings::{
-    ANSWER_BYTES_MAX, ASKED_MAX, EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_UNTOLD_MAX, MetaSettings,
-    QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX, QUESTION_TIME_MAX, QUESTIONS_MAX,
-    QUESTIONS_PER_MEMBER_MAX, VALUE_BYTES_MAX,
+    ANSWER_BYTES_MAX, ASKED_MAX, EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_UNTOLD_MAX,
+    FALLBACK_DATAGRAM_BYTES, MetaSettings, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX,
+    QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX, VALUE_BYTES_MAX,
 };
 pub use stats::MetaStats;

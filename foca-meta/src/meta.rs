@@ -12,7 +12,8 @@ use crate::events::{Events, UserEvent};
 use crate::flush::{Flush, OwnItems};
 use crate::hashes::{Hashes, Name};
 use crate::heard::Heard;
-use crate::letters::{Letters, Peer};
+use crate::letters::{Letter, Letters, Line, Peer};
+use crate::mtu::PathMtu;
 use crate::own::Own;
 use crate::page::{Page, fits};
 use crate::pulls::Pulls;
@@ -64,6 +65,7 @@ pub struct Meta<I: Identity> {
     /// How many bytes there were when metadata was refused last.
     pub(crate) full_at: usize,
     pub(crate) letters: Letters<I>,
+    pub(crate) mtu: PathMtu<I>,
     pub(crate) answers: TokenBucket,
     pub(crate) events: Events<I>,
     pub(crate) asked: Asked<I>,
@@ -103,6 +105,7 @@ impl<I: Identity> Meta<I> {
             pulls: Pulls::new(),
             full_at: usize::MAX,
             letters: Letters::new(),
+            mtu: PathMtu::new(),
             answers: TokenBucket::new(Some(settings.answers_bytes_per_second)),
             events: Events::new(),
             asked: Asked::new(seed, foca.identity().generation(), now),
@@ -258,6 +261,9 @@ impl<I: Identity> Meta<I> {
         if self.flush.as_ref().is_some_and(|flush| flush.due <= now) {
             self.continue_flush(now, foca);
         }
+        let probe_interval = foca.config().probe_rtt / 2;
+        self.mtu
+            .handle_timeout(now, probe_interval, &mut self.letters);
         self.ask_due(now, foca);
         self.pull(now, foca);
     }
@@ -272,6 +278,7 @@ impl<I: Identity> Meta<I> {
             self.pulls.due(),
             self.events.due(),
             self.asked.due(),
+            self.mtu.due,
             self.flush.as_ref().map_or(Instant::MAX, |flush| flush.due),
             own,
         ];
@@ -293,24 +300,8 @@ impl<I: Identity> Meta<I> {
                 self.stats.answers_limited += letter.lines.len() as u64;
                 continue;
             }
-            let room = letter.to.room.min(out.len());
-            let Peer { id, echo, .. } = &letter.to;
-            let (store, clock) = (&self.store, self.events.clock());
-            let (asked, heard) = (&self.asked, &self.heard);
             let withheld = foca.stats().datagrams_withheld;
-            let sent = foca.send_extension(now, id, *echo, &mut out[..room], |codec, out| {
-                let page = Page {
-                    now: now + self.suspended,
-                    clock,
-                    store,
-                    codec,
-                    to: id.addr(),
-                    asked,
-                    heard,
-                };
-                page.write(&mut letter.lines, out)
-            });
-            let Some(sent) = sent.map(|it| (it.to.clone(), it.len)) else {
+            let Some(sent) = self.write_datagram(now, &mut letter, foca, out) else {
                 // If `bytes_per_second_max` is reached, what we have to say can wait. Anything else would never leave.
                 let is_withheld = foca.stats().datagrams_withheld > withheld;
                 if is_withheld && !is_answer && foca.status() == Status::Joined {
@@ -336,6 +327,46 @@ impl<I: Identity> Meta<I> {
         None
     }
 
+    /// Writes as many lines of a letter as fit into one datagram, and removes them.
+    fn write_datagram<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        letter: &mut Letter<I>,
+        foca: &mut Foca<I, C, B>,
+        out: &mut [u8],
+    ) -> Option<(I::Addr, usize)> {
+        let Peer { id, echo, room } = &letter.to;
+        let room = out.len().min(*room).min(foca.config().datagram_bytes_max);
+        let excess = self.mtu.excess(room);
+        let first = letter.lines.front().copied();
+        let sent = foca.send_extension(now, id, *echo, &mut out[..room], |codec, out| {
+            let page = Page {
+                now: now + self.suspended,
+                clock: self.events.clock(),
+                store: &self.store,
+                codec,
+                to: id.addr(),
+                asked: &self.asked,
+                heard: &self.heard,
+            };
+            page.write_short(&mut letter.lines, out, excess)
+        })?;
+        if let Some(Line::Send { name, offset, .. }) = first
+            && let Some(item) = self.store.get(name)
+        {
+            self.mtu
+                .on_response(sent.to, (item.digest, offset), sent.len);
+        }
+        Some((sent.to.clone(), sent.len))
+    }
+
+    /// A peer whose path was found to drop datagrams of `datagram_bytes_max`, at most one in ten minutes. Metadata still
+    /// arrives, but membership messages of that size do not, so warn the operator.
+    #[must_use]
+    pub fn poll_mtu_black_hole(&mut self) -> Option<I::Addr> {
+        self.mtu.unreported.take()
+    }
+
     /// The address of a member whose metadata is another one now, or of this node. Ask [`get`](Self::get) for it.
     #[must_use]
     pub fn poll_change(&mut self) -> Option<I::Addr> {
@@ -359,6 +390,7 @@ impl<I: Identity> Meta<I> {
         stats.events_missed += self.events.unread;
         stats.questions_repeated = self.asked.repeated;
         stats.questions_refused = self.heard.refused;
+        stats.mtu_black_holes = self.mtu.black_holes;
         stats.queries_stale = self.heard.stale;
         stats.query_windows_evicted = self.heard.expired.evicted;
         stats
@@ -370,6 +402,7 @@ impl<I: Identity> Meta<I> {
         self.compare_at = Instant::MAX;
         self.pulls.clear();
         self.letters.clear();
+        self.mtu.reset();
         self.asked.end_all();
     }
 }

@@ -7,7 +7,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::asked::Asked;
 use crate::events::age_at;
-use crate::hashes::{Name, position};
+use crate::hashes::{Name, is_event, position};
 use crate::heard::Heard;
 use crate::letters::Line;
 use crate::store::Store;
@@ -74,6 +74,30 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
         }
     }
 
+    /// As [`write`](Self::write), but leaves `excess` bytes of `out` unused. A line that cannot be split may use them, and
+    /// gets a datagram of its own.
+    pub(crate) fn write_short(
+        &self,
+        lines: &mut VecDeque<Line>,
+        out: &mut [u8],
+        excess: usize,
+    ) -> usize {
+        let is_indivisible = |line: &Line| {
+            matches!(
+                line,
+                Line::PaddedCheck(_) | Line::Question(..) | Line::Answer(_)
+            ) || matches!(line, Line::Send { name, .. } if is_event(*name))
+        };
+        while excess > 0 && lines.front().is_some_and(is_indivisible) {
+            let len = self.write(&mut lines.drain(..1).collect(), out);
+            if len > 0 {
+                return len;
+            }
+        }
+        let room = out.len().saturating_sub(excess);
+        self.write(lines, &mut out[..room])
+    }
+
     fn write_line(&self, line: Line, is_first: bool, writer: &mut Writer<'_>) -> Written {
         let is_written = match line {
             Line::Sum => {
@@ -81,6 +105,9 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
                 writer.whole(|it| write_sums(it, Range::ALL, &[sum]))
             }
             Line::Check(name) => writer.whole(|writer| write_check(writer, name)),
+            Line::PaddedCheck(name) => {
+                is_first && writer.whole(|writer| write_padded_check(writer, name))
+            }
             Line::Show(range) => return self.show(range, is_first, writer),
             Line::Tell(name) | Line::Have(name) => {
                 let Some(item) = self.store.get(name) else {
@@ -197,6 +224,14 @@ fn write_check(writer: &mut Writer<'_>, name: Name) -> Option<()> {
     // An empty position has the sum 0.
     const WRONG_SUM: u32 = 1;
     write_sums(writer, Range::of_prefix(position(name), 32)?, &[WRONG_SUM])
+}
+
+/// Writes a check and fills the datagram with entries that every version reads and that have no effect.
+fn write_padded_check(writer: &mut Writer<'_>, name: Name) -> Option<()> {
+    write_check(writer, name)?;
+    let range = Range::of_prefix(position(name), 32)?;
+    while writer.whole(|writer| write_whole(writer, range)) {}
+    Some(())
 }
 
 /// Whether a datagram has room for so many bytes, with these identities in its headers.

@@ -59,11 +59,14 @@ impl<I: Identity> Meta<I> {
     ) {
         match entry {
             Entry::Sums { range, sums } => self.compare_sums(now, from, range, &sums),
-            // See `complete`.
-            Entry::Whole(_) => {}
+            // See also `complete`.
+            Entry::Whole(range) => self.mtu.on_listing(&from.id, range),
             Entry::News(version) => self.hear(now, from, version, true),
             Entry::Have(version) => self.hear(now, from, version, false),
             Entry::Want { name, offset } => {
+                if let Some(item) = self.store.get(name) {
+                    self.mtu.on_request(now, from, (item.digest, offset));
+                }
                 self.letters.push(from, Line::send(name, offset));
             }
             Entry::Value(part) => self.take_value(now, from, part, foca),

@@ -37,6 +37,10 @@ pub const QUESTIONS_MAX: usize = 4_096;
 /// Of these, questions of one other member that have no answer yet.
 pub const QUESTIONS_PER_MEMBER_MAX: usize = 32;
 
+/// Size of this layer's datagrams while the path to a peer drops larger ones, which is counted in `mtu_black_holes`.
+/// Events, queries and responses cannot be split and may still exceed it.
+pub const FALLBACK_DATAGRAM_BYTES: usize = 1_024;
+
 /// Settings of metadata and events. Members may have different ones.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]

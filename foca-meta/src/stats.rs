@@ -42,5 +42,8 @@ foca_core::counters! {
         /// Records of past queries evicted because more than 16,384 addresses, or more than 8 processes at one address,
         /// sent queries.
         pub query_windows_evicted: u64,
+        /// Times that the path to a peer was found to drop full-size datagrams. Each limits metadata to datagrams of 1,024
+        /// bytes for ten minutes.
+        pub mtu_black_holes: u64,
     }
 }

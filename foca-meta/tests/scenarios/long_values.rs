@@ -3,7 +3,9 @@
 use foca_meta::{MetaError, VALUE_BYTES_MAX};
 use foca_sim_network::{Link, Network};
 
-use crate::support::{Host, all_show, cluster, formed, seconds, set, value, with_value};
+use crate::support::{
+    Host, Hosts, all_show, cluster, formed, join, seconds, set, value, with_value,
+};
 
 fn long(len: usize, seed: u8) -> Vec<u8> {
     (0..len).map(|at| (at / 7) as u8 ^ seed).collect()
@@ -26,6 +28,40 @@ fn longest_value_arrives_at_a_loss_of_a_fifth() {
             all_show(network, n, Some(&value))
         });
         assert!(arrived, "{len} bytes after {}", network.now());
+    }
+    network.run_for(seconds(5));
+    assert_eq!(black_holes(&network), 0, "random loss is no black hole");
+}
+
+fn black_holes(network: &Hosts) -> u64 {
+    let metas = network
+        .machines()
+        .filter_map(|(_, host)| host.meta.as_ref());
+    metas.map(|meta| meta.stats().mtu_black_holes).sum()
+}
+
+/// Short values are affected too, because responses are packed into full datagrams.
+/// Rule: META-12
+#[test]
+fn values_arrive_through_an_mtu_black_hole() {
+    for (seed, len) in [(1, 150), (2, 1_150), (3, 2_000), (4, 20_000)] {
+        let mut network = Network::new(seed);
+        for n in 0..12 {
+            let mut host = Host::new(n, 1, network.now());
+            // Packets of 1,200 bytes, less the IPv6 and UDP headers.
+            host.path_bytes_max = 1_152;
+            host.set(network.now(), &long(len, n as u8));
+            join(&mut network, host, 0);
+            network.run_for(seconds(1));
+        }
+        network.run_for(seconds(3));
+        for n in 0..12 {
+            assert!(
+                all_show(&network, n, Some(&long(len, n as u8))),
+                "{len} bytes of {n}"
+            );
+        }
+        assert!(black_holes(&network) > 0, "{len} bytes");
     }
 }
 

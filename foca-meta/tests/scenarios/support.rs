@@ -15,6 +15,8 @@ use foca_sim_network::{Machine, Network};
 pub(crate) struct Host {
     pub(crate) foca: Node,
     pub(crate) meta: Option<Meta<Id>>,
+    /// Longer datagrams vanish on their way to it.
+    pub(crate) path_bytes_max: usize,
     pub(crate) happened: Vec<Event<Id>>,
     pub(crate) received: Vec<UserEvent<Id>>,
     pub(crate) changed: Vec<(Instant, SocketAddr)>,
@@ -58,6 +60,7 @@ impl Host {
         Self {
             meta: settings.map(|settings| Meta::new(settings, seed, now, &foca)),
             foca,
+            path_bytes_max: usize::MAX,
             happened: Vec::new(),
             received: Vec::new(),
             changed: Vec::new(),
@@ -116,6 +119,9 @@ impl Machine for Host {
     type Addr = SocketAddr;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
+        if datagram.len() > self.path_bytes_max {
+            return;
+        }
         let is_accepted = self.foca.handle_datagram(now, datagram).is_ok();
         self.drain(now);
         if let Some(meta) = self.meta.as_mut().filter(|_| is_accepted) {

@@ -1,11 +1,13 @@
 //! The metadata, events and questions of a [`Node`].
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Config, ConfigError, Foca, Instant};
 use foca_meta::{
-    AskError, EventError, FlushError, Meta, MetaError, MetaStats, UserEvent, UserQuestion,
+    AskError, EventError, FALLBACK_DATAGRAM_BYTES, FlushError, Meta, MetaError, MetaStats,
+    UserEvent, UserQuestion,
 };
 use serde::Serialize;
 
@@ -116,6 +118,24 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             Some(meta) => meta.finish_flush(&self.foca),
             None => Ok(()),
         }
+    }
+
+    /// Warns if the path to a peer was found to drop large datagrams.
+    pub(crate) fn log_mtu_black_hole(&mut self) {
+        let Some(peer) = self
+            .meta
+            .as_mut()
+            .and_then(|meta| meta.poll_mtu_black_hole())
+        else {
+            return;
+        };
+        let peer: SocketAddr = peer.into();
+        let bytes_max = self.foca.config().datagram_bytes_max;
+        tracing::warn!(
+            "the path to {peer} drops datagrams of {bytes_max} bytes, so metadata is sent in datagrams of \
+             {FALLBACK_DATAGRAM_BYTES}; large events, queries and member lists may still be lost: raise the MTU of that \
+             path, or lower `datagram_bytes_max` on all members"
+        );
     }
 
     /// Takes note that the machine was suspended for this time, if `now` leaves it out.

@@ -424,6 +424,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             }
         }
         self.run_elections(self.now);
+        self.node.log_mtu_black_hole();
         let received = std::iter::from_fn(|| self.node.poll_user_event());
         self.received.extend(received);
         while self.readers == 0

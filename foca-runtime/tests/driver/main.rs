@@ -18,6 +18,7 @@ mod log;
 mod metadata;
 mod mock_io;
 mod os_errors;
+mod mtu;
 mod prometheus;
 mod questions;
 mod reading_first;
