@@ -16,6 +16,10 @@ use crate::talk::{Answer, Ask};
 /// How long a response stays cached after the timeout of its query.
 const LATE_MAX: Duration = Duration::from_secs(10);
 
+/// The name of a query that a peer declines at once, without showing it to its application. Any outcome other than
+/// [`AskError::NoAnswer`](crate::AskError::NoAnswer) for an active peer proves a round trip.
+pub const PING_QUERY: &str = "\0ping";
+
 /// Shortest time between two searches for questions to forget.
 const SEARCH_PAUSE: Duration = Duration::from_secs(1);
 
@@ -66,8 +70,8 @@ impl<I: Identity> Heard<I> {
         }
     }
 
-    /// A question has arrived. Returns whether to say at once what has become of it: it is not the first time, or there is
-    /// no room.
+    /// A question has arrived. Returns whether to say at once what has become of it: it is not the first time, it is a
+    /// ping, or there is no room.
     pub(crate) fn hear(&mut self, now: Instant, from: &Peer<I>, ask: Ask<'_>) -> bool {
         let addr = from.id.addr();
         if let Some(known) = self.known.get_mut(&(addr.clone(), ask.number)) {
@@ -89,12 +93,19 @@ impl<I: Identity> Heard<I> {
             return true;
         }
         let within = Duration::from_millis(ask.millis.into()).min(QUESTION_TIME_MAX);
+        let is_ping = ask.name == PING_QUERY;
         let known = Known {
             from: from.clone(),
             until: now + within + LATE_MAX,
-            answer: Answer::Working,
+            answer: match is_ping {
+                true => Answer::Nobody,
+                false => Answer::Working,
+            },
         };
         self.known.insert((addr.clone(), ask.number), known);
+        if is_ping {
+            return true;
+        }
         self.unread.push_back(UserQuestion {
             from: from.id.clone(),
             name: ask.name.into(),

@@ -37,7 +37,7 @@ mod wire;
 
 pub use error::{AskError, EventError, FlushError, MetaError};
 pub use events::UserEvent;
-pub use heard::UserQuestion;
+pub use heard::{PING_QUERY, UserQuestion};
 pub use meta::Meta;
 pub use settings::{
     ANSWER_BYTES_MAX, ASKED_MAX, EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_UNTOLD_MAX,

@@ -25,6 +25,8 @@ pub struct Silent<I> {
 pub(crate) struct Silence<I> {
     members: Vec<Silent<I>>,
     pub(crate) forgotten: u64,
+    /// Failed probes of all members.
+    pub(crate) total: u64,
 }
 
 impl<I: PartialEq> Silence<I> {
@@ -32,10 +34,12 @@ impl<I: PartialEq> Silence<I> {
         Self {
             members: Vec::new(),
             forgotten: 0,
+            total: 0,
         }
     }
 
     pub(crate) fn note(&mut self, id: I) {
+        self.total += 1;
         let known = self.members.iter().position(|member| member.id == id);
         let times = known.map_or(0, |known| self.members.remove(known).times);
         if self.members.len() == SILENT_MAX {

@@ -92,6 +92,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
     }
 
     fn is_member(&self) -> bool {
-        self.phase == Phase::Running && matches!(self.node.status(), Status::Alone | Status::Joined)
+        let is_active = matches!(self.node.status(), Status::Alone | Status::Joined);
+        is_active && self.phase == Phase::Running && !self.is_flushing
     }
 }

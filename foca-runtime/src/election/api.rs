@@ -64,11 +64,15 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// Requires this many active candidates, the leader included. With more than half of all candidates, the minority
-    /// side of a partition has no leader once it has detected the partition.
+    /// Requires this many reachable candidates, the leader included. With more than half of all candidates, the minority
+    /// side of a partition has no leader once it has detected the partition: see `docs/METADATA.md` for how long that takes.
     #[must_use]
     pub fn quorum(mut self, candidates: usize) -> Self {
         self.quorum = candidates;
+        if candidates > 1 {
+            let shared = self.node.shared();
+            shared.elect(|electorate, _, _, _| electorate.require_quorum());
+        }
         self
     }
 

@@ -1,14 +1,16 @@
 //! The election state that the driver maintains: records of peers, recent changes, and the rank of this node.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use foca_core::{Broadcasts, Codec, Instant};
+use foca_meta::AskError;
 
 use crate::election::HANDOVER_DELAY;
 use crate::election::absences::{Absence, Absences};
 use crate::election::record::{DEMOTIONS_MAX, Record};
+use crate::election::roll_call::RollCall;
 use crate::election::stability::Stability;
 use crate::election::standings::{Participant, Position, Records, Standings};
 use crate::election::token::Token;
@@ -31,6 +33,8 @@ pub(crate) struct Electorate<I: Peer> {
     /// Peers that this node demotes, with their ranks. Each is an active member.
     demotions: BTreeMap<SocketAddr, u64>,
     absences: Absences<I>,
+    /// Present once an election has a quorum.
+    roll_call: Option<RollCall<I>>,
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
     /// The handover delay counts from here at the earliest.
     restarted_at: Instant,
@@ -49,12 +53,23 @@ pub(crate) struct Electorate<I: Peer> {
 
 /// Changes of the view.
 impl<I: Peer> Electorate<I> {
-    pub(crate) fn new(identity: &I, stability: &Stability) -> Self {
+    pub(crate) fn new<'a>(
+        identity: &I,
+        stability: &Stability,
+        participants: impl Iterator<Item = (&'a MemberView<I>, Record)>,
+    ) -> Self
+    where
+        I: 'a,
+    {
+        let peers = participants.map(|(member, record)| {
+            let participant = Participant::new(member, record, None);
+            (member.id.peer_addr(), participant)
+        });
         let addr = identity.peer_addr();
         let records = Records {
             own: Record::default(),
             own_position: (identity.generation(), addr),
-            peers: BTreeMap::new(),
+            peers: peers.collect(),
         };
         Self {
             records: Arc::new(records),
@@ -64,6 +79,7 @@ impl<I: Peer> Electorate<I> {
             departed_token: 0,
             demotions: BTreeMap::new(),
             absences: Absences::new(),
+            roll_call: None,
             recent: VecDeque::new(),
             restarted_at: stability.changed_at,
             settles_at: None,
@@ -90,8 +106,10 @@ impl<I: Peer> Electorate<I> {
         record: Option<Record>,
     ) {
         self.is_dirty = true;
-        if let Some(before) = before {
-            self.remember(now, before);
+        let absence = self.absences.on_up(&member.id);
+        let is_unknown = record.is_none() && absence.is_none();
+        if let Some(was) = before.or(is_unknown.then_some(member)) {
+            self.remember(now, was);
         }
         if member.is_me {
             return;
@@ -99,15 +117,7 @@ impl<I: Peer> Electorate<I> {
         let addr = member.id.peer_addr();
         let known = self.remove_record(addr);
         if let Some(record) = record {
-            let token_holder = match known {
-                Some(known) if known.record.token == record.token => known.token_holder,
-                _ => member.clone(),
-            };
-            let participant = Participant {
-                rank: record.rank.max(member.id.generation()),
-                record,
-                token_holder,
-            };
+            let participant = Participant::new(member, record, known);
             Arc::make_mut(&mut self.records)
                 .peers
                 .insert(addr, participant);
@@ -117,7 +127,7 @@ impl<I: Peer> Electorate<I> {
         if self.demotions.get(&addr) < Some(&self.records.position(member).0) {
             self.demotions.remove(&addr);
         }
-        if let Some(absence) = self.absences.on_up(&member.id) {
+        if let Some(absence) = absence {
             self.on_return(now, addr, &absence);
         }
     }
@@ -210,6 +220,10 @@ impl<I: Peer> Electorate<I> {
             }
         }
         self.settle(now, stability);
+        if let Some(roll_call) = &mut self.roll_call {
+            let participants = self.records.peers.values().map(|peer| &peer.id);
+            roll_call.run(now, node, participants);
+        }
         if !std::mem::take(&mut self.is_dirty) {
             return None;
         }
@@ -234,6 +248,31 @@ impl<I: Peer> Electorate<I> {
         }
         self.published = Some(own.clone());
         None
+    }
+
+    pub(super) fn require_quorum(&mut self) {
+        self.roll_call.get_or_insert_with(RollCall::new);
+    }
+
+    /// Handles the end of a query, which may belong to a roll call.
+    pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+        number: u32,
+        error: Option<&AskError>,
+    ) {
+        let Some(roll_call) = &mut self.roll_call else {
+            return;
+        };
+        let was_in_minority = roll_call.unreachable.len() * 2 > self.records.peers.len();
+        if roll_call.on_response(now, node, number, error) {
+            self.is_dirty = true;
+            if was_in_minority {
+                // The majority may have elected a leader meanwhile.
+                self.restarted_at = now;
+            }
+        }
     }
 
     /// Ends handover delays.
@@ -341,9 +380,11 @@ impl<I: Peer> Electorate<I> {
 
     pub(super) fn standings(&self, view: View<I>) -> Standings<I> {
         let recent = self.recent.iter();
+        let roll_call = self.roll_call.as_ref();
         Standings {
             view,
             records: Arc::clone(&self.records),
+            unreachable: roll_call.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
             recent: recent.map(|(_, at, was)| (*at, was.clone())).collect(),
         }
     }

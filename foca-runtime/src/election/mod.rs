@@ -15,6 +15,7 @@ mod access;
 pub(crate) mod api;
 pub(crate) mod electorate;
 pub(crate) mod record;
+mod roll_call;
 pub(crate) mod stability;
 mod standings;
 mod token;

@@ -1,6 +1,6 @@
 //! The order of candidates, as a snapshot that can be evaluated without the lock of the node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -13,10 +13,26 @@ pub(super) type Position = (u64, SocketAddr);
 /// An active peer that has published a record.
 #[derive(Clone)]
 pub(super) struct Participant<I> {
+    pub(super) id: I,
     pub(super) record: Record,
     pub(super) rank: u64,
     /// The peer when it published its token. Its tags then say which elections the token belongs to.
-    pub(super) token_holder: MemberView<I>,
+    token_holder: MemberView<I>,
+}
+
+impl<I: Peer> Participant<I> {
+    pub(super) fn new(member: &MemberView<I>, record: Record, previous: Option<Self>) -> Self {
+        let token_holder = match previous {
+            Some(previous) if previous.record.token == record.token => previous.token_holder,
+            _ => member.clone(),
+        };
+        Self {
+            id: member.id.clone(),
+            rank: record.rank.max(member.id.generation()),
+            record,
+            token_holder,
+        }
+    }
 }
 
 /// The records of this node and of its active peers.
@@ -70,8 +86,10 @@ impl<I: Peer> Records<I> {
 pub(super) struct Standings<I: Peer> {
     pub(super) view: View<I>,
     pub(super) records: Arc<Records<I>>,
-    /// Entries of the view that were replaced or removed within the handover delay.
+    /// Entries of the view that were replaced or removed within the handover delay, and new ones without a record.
     pub(super) recent: Vec<(Position, MemberView<I>)>,
+    /// Active peers that do not count towards a quorum.
+    pub(super) unreachable: BTreeSet<SocketAddr>,
 }
 
 /// The result of applying a candidate filter to [`Standings`].
@@ -101,12 +119,18 @@ impl<I: Peer> Standings<I> {
         let first = candidates
             .iter()
             .find(|(position, _)| !records.is_demoted(*position));
+        let reachable = candidates
+            .iter()
+            .filter(|((_, addr), _)| !self.unreachable.contains(addr));
         let leader = first
-            .filter(|_| candidates.len() >= quorum)
+            .filter(|_| reachable.count() >= quorum)
             .filter(|(position, _)| self.is_handover_done(*position, is_candidate));
         let me = candidates.iter().find(|(_, member)| member.is_me);
         let is_stalemate = first.zip(me).is_some_and(|((first, _), (own, me))| {
-            first < own && !records.peers.contains_key(&first.1) && me.id.generation() <= first.0
+            // The record of a newcomer arrives shortly after its tags.
+            let has_changed = self.recent.iter().any(|((_, addr), _)| *addr == first.1);
+            let lacks_record = !has_changed && !records.peers.contains_key(&first.1);
+            lacks_record && first < own && me.id.generation() <= first.0
         });
         let tokens = records
             .peers

@@ -423,7 +423,6 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
                 follower.note_meta(&self.node, &addr);
             }
         }
-        self.run_elections(self.now);
         self.node.log_mtu_black_hole();
         let received = std::iter::from_fn(|| self.node.poll_user_event());
         self.received.extend(received);
@@ -433,8 +432,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             self.node.decline(&question);
         }
         while let Some((number, answer)) = self.node.poll_answer() {
+            if let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) {
+                electorate.on_response(self.now, &mut self.node, number, answer.as_ref().err());
+            }
             self.asking.end(number, answer);
         }
+        self.run_elections(self.now);
     }
 }
 

@@ -234,11 +234,12 @@ where
     }
 
     fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability) {
-        let mut electorate = Electorate::new(node.identity(), stability);
-        for member in self.view.iter() {
-            let (_, record) = read_meta(node, member.id.addr());
-            electorate.on_active(node.now, None, member, record);
-        }
+        let participants = self
+            .view
+            .iter()
+            .filter(|member| !member.is_me)
+            .filter_map(|member| Some((member, read_meta(node, member.id.addr()).1?)));
+        let electorate = Electorate::new(node.identity(), stability, participants);
         self.electorate = Some(Box::new(electorate));
     }
 

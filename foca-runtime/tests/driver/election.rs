@@ -207,11 +207,15 @@ fn change_of_leader_is_no_change_of_members() {
 #[test]
 fn minority_has_no_leader_with_a_quorum() {
     let mut workers = Workers::start(3);
-    let elections = [0, 1].map(|n| workers.members[n].handle.election(is_worker).quorum(2));
+    let elections = [0, 1, 2].map(|n| workers.members[n].handle.election(is_worker).quorum(2));
     assert!(elections[0].leadership().is_some());
+    let mut queries = workers.members[1].handle.questions();
     workers.set_isolated(0, true);
-    workers.run(25 * SECOND);
+    workers.run(5 * SECOND);
     assert_eq!(elections[0].leader(), None);
+    workers.run(10 * SECOND);
+    assert_eq!(elections[0].leader(), None);
+    assert!(now_or_never(queries.next()).is_none(), "pings are hidden");
     assert!(elections[1].leadership().is_some());
 }
 
@@ -220,7 +224,10 @@ fn newcomer_with_a_slow_clock_goes_to_the_back() {
     let mut workers = Workers::start(2);
     assert_eq!(workers.leader().0, 0);
     workers.add(EPOCH - 3_600_000);
-    workers.run(10 * SECOND);
+    for _ in 0..1_000 {
+        workers.run(SECOND / 100);
+        assert!(workers.leaders().iter().all(|(n, _)| *n == 0));
+    }
     assert_eq!(workers.leader(), (0, EPOCH));
 }
 

@@ -5,7 +5,7 @@
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Election, Handle, NodeId};
+use foca_runtime::{Election, Handle, Liveness, NodeId};
 
 use super::process::{is_candidate, poll_once};
 
@@ -28,8 +28,10 @@ impl Elector {
         Some((leadership.token, leadership.holder))
     }
 
-    pub(super) fn agrees_on(&self, leader: NodeId) -> bool {
-        self.0.leader().is_some_and(|member| member.id == leader)
+    /// The member that this node names as the leader, if that is not the expected one.
+    pub(super) fn dissent(&self, expected: NodeId) -> Option<String> {
+        let named = self.0.leader().map(|member| member.id);
+        (named != Some(expected)).then(|| format!("{named:?}"))
     }
 
     pub(super) fn rejected(&self, stored_token: u64) {
@@ -39,9 +41,9 @@ impl Elector {
 
 /// Leaves the cluster and ends the driver. Returns whether the node reports success.
 pub(super) async fn leave(node: Handle, timeout: Duration) -> bool {
-    node.shut_down(timeout).await
+    node.leave_gracefully(timeout).await.is_ok()
 }
 
 pub(super) fn is_live(node: &Handle) -> bool {
-    !node.has_ended()
+    node.liveness() == Liveness::Live
 }

@@ -144,14 +144,11 @@ impl<'a> Run<'a> {
         }
         let leader = leader.node.identity();
         let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
-        let dissenter = hosts.into_iter().find(|host| {
-            let agrees = cluster.call(*host, |process, _| {
-                let elector = process.elector.as_ref();
-                elector.is_none_or(|elector| elector.agrees_on(leader))
-            });
-            agrees != Some(true)
-        })?;
-        Some(format!("{dissenter} does not name {leader} as the leader"))
+        hosts.into_iter().find_map(|host| {
+            let named =
+                cluster.call(host, |process, _| process.elector.as_ref()?.dissent(leader))??;
+            Some(format!("{leader} leads, but {host} names {named}"))
+        })
     }
 
     pub(super) fn advance(&mut self, time: Duration) {

@@ -14,8 +14,8 @@ const SECOND: Duration = Duration::from_secs(1);
 const FAILOVER_WITHIN: Duration = Duration::from_secs(60);
 
 /// How long a leader may stay in a minority, as `docs/METADATA.md` states it.
-fn minority_leads_within(_nodes: u16) -> Duration {
-    Duration::from_secs(300)
+fn minority_leads_within(minority: u16) -> Duration {
+    SECOND * (2 * u32::from(minority) + 3)
 }
 
 fn leader(run: &Run<'_>) -> u16 {
@@ -90,7 +90,7 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
         .isolate(&mut run.cluster, FAULT, minority.clone());
     if run.cluster.quorum() > 1 {
         let began = run.cluster.now();
-        let limit = minority_leads_within(nodes);
+        let limit = minority_leads_within(size);
         let has_leader = |leaders: Vec<u16>| leaders.iter().any(|host| minority.contains(host));
         // A rejected leader pauses for the handover delay, so a short gap proves nothing.
         let mut led_for = Duration::ZERO;
