@@ -21,10 +21,11 @@ def join() -> Node:
 
 async def work(node: Node) -> None:
     """Run the job every second, if this worker leads."""
+    election = node.election(role="worker")
     while True:
-        if token := node.leading(role="worker"):
-            # A store would refuse a token that is lower than the greatest one it saw.
-            print(f"process {os.getpid()} runs the job with token {token}", flush=True)
+        # A store would reject a token that is lower than the greatest one it saw.
+        token = (await election.elected()).token
+        print(f"process {os.getpid()} runs the job with token {token}", flush=True)
         await asyncio.sleep(1)
 
 

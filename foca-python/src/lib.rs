@@ -3,6 +3,7 @@
 mod arguments;
 mod awaited;
 mod bell;
+mod election;
 mod folder;
 mod lifecycle;
 mod listener;
@@ -37,6 +38,7 @@ mod _native {
     #[pymodule_export]
     use super::{
         EndedError, UnansweredError,
+        election::{Election, ElectionListener},
         listener::Listener,
         log::Log,
         messages::{Asking, Events, Question, Questions},

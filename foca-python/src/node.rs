@@ -8,8 +8,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Context, Waker};
+use std::task::{Context, Poll, Waker};
 use std::thread;
+use std::time::Duration;
 
 use foca_runtime_tokio::{
     Handle, MetaError, NodeConfig, NodeId, PostcardCodec, Reading, Status, TokioIo, View,
@@ -24,6 +25,7 @@ use tracing::dispatcher::with_default;
 
 use crate::EndedError;
 use crate::arguments::{self, os_error, seconds};
+use crate::election::Election;
 use crate::folder::{Folder, Place};
 use crate::lifecycle::Lifecycle;
 use crate::listener::Listener;
@@ -158,9 +160,20 @@ impl Node {
         Ok(failure.or_else(|| self.handle.not_ready()))
     }
 
+    #[getter]
+    fn unanswered(&self) -> PyResult<Option<String>> {
+        self.lifecycle.check_process()?;
+        Ok(self.handle.unanswered())
+    }
+
     /// Divides keys among the members with these tags.
     fn ring(&self, tags: Meta) -> PyResult<Ring> {
         Ok(Ring(self.view()?.ring(|member| has(member, &tags))))
+    }
+
+    fn election(&self, tags: Meta, quorum: usize) -> PyResult<Election> {
+        self.lifecycle.check_process()?;
+        Ok(Election::new(&self.handle, &self.lifecycle, tags, quorum))
     }
 
     /// The token of this member while it leads those with these tags.
@@ -223,6 +236,18 @@ impl Node {
                 pin!(self.handle.shut_down(within)).poll(&mut Context::from_waker(Waker::noop()));
         }
         Ok(())
+    }
+
+    /// Whether the member has ended with a complete graceful leave.
+    #[getter]
+    fn has_left_cleanly(&self) -> bool {
+        if !self.lifecycle.is_here() || !self.handle.has_ended() {
+            return false;
+        }
+        // After the end this only reports the outcome.
+        let leave = pin!(self.handle.leave_gracefully(Duration::ZERO));
+        let outcome = leave.poll(&mut Context::from_waker(Waker::noop()));
+        outcome == Poll::Ready(Ok(())) && self.lifecycle.failure().is_none()
     }
 
     /// All counters and members, in the text format of Prometheus.

@@ -10,7 +10,8 @@ In asyncio::
 """
 
 from . import blocking
-from ._asyncio import Node, join
+from ._asyncio import Election, Node, join
+from ._election import Leadership
 from ._lifespan import lifespan
 from ._members import Change, Member
 from ._messages import Event
@@ -21,8 +22,10 @@ from ._running import Profile
 
 __all__ = [
     "Change",
+    "Election",
     "EndedError",
     "Event",
+    "Leadership",
     "Member",
     "Node",
     "Profile",

@@ -9,8 +9,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _native
+from ._election import BaseElection, Leadership, timed_out
 from ._messages import Event, addr_of
 from ._running import GOODBYE_TIME, LEFT, Plaintext, Profile, RunningNode, changes, forget, start
+from ._waiting import checked_timeout
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -92,13 +94,18 @@ class Node(RunningNode):
         """Leave the cluster."""
         await self.leave()
 
-    async def leave(self, timeout: float = GOODBYE_TIME) -> None:
-        """Say goodbye and end, within ``timeout`` seconds. The port is free afterwards."""
+    async def leave(self, timeout: float = GOODBYE_TIME) -> bool:
+        """Flush events and metadata, leave and end, within ``timeout`` seconds.
+
+        Return whether the peers have acknowledged everything and the leave was sent. A failed flush
+        is also logged as a warning. The port is free afterwards.
+        """
         self._native.begin_leave(timeout)
         with suppress(_native.EndedError):
             async for _ in self.watch():
                 pass
         forget(self._native)
+        return self._native.has_left_cleanly
 
     def watch(self) -> AsyncIterator[Change]:
         """Yield changes, beginning with ``"up"`` for every active member.
@@ -143,6 +150,23 @@ class Node(RunningNode):
 
         """
         return await _next(self._native.ask(addr_of(member), name, payload, timeout))
+
+    def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
+        """Join the election among the members that have all these tags in ``meta``.
+
+        The most senior candidate leads. A member that joins, steps down, or returns after it was
+        declared down goes to the back of the line. This member need not be a candidate. During a
+        partition or after a pause two members can believe that they lead, so the store must fence
+        writes by ``Leadership``.
+
+        Args:
+            quorum: how many candidates must be active, the leader included. With more than half of
+                all candidates, the minority side of a partition has no leader once it has detected
+                the partition.
+            tags: the same on all members, such as ``role="worker"``.
+
+        """
+        return Election(self, tags, quorum)
 
     async def ready(self, timeout: float | None = None) -> tuple[Member, ...]:
         """Wait until this member knows what the others know, and return the members.
@@ -191,6 +215,42 @@ class Node(RunningNode):
             if members := self._at_least(count):
                 return members
         raise _native.EndedError(LEFT)
+
+
+class Election(BaseElection):
+    """A leader election. ``Node.election`` makes one."""
+
+    async def changed(self, timeout: float | None = None) -> None:
+        """Wait until ``leader`` or ``leadership`` differs from when this method last returned.
+
+        At first both count as ``None``.
+
+        Raises:
+            TimeoutError: if that takes longer than ``timeout`` seconds.
+            EndedError: if this member has ended, after the loss of the leader was reported.
+
+        """
+        await _within(self._until_changed(), timeout, "no change of the leader")
+
+    async def elected(self, timeout: float | None = None) -> Leadership:
+        """Wait until this member leads. Return at once if it does.
+
+        Raises:
+            TimeoutError: if that takes longer than ``timeout`` seconds.
+            EndedError: if this member ends first.
+
+        """
+        return await _within(self._until_elected(), timeout, "not elected")
+
+
+async def _within(source: Source[News], timeout: float | None, failure: str) -> News:
+    timeout = None if timeout is None else checked_timeout(timeout)
+    if (news := source.poll()) is not None:
+        return news
+    try:
+        return await asyncio.wait_for(_next(source), timeout)
+    except asyncio.TimeoutError:
+        raise timed_out(failure, timeout) from None
 
 
 class _Each(AsyncIterator[Item], Generic[Raw, Item]):

@@ -148,6 +148,15 @@ class RunningNode:
         """Why this member is not ready, as a sentence. ``None`` once it is: see ``ready``."""
         return self._native.not_ready
 
+    @property
+    def unanswered(self) -> str | None:
+        """The seeds, while no peer has answered yet. ``None`` afterwards, or without seeds.
+
+        A member that is ready all the same is the first one, or cut off. A readiness check for
+        rolling updates should fail while ``node.not_ready or node.unanswered``.
+        """
+        return self._native.unanswered
+
     def ring(self, /, **tags: str) -> Ring:
         """Divide keys among the members that have all these tags in ``meta``.
 
@@ -163,21 +172,15 @@ class RunningNode:
         return Ring(self._native.ring(checked_meta(tags)))
 
     def leading(self, /, **tags: str) -> int | None:
-        """Return a token while this member leads those that have all these tags in ``meta``.
+        """Return the fencing token while this member leads those with all these tags in ``meta``.
 
-        It leads once it has been the oldest of them for two seconds. Ask each time before the job
-        runs, such as ``node.leading(role="worker")``. Each later leader has a greater token if the
-        clocks of the hosts agree. In a network partition each side has a leader. So the job must do
-        no harm if it runs twice, or its store must refuse a token that is lower than the greatest
-        one it saw.
+        A shorthand for an ``election`` without a quorum. Call it before every job, such as
+        ``node.leading(role="worker")``, and ``step_down`` if the store rejects the token.
         """
         return self._native.leading(checked_meta(tags))
 
     def step_down(self) -> None:
-        """Become the youngest member, so that the next one leads.
-
-        Call it when a store refuses the token. To the others it looks like a restart.
-        """
+        """Go to the back of the line in all elections, so that the next candidate leads."""
         self._native.step_down()
 
     def set_meta(self, meta: Mapping[str, str]) -> None:

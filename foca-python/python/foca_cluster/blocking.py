@@ -13,6 +13,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, TypeVar, overload
 
 from . import _native
+from ._election import BaseElection, Leadership, timed_out
 from ._messages import Event, addr_of
 from ._running import (
     GOODBYE_TIME,
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from ._members import Change, Member
     from ._waiting import Source
 
-__all__ = ["Node", "join"]
+__all__ = ["Election", "Node", "join"]
 
 Item = TypeVar("Item")
 
@@ -78,10 +79,15 @@ class Node(RunningNode):
         """Leave the cluster."""
         self.leave()
 
-    def leave(self, timeout: float = GOODBYE_TIME) -> None:
-        """Say goodbye and end, within ``timeout`` seconds. The port is free afterwards."""
+    def leave(self, timeout: float = GOODBYE_TIME) -> bool:
+        """Flush events and metadata, leave and end, within ``timeout`` seconds.
+
+        Return whether the peers have acknowledged everything and the leave was sent. A failed flush
+        is also logged as a warning. The port is free afterwards.
+        """
         self._native.begin_leave(timeout)
         wait_for_end(self._native)
+        return self._native.has_left_cleanly
 
     @overload
     def watch(self, timeout: None = None) -> Iterator[Change]: ...
@@ -137,6 +143,13 @@ class Node(RunningNode):
         """
         return wait(self._native.ask(addr_of(member), name, payload, timeout))
 
+    def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
+        """Join the election among the members that have all these tags in ``meta``.
+
+        ``foca_cluster.Node.election`` describes the rest.
+        """
+        return Election(self, tags, quorum)
+
     def ready(self, timeout: float | None = None) -> tuple[Member, ...]:
         """Wait until this member knows what the others know, and return the members.
 
@@ -176,6 +189,30 @@ class Node(RunningNode):
             if not raw:
                 raise _native.EndedError(LEFT)
         return members
+
+
+class Election(BaseElection):
+    """A leader election. ``Node.election`` makes one."""
+
+    def changed(self, timeout: float | None = None) -> None:
+        """Wait until ``leader`` or ``leadership`` differs from when this method last returned.
+
+        ``foca_cluster.Election.changed`` describes the errors.
+        """
+        _within(self._until_changed(), timeout, "no change of the leader")
+
+    def elected(self, timeout: float | None = None) -> Leadership:
+        """Wait until this member leads. Return at once if it does.
+
+        ``foca_cluster.Election.elected`` describes the errors.
+        """
+        return _within(self._until_elected(), timeout, "not elected")
+
+
+def _within(source: Source[Item], timeout: float | None, failure: str) -> Item:
+    if (news := wait(source, timeout)) is None:
+        raise timed_out(failure, timeout)
+    return news
 
 
 def _each(source: Source[list[Item]], timeout: float | None) -> Iterator[Item | None]:

@@ -1,0 +1,118 @@
+"""Leader election, as far as it is the same with and without asyncio."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from . import _native
+from ._members import Member
+from ._running import LEFT, RunningNode, checked_meta
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+Result = TypeVar("Result")
+
+TOKEN_MAX = 2**64 - 1
+
+
+@dataclass(frozen=True)
+class Leadership:
+    """The credentials of a leader, to pass to a store with every write."""
+
+    token: int
+    """The fencing token. It exceeds that of every earlier leader that this member knows of."""
+
+    holder: str
+    """Identifies this process, as ``"ADDRESS#GENERATION"``."""
+
+
+class BaseElection:
+    """A leader election among the members with some tags."""
+
+    def __init__(self, node: RunningNode, tags: Mapping[str, str], quorum: int) -> None:
+        """Join the election. ``Node.election`` calls this."""
+        if isinstance(quorum, bool) or not isinstance(quorum, int):
+            msg = f"quorum must be a number of candidates, not {quorum!r}"
+            raise TypeError(msg)
+        if quorum < 1:
+            msg = f"quorum must be at least 1, not {quorum}"
+            raise ValueError(msg)
+        # Keeps the node, which leaves when nothing refers to it.
+        self._node = node
+        self._native = node._native.election(checked_meta(tags), quorum)  # noqa: SLF001
+        self._seen: tuple[tuple[str, int] | None, Leadership | None] = (None, None)
+
+    @property
+    def leader(self) -> Member | None:
+        """The current leader as this member sees it.
+
+        ``None`` during a handover, without a quorum, or while this member is not ready.
+        """
+        raw = self._native.leader()
+        return None if raw is None else Member(*raw)
+
+    @property
+    def leadership(self) -> Leadership | None:
+        """The credentials of this member while it leads. Read it before every write."""
+        raw = self._native.leadership()
+        return None if raw is None else Leadership(*raw)
+
+    def rejected(self, stored_token: int) -> None:
+        """Report that the store rejected a write because it holds ``stored_token``.
+
+        This member stops leading for two seconds, in which it learns whether another one has taken
+        over. If none has, it leads again with a greater token.
+        """
+        if isinstance(stored_token, bool) or not isinstance(stored_token, int):
+            msg = f"stored_token must be the token in the store, not {stored_token!r}"
+            raise TypeError(msg)
+        if not 0 <= stored_token <= TOKEN_MAX:
+            msg = f"stored_token must be an unsigned 64-bit integer, not {stored_token}"
+            raise ValueError(msg)
+        self._native.rejected(stored_token)
+
+    def step_down(self) -> None:
+        """Hand the lead to the next candidate."""
+        self._node.step_down()
+
+    def _until_changed(self) -> Condition[bool]:
+        return Condition(self._native.listen(), self._take_change)
+
+    def _until_elected(self) -> Condition[Leadership]:
+        return Condition(self._native.listen(), lambda: self.leadership)
+
+    def _take_change(self) -> bool | None:
+        leader = self.leader
+        current = (None if leader is None else (leader.addr, leader.generation), self.leadership)
+        seen, self._seen = self._seen, current
+        return True if seen != current else None
+
+
+class Condition(Generic[Result]):
+    """A source that has news once ``check`` returns something."""
+
+    def __init__(
+        self, listener: _native.ElectionListener, check: Callable[[], Result | None]
+    ) -> None:
+        self._listener = listener
+        self._check = check
+
+    def poll(self) -> Result | None:
+        """Return the result of the check."""
+        # Rearms first, so that a change during the check makes the descriptor readable.
+        has_left = self._listener.rearm()
+        result = self._check()
+        if result is None and has_left:
+            raise _native.EndedError(LEFT)
+        return result
+
+    def fileno(self) -> int:
+        """Return the file descriptor."""
+        return self._listener.fileno()
+
+
+def timed_out(what: str, timeout: float | None) -> TimeoutError:
+    """Return the error for a wait that took too long."""
+    return TimeoutError(f"{what} after {timeout} s")

@@ -1,0 +1,105 @@
+//! Leader election.
+
+use std::mem;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Poll, ready};
+
+use foca_runtime_tokio::Handle;
+use pyo3::prelude::*;
+
+use crate::EndedError;
+use crate::awaited::Awaited;
+use crate::lifecycle::Lifecycle;
+use crate::member::{Meta, RawMember, has, raw_member};
+
+#[pyclass(frozen, module = "foca_cluster._native")]
+pub(crate) struct Election {
+    /// `None` only while it is dropped.
+    election: Option<foca_runtime_tokio::Election>,
+    lifecycle: Arc<Lifecycle>,
+}
+
+impl Election {
+    pub(crate) fn new(
+        node: &Handle,
+        lifecycle: &Arc<Lifecycle>,
+        tags: Meta,
+        quorum: usize,
+    ) -> Self {
+        let election = node.election(move |member| has(member, &tags));
+        Self {
+            election: Some(election.quorum(quorum)),
+            lifecycle: Arc::clone(lifecycle),
+        }
+    }
+
+    fn get(&self) -> PyResult<&foca_runtime_tokio::Election> {
+        self.lifecycle.check_process()?;
+        let election = self.election.as_ref();
+        election.ok_or_else(|| EndedError::new_err("the election was dropped"))
+    }
+}
+
+#[pymethods]
+impl Election {
+    fn leader(&self) -> PyResult<Option<RawMember>> {
+        Ok(self.get()?.leader().as_ref().map(raw_member))
+    }
+
+    fn leadership(&self) -> PyResult<Option<(u64, String)>> {
+        let leadership = self.get()?.leadership();
+        Ok(leadership.map(|leadership| (leadership.token, leadership.holder)))
+    }
+
+    fn rejected(&self, stored_token: u64) -> PyResult<()> {
+        self.get()?.rejected(stored_token);
+        Ok(())
+    }
+
+    fn listen(&self) -> PyResult<ElectionListener> {
+        let mut election = self.get()?.clone();
+        let ended = Awaited::new(&self.lifecycle, move |cx| {
+            while ready!(pin!(election.changed()).poll(cx)).is_ok() {}
+            Poll::Ready(())
+        })?;
+        Ok(ElectionListener {
+            ended,
+            lifecycle: Arc::clone(&self.lifecycle),
+        })
+    }
+}
+
+impl Drop for Election {
+    fn drop(&mut self) {
+        // In a forked process a lock may be held forever by a thread that exists only in the parent.
+        if !self.lifecycle.is_here() {
+            mem::forget(self.election.take());
+        }
+    }
+}
+
+/// A file descriptor that becomes readable when the result of an election may have changed.
+#[pyclass(module = "foca_cluster._native")]
+pub(crate) struct ElectionListener {
+    ended: Awaited<()>,
+    lifecycle: Arc<Lifecycle>,
+}
+
+#[pymethods]
+impl ElectionListener {
+    /// Waits for the next change from now on. Returns whether the member has left, and raises if it has failed.
+    fn rearm(&mut self) -> PyResult<bool> {
+        if self.ended.poll()?.is_none() {
+            return Ok(false);
+        }
+        match self.lifecycle.failure() {
+            Some(failure) => Err(EndedError::new_err(failure)),
+            None => Ok(true),
+        }
+    }
+
+    fn fileno(&self) -> i32 {
+        self.ended.fileno()
+    }
+}

@@ -1,0 +1,67 @@
+"""The election object."""
+
+import asyncio
+
+import foca_cluster
+import pytest
+from foca_cluster import blocking
+
+ANY = "127.0.0.1:0"
+WORKER = {"role": "worker"}
+
+
+def test_leader_is_named_outbids_the_store_and_hands_over() -> None:
+    with blocking.join(ANY, profile="local", meta=WORKER) as first:
+        senior = first.election(role="worker")
+        term = senior.elected(timeout=20)
+        assert term.holder == f"{first.addr}#{first.members[0].generation}"
+        with blocking.join(ANY, seeds=[first.addr], profile="local", meta=WORKER) as second:
+            junior = second.election(role="worker")
+            junior.changed(timeout=20)
+            assert junior.leader is not None
+            assert (junior.leader.addr, junior.leader.meta) == (first.addr, WORKER)
+            assert junior.leadership is None
+            with pytest.raises(TimeoutError, match="no change"):
+                junior.changed(timeout=0.1)
+
+            stored = term.token + 10**12
+            senior.rejected(stored)
+            assert senior.leadership is None
+            raised = senior.elected(timeout=20)
+            assert raised.token > stored
+
+            changes = second.watch(timeout=0)
+            assert [next(changes) is None for _ in range(3)] == [False, False, True]
+            senior.step_down()
+            assert junior.elected(timeout=20).token > raised.token
+            assert next(changes) is None
+
+
+def test_quorum_is_awaited_and_lost_in_asyncio() -> None:
+    async def main() -> None:
+        async with foca_cluster.join(ANY, profile="local", meta=WORKER) as first:
+            election = first.election(role="worker", quorum=2)
+            with pytest.raises(TimeoutError, match="not elected"):
+                await election.elected(timeout=2.5)
+            async with foca_cluster.join(ANY, seeds=[first.addr], profile="local", meta=WORKER):
+                await election.changed(timeout=20)
+                assert await election.elected(timeout=0) == election.leadership
+            await election.changed(timeout=20)
+            assert election.leader is None
+            waiter = asyncio.create_task(election.elected())
+        with pytest.raises(foca_cluster.EndedError):
+            await asyncio.wait_for(waiter, 20)
+
+    asyncio.run(main())
+
+
+def test_bad_arguments_are_explained() -> None:
+    with blocking.join(ANY, profile="local") as node:
+        with pytest.raises(ValueError, match="at least 1"):
+            node.election(quorum=0)
+        with pytest.raises(TypeError, match="number of candidates"):
+            node.election(quorum="2")  # type: ignore[arg-type]
+        with pytest.raises(TypeError, match="token in the store"):
+            node.election().rejected(None)  # type: ignore[arg-type]
+        with pytest.raises(ValueError, match="unsigned"):
+            node.election().rejected(-1)
