@@ -1,0 +1,52 @@
+//! Stands in for `foca-sim/src/check/runtime/api.rs` on version 0.1.0, with the closest calls that it has.
+
+use std::task::Waker;
+use std::time::Duration;
+
+use foca_runtime::{Handle, NodeId};
+
+use super::process::is_candidate;
+
+pub(super) struct Elector {
+    node: Handle,
+    quorum: usize,
+}
+
+impl Elector {
+    pub(super) fn new(node: &Handle, quorum: usize) -> Self {
+        let _ = node.leading(is_candidate);
+        Self {
+            node: node.clone(),
+            quorum,
+        }
+    }
+
+    /// There is nothing to wait for, so the application polls.
+    pub(super) fn subscribe(&mut self, waker: &Waker) {
+        waker.wake_by_ref();
+    }
+
+    /// A quorum is what an application could do by itself: count the candidates in its view.
+    pub(super) fn leadership(&self) -> Option<(u64, String)> {
+        let token = self.node.leading(is_candidate)?;
+        let view = self.node.view();
+        let candidates = view.iter().filter(|member| is_candidate(member)).count();
+        (candidates >= self.quorum).then(|| (token, self.node.identity().to_string()))
+    }
+
+    pub(super) fn dissent(&self, _expected: NodeId) -> Option<String> {
+        None
+    }
+
+    pub(super) fn rejected(&self, _stored_token: u64) {
+        self.node.step_down();
+    }
+}
+
+pub(super) async fn leave(node: Handle, timeout: Duration) -> bool {
+    node.shut_down(timeout).await
+}
+
+pub(super) fn is_live(node: &Handle) -> bool {
+    !node.has_ended()
+}
