@@ -273,3 +273,19 @@ fn greeted_member_shows_whether_it_understands() {
         assert_eq!(ask(&mut network, |node, _| node.is_extended(&id(2))), None);
     }
 }
+
+/// Rule: EXT-5
+#[test]
+fn only_member_with_extensions_is_found_among_many() {
+    let mut node = node(id(0), extended(&Config::lan()), 1);
+    node.merge(at(0), (1..1_000).map(|n| Member::alive(id(n))));
+    assert_eq!(node.draw_extended(), None);
+    node.note_extended(&id(7));
+    for _ in 0..20 {
+        assert_eq!(node.draw_extended(), Some(id(7)));
+    }
+    node.merge(at(0), [member(7, 0, State::Down)]);
+    assert_eq!(node.draw_extended(), None);
+    node.merge(at(0), [member(7, 1, State::Alive)]);
+    assert_eq!(node.draw_extended(), Some(id(7)));
+}

@@ -9,7 +9,7 @@ use crate::engine::inbox::{Extended, Extension, MARK};
 use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{ANSWER_TIMES, SizeLimit};
 use crate::engine::receive::Packet;
-use crate::membership::table::{DRAWS_EXTRA_MAX, Slot};
+use crate::membership::table::Slot;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};
 
@@ -89,10 +89,8 @@ impl<T: Types> Machine<T> {
 
     /// A random active member that takes part in extensions.
     pub(crate) fn draw_extended(&mut self) -> Option<T::I> {
-        let table = self.members.table();
-        let mut drawn = table.draw_active(&mut self.random).take(DRAWS_EXTRA_MAX);
-        let slot = drawn.find(|slot| table[*slot].is_extended == Some(true))?;
-        Some(table[slot].member.id.clone())
+        let slot = self.members.draw_extended(&mut self.random)?;
+        Some(self.members[slot].member.id.clone())
     }
 
     /// A member has heard from others that this one takes part in extensions.

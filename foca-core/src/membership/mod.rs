@@ -1,5 +1,6 @@
 //! Which members there are and in which state: the table, precedence, suspicions, retention.
 
+pub(crate) mod extended_peers;
 pub(crate) mod flap_damping;
 pub(crate) mod flap_suppression;
 pub(crate) mod isolation;

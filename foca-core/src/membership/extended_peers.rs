@@ -1,0 +1,47 @@
+//! Index of the members that support extensions, for random selection without a scan.
+
+use alloc::vec::Vec;
+
+use crate::membership::table::Slot;
+use foca_base::random::Random;
+
+/// Slots of members that supported extensions when they were inserted.
+///
+/// Stale entries are removed when a draw hits them, so the table need not report removals. Each slot is listed at most
+/// once, which bounds the index by the size of the table.
+#[derive(Default)]
+pub(crate) struct ExtendedPeers {
+    slots: Vec<Slot>,
+    /// Indexed by slot.
+    is_listed: Vec<bool>,
+}
+
+impl ExtendedPeers {
+    pub(crate) fn insert(&mut self, slot: Slot) {
+        let index = slot as usize;
+        if self.is_listed.len() <= index {
+            self.is_listed.resize(index + 1, false);
+        }
+        if !core::mem::replace(&mut self.is_listed[index], true) {
+            self.slots.push(slot);
+        }
+    }
+
+    /// Returns a uniformly random slot that is still valid, in amortized constant time.
+    pub(crate) fn draw(
+        &mut self,
+        random: &mut Random,
+        is_valid: impl Fn(Slot) -> bool,
+    ) -> Option<Slot> {
+        while !self.slots.is_empty() {
+            let position = random.below(self.slots.len() as u32) as usize;
+            let slot = self.slots[position];
+            if is_valid(slot) {
+                return Some(slot);
+            }
+            self.slots.swap_remove(position);
+            self.is_listed[slot as usize] = false;
+        }
+        None
+    }
+}
