@@ -255,6 +255,8 @@ crate::counters! {
         pub broadcasts_malformed: u64,
         /// Times a custom broadcast did not fit into an otherwise empty datagram.
         pub broadcasts_unfit: u64,
+        /// Redirects sent: answers to an `Announce` for an address that this node does not advertise.
+        pub redirects_sent: u64,
     }
 }
 

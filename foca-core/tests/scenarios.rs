@@ -50,6 +50,7 @@ mod identity_restart;
 mod join;
 mod join_feed;
 mod join_proof;
+mod join_signals;
 mod lifecycle;
 mod membership_damping;
 mod membership_full_table;

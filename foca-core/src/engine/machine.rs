@@ -15,6 +15,7 @@ use crate::sync::session::AntiEntropy;
 use crate::wire::accuser::Accuser;
 use crate::wire::addressing::{Addressing, EnvelopeBytes};
 use crate::wire::encoded_address::with_encoded_addr;
+use crate::wire::join_signal::JoinSignals;
 use crate::{Broadcasts, Codec, Config, Event, Identity, Instant, Message, Stats, Status};
 use alloc::boxed::Box;
 use foca_base::random::Random;
@@ -59,6 +60,8 @@ pub(crate) struct Machine<T: Types> {
     pub(crate) extension: Option<Box<Extension<T::I>>>,
     /// Who did not answer our last failed probe.
     pub(crate) silent: Option<T::I>,
+    /// `None` unless join signals are enabled.
+    pub(crate) join: Option<Box<JoinSignals<T::I>>>,
 }
 
 impl<T: Types> Machine<T> {
@@ -92,6 +95,7 @@ impl<T: Types> Machine<T> {
             config,
             extension: None,
             silent: None,
+            join: None,
         })
     }
 

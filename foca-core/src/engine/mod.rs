@@ -10,6 +10,7 @@ pub(crate) mod extensions;
 pub(crate) mod gossip;
 pub(crate) mod inbox;
 pub(crate) mod leave;
+pub(crate) mod join_signals;
 pub(crate) mod machine;
 pub(crate) mod outbox;
 pub(crate) mod payload;

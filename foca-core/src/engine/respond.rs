@@ -7,7 +7,7 @@ use crate::engine::receive::{Packet, Shown};
 use crate::membership::precedence::Order;
 use crate::membership::reply_limit::{COST_HIGH, COST_LOW};
 use crate::membership::table::Slot;
-use crate::{Header, Identity, Instant, Message, State};
+use crate::{Header, Identity, Instant, JoinSignal, Message, State};
 
 /// Bytes by which a `Ping` without a body may be longer than the `Announce` that it answers.
 const PING_BYTES_MORE: usize = 4;
@@ -168,6 +168,9 @@ impl<T: Types> Machine<T> {
             return;
         }
         if self.members[slot].is_verified {
+            if self.has_join_signals() {
+                self.signal(JoinSignal::Announced { from: to.clone() });
+            }
             let feed = Outgoing {
                 payload: match is_new {
                     true => Payload::AllMembers,

@@ -1,0 +1,95 @@
+//! Optional parts of the join handshake: redirects from address aliases, and the newcomer mark in a `Feed`.
+//!
+//! The core only sends and reports them. The caller knows the seeds, so it decides what to follow.
+
+use crate::config::settings::Wire;
+use crate::engine::machine::{Machine, Types};
+use crate::engine::outbox::{ANSWER_TIMES, SizeLimit};
+use crate::membership::updates::Written;
+use crate::wire::accuser::Accuser;
+use crate::wire::native;
+use crate::{Codec, Identity, Instant, JoinSignal, Message, Reject};
+
+impl<T: Types> Machine<T> {
+    pub(crate) fn has_join_signals(&self) -> bool {
+        !cfg!(foca_small) && self.join.is_some()
+    }
+
+    pub(crate) fn signal(&mut self, signal: JoinSignal<T::I>) {
+        if let Some(join) = &mut self.join {
+            join.pending = Some(signal);
+        }
+    }
+
+    /// Handles a datagram that failed to decode with `reject`, if it is an `Announce` that arrived through an alias.
+    #[cold]
+    pub(crate) fn receive_misaddressed(
+        &mut self,
+        now: Instant,
+        wire: Wire,
+        mut payload: &[u8],
+        reject: Reject,
+    ) -> Result<(), Reject> {
+        if !matches!(reject, Reject::NotForMe | Reject::FromMyself) {
+            return Err(reject);
+        }
+        let (prefix, suffix) = self.addressing.envelope_bytes(wire);
+        let datagram_bytes = prefix + payload.len() + suffix;
+        let codec = &self.addressing.codec;
+        let header = match wire {
+            Wire::Native => native::decode_header(codec, (self.local.id(), &[]), &mut payload),
+            Wire::Foca2 => codec.decode_header(&mut payload),
+        };
+        let header = header.filter(|_| payload.is_empty()).ok_or(reject)?;
+        let Message::Announce { nonce, .. } = header.message else {
+            return Err(reject);
+        };
+        let to = header.dst.addr().clone();
+        if reject == Reject::FromMyself {
+            // `Wire::Foca2` carries no nonce, and proves nothing anyway.
+            let is_ours = wire == Wire::Foca2 || self.addressing.proves(now, &to, nonce);
+            if !is_ours || to == *self.local.id().addr() {
+                return Err(reject);
+            }
+            self.signal(JoinSignal::Looped { to });
+            return Ok(());
+        }
+        let from = header.src.clone();
+        self.signal(JoinSignal::Misaddressed { from, to });
+        if wire == Wire::Foca2 || self.config.wire() == Wire::Foca2 {
+            return Err(reject);
+        }
+        if self.may_answer_stranger() {
+            // No cookie, because the `Announce` may be a replay that was meant for another member.
+            let redirect = Message::Challenge {
+                echo: nonce,
+                cookie: 0,
+            };
+            let limit = SizeLimit::HeaderOnly(datagram_bytes * ANSWER_TIMES);
+            self.stats.redirects_sent += u64::from(self.send(header.src, redirect, limit));
+        }
+        Ok(())
+    }
+
+    /// Reports the `Feed` in the inbox.
+    pub(crate) fn signal_feed(&mut self, from: &T::I) {
+        let first = self.inbox.members.first();
+        let is_newcomer = first.is_some_and(|(member, _)| member.id == *from);
+        let from = from.clone();
+        self.signal(JoinSignal::Feed { from, is_newcomer });
+    }
+
+    /// Starts the `Feed` of a newcomer with its own record. The header already says the same, so receivers that do not
+    /// know the mark ignore it.
+    pub(crate) fn write_newcomer_mark(&self, out: &mut [u8]) -> Written {
+        let is_marked = self.has_join_signals()
+            && self.config.wire() == Wire::Native
+            && self.join.as_ref().is_some_and(|join| join.is_newcomer);
+        if !is_marked {
+            return Written::all(0, 0);
+        }
+        let own = self.local.record(self.config.rules());
+        let bytes = native::encode_member(&self.addressing.codec, own, Accuser::UNKNOWN, out);
+        Written::all(bytes.is_some().into(), bytes.unwrap_or(0))
+    }
+}

@@ -1,0 +1,49 @@
+//! Signals of the join handshake that the core reports to its caller.
+
+use crate::Identity;
+
+/// What a received datagram showed about joining. See [`Foca::take_join_signal`](crate::Foca::take_join_signal).
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum JoinSignal<I: Identity> {
+    /// A member answered an `Announce` with a `Feed`.
+    Feed {
+        /// The member.
+        from: I,
+        /// Whether it is still looking for the cluster itself.
+        is_newcomer: bool,
+    },
+    /// A verified member announced itself to this node, and gets a `Feed`.
+    Announced {
+        /// The member.
+        from: I,
+    },
+    /// An unverified sender claims to have received an `Announce` for an address that it does not advertise.
+    ///
+    /// Find that address with [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If it is a seed, announce to `from`.
+    Redirect {
+        /// The identity that the sender advertises.
+        from: I,
+        /// The nonce of the `Announce`.
+        nonce: u32,
+    },
+    /// An unverified sender announced itself to an address that this node does not advertise.
+    Misaddressed {
+        /// The sender.
+        from: I,
+        /// The address that it used.
+        to: I::Addr,
+    },
+    /// An `Announce` of this node came back to it.
+    Looped {
+        /// The address that it was sent to.
+        to: I::Addr,
+    },
+}
+
+/// State of a node that has enabled join signals.
+pub(crate) struct JoinSignals<I: Identity> {
+    pub(crate) is_newcomer: bool,
+    /// The signal of the last datagram.
+    pub(crate) pending: Option<JoinSignal<I>>,
+}

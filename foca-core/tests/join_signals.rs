@@ -1,0 +1,115 @@
+//! Redirects from address aliases, and the newcomer mark.
+
+use crate::support;
+
+use foca_core::{Config, Instant, JoinSignal, Member, Message, Reject};
+use support::wire::{exchange, packet, receive, sent};
+use support::{Node, addr, id, node, transmits};
+
+const NOW: Instant = Instant::ZERO;
+
+/// An address that no member advertises.
+const ALIAS: u16 = 50;
+
+fn signalling(n: u16) -> Node {
+    let mut node = node(id(n), Config::lan(), n.into());
+    node.enable_join_signals();
+    node
+}
+
+/// Delivers everything that `from` has to send, whatever its destination. Returns the bytes.
+fn deliver(from: &mut Node, to: &mut Node) -> usize {
+    let mut bytes = 0;
+    for (_, datagram) in transmits(from, NOW) {
+        assert_eq!(to.handle_datagram(NOW, &datagram), Ok(()));
+        bytes += datagram.len();
+    }
+    bytes
+}
+
+/// Rule: JOIN-9
+#[test]
+fn announce_to_an_alias_gets_a_redirect_that_verifies_nobody() {
+    let mut seed = signalling(0);
+    let mut joiner = signalling(1);
+    joiner.announce(NOW, &addr(ALIAS)).expect("room");
+    let request = deliver(&mut joiner, &mut seed);
+    let misaddressed = JoinSignal::Misaddressed {
+        from: id(1),
+        to: addr(ALIAS),
+    };
+    assert_eq!(seed.take_join_signal(), Some(misaddressed));
+    assert!(deliver(&mut seed, &mut joiner) <= 3 * request);
+    assert_eq!(seed.stats().redirects_sent, 1);
+
+    let Some(JoinSignal::Redirect { from, nonce }) = joiner.take_join_signal() else {
+        panic!("no redirect");
+    };
+    assert_eq!(from, id(0));
+    assert!(joiner.is_nonce_for(NOW, &addr(ALIAS), nonce));
+    assert!(!joiner.is_nonce_for(NOW, &addr(0), nonce));
+    for node in [&mut seed, &mut joiner] {
+        assert_eq!(node.all_members().count(), 0);
+        assert_eq!(sent(node, NOW), []);
+    }
+}
+
+/// Rule: JOIN-9
+#[test]
+fn only_an_announce_gets_a_redirect() {
+    let mut seed = signalling(0);
+    let ping = packet(id(1), id(ALIAS), Message::Ping { number: 5 });
+    assert_eq!(receive(&mut seed, NOW, &ping), Err(Reject::NotForMe));
+    assert_eq!(sent(&mut seed, NOW), []);
+}
+
+/// Rule: JOIN-9
+#[test]
+fn redirect_is_ignored_without_join_signals() {
+    let mut seed = signalling(0);
+    let mut joiner = node(id(1), Config::lan(), 1);
+    joiner.announce(NOW, &addr(ALIAS)).expect("room");
+    deliver(&mut joiner, &mut seed);
+    deliver(&mut seed, &mut joiner);
+    assert_eq!(joiner.all_members().count(), 0);
+    assert_eq!(sent(&mut joiner, NOW), []);
+}
+
+/// Rule: JOIN-10
+#[test]
+fn own_announce_is_recognised_by_its_nonce() {
+    let mut node = signalling(0);
+    let forged = packet(id(0), id(ALIAS), Message::Announce { nonce: 7, proof: 0 });
+    assert_eq!(receive(&mut node, NOW, &forged), Err(Reject::FromMyself));
+    assert_eq!(node.take_join_signal(), None);
+
+    node.announce(NOW, &addr(ALIAS)).expect("room");
+    let (_, announce) = sent(&mut node, NOW).remove(0);
+    assert_eq!(exchange(&mut node, NOW, &announce), []);
+    let looped = JoinSignal::Looped { to: addr(ALIAS) };
+    assert_eq!(node.take_join_signal(), Some(looped));
+}
+
+/// Rule: JOIN-11
+#[test]
+fn feed_shows_whether_its_sender_is_a_newcomer() {
+    for is_newcomer in [false, true] {
+        let mut seed = signalling(0);
+        seed.restore(NOW, [Member::alive(id(2))]);
+        seed.set_newcomer(is_newcomer);
+        let mut joiner = signalling(1);
+        joiner.announce(NOW, &addr(0)).expect("room");
+        deliver(&mut joiner, &mut seed);
+        deliver(&mut seed, &mut joiner);
+        deliver(&mut joiner, &mut seed);
+        for (to, datagram) in transmits(&mut seed, NOW) {
+            if to == addr(1) {
+                assert_eq!(joiner.handle_datagram(NOW, &datagram), Ok(()));
+            }
+        }
+        let from = id(0);
+        let feed = JoinSignal::Feed { from, is_newcomer };
+        assert_eq!(joiner.take_join_signal(), Some(feed));
+        assert_eq!(joiner.members().len(), 2);
+    }
+}
