@@ -13,6 +13,8 @@ const LINES_MAX: usize = 65_536;
 pub(crate) enum Line {
     /// The sum of everything, to begin a comparison.
     Sum,
+    /// A wrong sum of everything, so that the peer responds even if it has the same items.
+    SyncCheck,
     /// What there is in this range: sums of its parts, or the versions in it.
     Show(Range),
     /// A request to list what the peer holds at the position of this item. It always gets a response.

@@ -30,6 +30,7 @@ mod replay;
 mod settings;
 mod stats;
 mod store;
+mod sync_check;
 mod take;
 mod talk;
 mod tell;

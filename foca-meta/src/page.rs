@@ -108,6 +108,10 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
             Line::PaddedCheck(name) => {
                 is_first && writer.whole(|writer| write_padded_check(writer, name))
             }
+            Line::SyncCheck => {
+                let sum = !self.store.sum(Range::ALL);
+                writer.whole(|writer| write_sums(writer, Range::ALL, &[sum]))
+            }
             Line::Show(range) => return self.show(range, is_first, writer),
             Line::Tell(name) | Line::Have(name) => {
                 let Some(item) = self.store.get(name) else {

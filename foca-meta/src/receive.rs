@@ -40,6 +40,7 @@ impl<I: Identity> Meta<I> {
             echo: nonce,
             room,
         };
+        self.note_sync(now, &entries);
         self.complete(&from, &entries);
         for entry in entries {
             self.handle_entry(now, &from, entry, foca);

@@ -178,7 +178,10 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// Adds addresses to join through. They are announced to at the start and again while the node
     /// knows no active member. Inactive ones are tried every [`seed_period`](Self::seed_period).
     ///
-    /// The node's own address may be among them, so all nodes can share one list.
+    /// A seed that has never answered is retried sooner, with backoff.
+    ///
+    /// Any address that reaches a member works, not only the one that it advertises. The node's own
+    /// addresses may be among them, so all nodes can share one list.
     pub fn seeds(mut self, addrs: impl IntoIterator<Item = impl Into<I::Addr>>) -> Self {
         self.common.seeds.extend(addrs.into_iter().map(Into::into));
         self
@@ -227,9 +230,10 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Sets how long all seeds may be silent before this node warns, and counts as the first member: see
-    /// [`Handle::ready`](crate::Handle::ready). The default is ten seconds. `detector.patience` of the core is something
-    /// else: more time for members that were down before.
+    /// Sets the join timeout: how long this node waits for silent seeds unless it meets an established member. Then it
+    /// counts as the first member, or as one of the first: see [`Handle::ready`](crate::Handle::ready). The default is ten
+    /// seconds. `detector.patience` of the core is something else: more time for members that were down before.
+    #[doc(alias = "join_timeout")]
     pub fn patience(mut self, patience: Duration) -> Self {
         self.common.patience = patience;
         self

@@ -1,6 +1,5 @@
 //! A member without I/O: the protocol, its seeds, and the log line about rejected datagrams.
 
-use std::io;
 use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,12 +8,12 @@ use std::time::Duration;
 use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
     Accepted, AnnounceError, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Foca,
-    IdentityError, Instant, Member, NoBroadcasts, Reject, Setup, Stats, Status, Unsent,
+    IdentityError, Instant, JoinSignal, Member, NoBroadcasts, Reject, Setup, Stats, Status, Unsent,
 };
 use foca_meta::{Meta, MetaSettings};
 
+use crate::join::aliases::Redirects;
 use crate::join::joining::Joining;
-use crate::join::lookup::{ADDRS_PER_NAME_MAX, reachable};
 use crate::join::seeds::Seeds;
 use crate::meta::namesake::Namesake;
 use crate::meta::node_meta::with_extensions;
@@ -48,12 +47,13 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) keep_gone: Duration,
     /// Who did not answer us.
     pub(crate) silence: Silence<I>,
-    seeds: Seeds<I::Addr>,
+    pub(crate) seeds: Seeds<I::Addr>,
+    pub(crate) redirects: Redirects<I::Addr>,
     pub(crate) joining: Joining,
     /// Whether another member has sent us anything since we started or came back. Strangers that we challenge do not count.
     was_reached: bool,
     pub(crate) namesake: Namesake<I>,
-    addr_of: Option<fn(SocketAddr) -> I::Addr>,
+    pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     notice: Notice,
     /// Limits the line that says that others have suspected us.
     suspicion_notice: Outage,
@@ -104,6 +104,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             seed: random_seed,
         };
         let mut foca = Foca::new(setup, now)?;
+        foca.enable_join_signals();
+        foca.set_newcomer(joining.is_newcomer());
         foca.restore(now, config.saved);
         let mut node = Self {
             foca,
@@ -116,6 +118,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             keep_gone: config.keep_gone,
             silence: Silence::new(),
             seeds,
+            redirects: Redirects::new(),
             joining,
             was_reached: false,
             namesake: Namesake::new(now),
@@ -166,14 +169,23 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ) -> Result<(), Reject> {
         let unproved = (!self.was_reached).then(|| self.unproved());
         let result = self.foca.handle_datagram(now, datagram);
+        let signal = self.foca.take_join_signal();
         if let Some(before) = unproved {
-            // A datagram that we challenged, or that may be a recording, does not show that its sender hears us.
-            self.was_reached = result.is_ok() && self.unproved() == before;
+            // A datagram that we challenged, or that may be a recording, does not show that its sender hears us. Neither
+            // does one about an alias.
+            let is_from_member = matches!(
+                signal,
+                None | Some(JoinSignal::Feed { .. } | JoinSignal::Announced { .. })
+            );
+            self.was_reached = result.is_ok() && is_from_member && self.unproved() == before;
         }
         match (result, &mut self.meta) {
             (Ok(()), Some(meta)) => meta.handle_extension(now, &mut self.foca),
             (Ok(()), None) => {}
             (Err(reject), _) => self.notice.record(now, reject, from, datagram),
+        }
+        if let Some(signal) = signal {
+            self.handle_join_signal(now, signal);
         }
         self.follow_status(now);
         result
@@ -194,61 +206,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if refutations > std::mem::replace(&mut self.refutations, refutations) {
             self.suspicion_notice.of_suspicion(now);
         }
-        let turn = self.seeds.handle_timeout(now, self.foca.config());
-        self.announce_to_seeds(now, turn);
+        self.serve_seeds(now);
         self.follow_status(now);
         self.serve_joining(now, equal);
         self.look_for_namesake(now);
-    }
-
-    /// Returns the names of seeds to look up now, if it is time. Look them up without blocking and
-    /// pass the results to [`handle_lookup`](Self::handle_lookup).
-    pub fn poll_lookup(&mut self) -> Option<Vec<String>> {
-        self.seeds.poll_lookup()
-    }
-
-    /// Handles the result of looking up a name. Returns how many addresses were ignored because
-    /// there were more than [`ADDRS_PER_NAME_MAX`].
-    ///
-    /// Addresses of another family than the node's are ignored. A name without usable addresses
-    /// keeps its earlier ones, and there is one log line about it until it has usable ones again.
-    pub fn handle_lookup(
-        &mut self,
-        now: Instant,
-        name: &str,
-        found: io::Result<Vec<SocketAddr>>,
-    ) -> usize {
-        let Some(addr_of) = self.addr_of else {
-            return 0;
-        };
-        let own = self.foca.identity().peer_addr();
-        let addrs = match found.and_then(|addrs| reachable(own, addrs)) {
-            Ok(addrs) => addrs,
-            Err(error) => {
-                if self.seeds.lookup_failed(name) {
-                    tracing::warn!("seed {name} has no address, and is looked up again: {error}");
-                }
-                return 0;
-            }
-        };
-        let ignored = addrs.len().saturating_sub(ADDRS_PER_NAME_MAX);
-        let taken = addrs.iter().take(ADDRS_PER_NAME_MAX);
-        let taken = taken.map(|addr| I::placeholder(&addr_of(*addr)).addr().clone());
-        let new = self.seeds.lookup_succeeded(name, taken.collect());
-        self.announce_to_seeds(now, new);
-        ignored
-    }
-
-    /// Announces to those that are not active members.
-    fn announce_to_seeds(&mut self, now: Instant, seeds: Vec<I::Addr>) {
-        let is_joined = self.known_status() == Status::Joined;
-        let is_active = |member: &Member<I>| is_joined && member.state.is_active();
-        for addr in seeds {
-            if !self.foca.member(&addr).is_some_and(is_active) {
-                // Refused for our own address. A full outbox costs one attempt of many.
-                let _ = self.foca.announce(now, &addr);
-            }
-        }
     }
 
     /// Reports that the last datagram of [`poll_transmit`](Self::poll_transmit) was not sent.
@@ -284,7 +245,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ///
     /// If the announcement would be pointless; see [`AnnounceError`].
     pub fn join(&mut self, now: Instant, addr: &I::Addr) -> Result<(), AnnounceError> {
-        self.foca.announce(now, I::placeholder(addr).addr())
+        let addr = I::placeholder(addr).addr().clone();
+        self.foca.announce(now, &addr)?;
+        self.redirects.expect_from(addr);
+        Ok(())
     }
 
     /// Starts to leave the cluster. `Event::Left` reports when the goodbye has been sent.
@@ -470,7 +434,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Takes note of the time, and tells seeds and joining about our status.
-    fn follow_status(&mut self, now: Instant) {
+    pub(crate) fn follow_status(&mut self, now: Instant) {
         self.now = now;
         // Who comes back may find nobody of those that it knew.
         self.was_reached &= !matches!(self.foca.status(), Status::Left | Status::Defunct);
@@ -478,9 +442,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.joining.observe(now, status);
         // An attempt that is due is made before the next one is planned, whatever the new status
         // is.
-        if self.seeds.poll_timeout().is_some_and(|due| due <= now) {
-            return;
+        if self.seeds.poll_timeout().is_none_or(|due| now < due) {
+            self.seeds.observe(now, status, self.foca.config());
         }
-        self.seeds.observe(now, status, self.foca.config());
+        if status == Status::Joined {
+            self.note_answers(now);
+        }
+        self.foca.set_newcomer(self.joining.is_newcomer());
     }
 }

@@ -140,7 +140,11 @@ fn joined_nodes_stop_announcing_to_seeds() {
     let known = nodes[1].member(&addr(0)).map(|member| member.id);
     assert_eq!(known, Some(NodeId::new(addr(0), 1)));
 
-    // The seed that is not a member is tried every minute at the latest, the other one never.
+    // After its backoff, the seed that is not a member is tried every minute at the latest, the other one never.
+    for _ in 0..64 {
+        now = now + Duration::from_secs(1);
+        exchange(&mut nodes, now);
+    }
     let sent_before = nodes.each_ref().map(|node| node.stats().datagrams_sent);
     let mut strangers = 0;
     for _ in 0..600 {

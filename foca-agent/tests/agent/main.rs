@@ -27,6 +27,8 @@ mod refused;
 mod routes;
 mod secrets;
 #[cfg(target_os = "linux")]
+mod seed_aliases;
+#[cfg(target_os = "linux")]
 mod systemd;
 mod tags;
 mod web;

@@ -13,20 +13,29 @@ const PAUSE_MIN: Duration = Duration::from_millis(1);
 
 /// The seeds, and the time of the next attempt.
 ///
-/// While the node knows no active member, the pauses are those of `Config::announce_pause`. Otherwise inactive seeds are tried every `period`, so
-/// that two halves of a cluster find each other that never met or were separated for longer than
-/// they remember. Every pause is shortened by a random part of at most one half, so that nodes that
-/// start together do not retry together.
+/// While the node knows no active member, the pauses are those of `Config::announce_pause`. After it has joined, seeds
+/// that never answered are retried with a backoff that ends at `period`, because the cluster may be behind one of them.
+/// From then on inactive seeds are tried every `period`, so that two halves of a cluster find each other that never met
+/// or were separated for longer than they remember. Every pause is shortened by a random part of at most one half, so
+/// that nodes that start together do not retry together.
 pub(crate) struct Seeds<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
+    /// Seeds that have not answered since the node started or came back.
+    silent: BTreeSet<A>,
+    /// Seeds with which no join handshake was completed since then, in either direction.
+    unconfirmed: BTreeSet<A>,
+    /// The advertised address behind each seed that is an alias.
+    aliases: BTreeMap<A, A>,
+    /// Whether the next round is an early retry of the silent seeds.
+    is_retrying: bool,
     /// Whether names are due to be looked up.
     asks: bool,
     /// Where the next round begins.
     cursor: usize,
     due: Option<Instant>,
     status: Status,
-    /// Rounds that nobody has answered while the node knows no active member.
+    /// Rounds since the status changed, which determine the backoff.
     unanswered: u32,
     period: Duration,
     random: u64,
@@ -55,6 +64,10 @@ impl<A: Clone + Ord> Seeds<A> {
             is_missing: false,
         };
         Self {
+            silent: addrs.iter().cloned().collect(),
+            unconfirmed: addrs.iter().cloned().collect(),
+            aliases: BTreeMap::new(),
+            is_retrying: false,
             addrs,
             names: names.into_iter().map(|name| (name, unknown())).collect(),
             asks: false,
@@ -76,6 +89,10 @@ impl<A: Clone + Ord> Seeds<A> {
         if status == self.status || (self.addrs.is_empty() && self.names.is_empty()) {
             return;
         }
+        if matches!(status, Status::Left | Status::Defunct) {
+            self.silent = self.iter().cloned().collect();
+            self.unconfirmed = self.silent.clone();
+        }
         self.status = status;
         self.unanswered = 0;
         self.schedule(now, config);
@@ -86,7 +103,10 @@ impl<A: Clone + Ord> Seeds<A> {
         if self.due.is_none_or(|due| now < due) {
             return Vec::new();
         }
-        let all = self.all();
+        let mut all = self.all();
+        if self.is_retrying {
+            all.retain(|addr| self.silent.contains(addr));
+        }
         let turns = all.len().min(SEEDS_PER_ROUND_MAX);
         let turn = all.iter().cycle().skip(self.cursor).take(turns);
         let turn = turn.cloned().collect();
@@ -99,9 +119,83 @@ impl<A: Clone + Ord> Seeds<A> {
     /// Seeds given as addresses, then those of the names, without duplicates.
     fn all(&self) -> Vec<A> {
         let mut seen = BTreeSet::new();
-        let all = self.names.values().flat_map(|name| &name.addrs);
-        let all = self.addrs.iter().chain(all);
-        all.filter(|addr| seen.insert(*addr)).cloned().collect()
+        let distinct = self.iter().filter(|addr| seen.insert(*addr));
+        distinct.cloned().collect()
+    }
+
+    /// The addresses of all seeds, possibly with duplicates.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &A> {
+        let resolved = self.names.values().flat_map(|name| &name.addrs);
+        self.addrs.iter().chain(resolved)
+    }
+
+    pub(crate) fn silent(&self) -> impl Iterator<Item = &A> {
+        self.silent.iter()
+    }
+
+    pub(crate) fn first_silent(&self) -> Option<A> {
+        self.silent.first().cloned()
+    }
+
+    /// Names that have never had an address.
+    pub(crate) fn unresolved(&self) -> impl Iterator<Item = &String> {
+        self.names
+            .iter()
+            .filter_map(|(name, known)| known.addrs.is_empty().then_some(name))
+    }
+
+    pub(crate) fn have_all_answered(&self) -> bool {
+        self.silent.is_empty() && self.unresolved().next().is_none()
+    }
+
+    pub(crate) const fn is_retrying(&self) -> bool {
+        self.is_retrying
+    }
+
+    pub(crate) fn mark_answered(&mut self, seed: &A) {
+        self.silent.remove(seed);
+    }
+
+    /// Records a complete handshake with the member that advertises `addr`.
+    pub(crate) fn confirm(&mut self, addr: &A) {
+        self.unconfirmed.remove(addr);
+        for (alias, _) in self.aliases.iter().filter(|(_, target)| *target == addr) {
+            self.unconfirmed.remove(alias);
+        }
+    }
+
+    /// The advertised address of a seed without a complete handshake, other than `own`.
+    pub(crate) fn first_unconfirmed(&self, own: &A) -> Option<&A> {
+        let mut advertised = self.unconfirmed.iter().map(|seed| self.resolve(seed));
+        advertised.find(|addr| *addr != own)
+    }
+
+    /// Returns to the regular period if no seed is silent any more.
+    pub(crate) fn finish_retries(&mut self, now: Instant) {
+        if self.is_retrying && self.have_all_answered() {
+            self.is_retrying = false;
+            self.due = Some(now + self.jittered(self.period).max(PAUSE_MIN));
+        }
+    }
+
+    /// The address that the member behind a seed advertises, as far as it is known.
+    pub(crate) fn resolve<'a>(&'a self, seed: &'a A) -> &'a A {
+        self.aliases.get(seed).unwrap_or(seed)
+    }
+
+    pub(crate) fn aliases(&self) -> impl Iterator<Item = (&A, &A)> {
+        self.aliases.iter()
+    }
+
+    /// Records where `alias` leads. Only seeds are recorded, which bounds the map.
+    pub(crate) fn set_alias(&mut self, alias: &A, advertised: A) {
+        if *alias != advertised && self.iter().any(|seed| seed == alias) {
+            self.aliases.insert(alias.clone(), advertised);
+        }
+    }
+
+    pub(crate) fn forget_alias(&mut self, alias: &A) {
+        self.aliases.remove(alias);
     }
 
     /// Returns the names to look up, if it is time; once per round.
@@ -116,8 +210,16 @@ impl<A: Clone + Ord> Seeds<A> {
         };
         known.is_missing = false;
         let before = std::mem::replace(&mut known.addrs, addrs.clone());
-        let new = addrs.into_iter().filter(|addr| !before.contains(addr));
-        new.take(SEEDS_PER_ROUND_MAX).collect()
+        let mut new = addrs;
+        new.retain(|addr| !before.contains(addr));
+        self.silent.extend(new.iter().cloned());
+        self.unconfirmed.extend(new.iter().cloned());
+        let current: BTreeSet<A> = self.iter().cloned().collect();
+        self.silent.retain(|addr| current.contains(addr));
+        self.unconfirmed.retain(|addr| current.contains(addr));
+        self.aliases.retain(|addr, _| current.contains(addr));
+        new.truncate(SEEDS_PER_ROUND_MAX);
+        new
     }
 
     /// Records that a name has no usable address. It keeps its earlier ones. Returns whether this
@@ -128,13 +230,17 @@ impl<A: Clone + Ord> Seeds<A> {
     }
 
     fn schedule(&mut self, now: Instant, config: &Config) {
+        let rounds = self.unanswered;
+        self.unanswered = rounds.saturating_add(1);
+        self.is_retrying = false;
         let pause = match self.status {
-            Status::Alone => {
-                let pause = config.announce_pause(self.unanswered);
-                self.unanswered = self.unanswered.saturating_add(1);
-                pause
+            Status::Alone => config.announce_pause(rounds),
+            Status::Joined if self.have_all_answered() => self.period,
+            Status::Joined => {
+                let backoff = config.announce_pause(0).saturating_mul(1 << rounds.min(31));
+                self.is_retrying = backoff < self.period;
+                backoff.min(self.period)
             }
-            Status::Joined => self.period,
             Status::Left | Status::Defunct => {
                 self.due = None;
                 return;
@@ -145,14 +251,17 @@ impl<A: Clone + Ord> Seeds<A> {
 
     /// A random time between one half and the whole of `pause`.
     fn jittered(&mut self, pause: Duration) -> Duration {
+        let half = pause / 2;
+        half + half.mul_f64((self.next_random() >> 11) as f64 / (1_u64 << 53) as f64)
+    }
+
+    /// SplitMix64 (Steele, Lea, Flood 2014).
+    pub(crate) const fn next_random(&mut self) -> u64 {
         self.random = self.random.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        // The finaliser of SplitMix64 (Steele, Lea, Flood 2014).
         let mut mixed = self.random;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^= mixed >> 31;
-        let half = pause / 2;
-        half + half.mul_f64((mixed >> 11) as f64 / (1_u64 << 53) as f64)
+        mixed ^ (mixed >> 31)
     }
 }
 
@@ -209,6 +318,10 @@ mod tests {
         let config = Config::simple();
         let now = Instant::from_micros(5_000);
         seeds.observe(now, Status::Joined, &config);
+        for seed in [1, 2, 3] {
+            seeds.mark_answered(&seed);
+        }
+        seeds.finish_retries(now);
         let due = seeds.poll_timeout().expect("a deadline");
         assert!(due.duration_since(now) >= PERIOD / 2 && due.duration_since(now) <= PERIOD);
         assert_eq!(seeds.handle_timeout(due, &config), [1, 2, 3]);

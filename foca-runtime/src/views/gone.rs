@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-use crate::join::joining::META_WAIT;
+use crate::join::metadata_wait::META_WAIT;
 use crate::meta::namesake::TOGETHER_MAX;
 use crate::views::tree::{self, Tree};
 use crate::{MemberView, View, Why};

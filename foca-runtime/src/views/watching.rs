@@ -99,10 +99,10 @@ where
 
     /// Waits until this node knows what the others know, or seems to be the first member. Then it can serve.
     ///
-    /// It is ready when another member has had the same list of members, and the metadata of all of them is there or a
-    /// second has passed. That usually takes less than a second. If no seed and no saved member answers for the
-    /// [`patience`](crate::NodeConfig::patience) of the node, it counts as the first member. It stays ready until it
-    /// leaves.
+    /// It is ready when it has found the cluster, a peer has had the same list of members, and their metadata has
+    /// arrived. That usually takes less than a second. A node that has met only other newcomers waits until all its seeds
+    /// have answered or the join timeout ([`patience`](crate::NodeConfig::patience)) ends. If no seed and no saved member
+    /// answers in that time, it counts as the first member. It stays ready until it leaves.
     ///
     /// ```
     /// use foca_runtime::{Ended, Handle};

@@ -48,7 +48,8 @@ fn joining_in_vain_is_explained_until_it_succeeds() {
         let seeds: [SocketAddr; 2] = [Net::addr(0), Net::addr(2)];
         format!(
             "WARN no answer for {seconds} s from {}, {}, cache:7000: nobody runs there, it has another secret or cluster \
-             name, or it cannot send to our address {}; if this is the first member, all is well",
+             name, it runs version 0.1.0 and advertises another address, or it cannot send to our address {}; if this is \
+             the first member, all is well",
             seeds[0],
             seeds[1],
             Net::addr(1)

@@ -1,0 +1,154 @@
+//! Announcing to seeds, and tracking which of them have answered.
+
+use std::io;
+use std::net::SocketAddr;
+
+use foca_core::{Broadcasts, Codec, Instant, Status};
+
+use crate::join::lookup::{ADDRS_PER_NAME_MAX, reachable};
+use crate::{Node, Peer};
+
+/// Members that a newcomer asks in each round whether they have found the cluster. More than one, because saved members
+/// may be gone.
+const PEERS_PER_ROUND: usize = 2;
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+    /// Returns the names of seeds to look up now, if it is time. Look them up without blocking and
+    /// pass the results to [`handle_lookup`](Self::handle_lookup).
+    pub fn poll_lookup(&mut self) -> Option<Vec<String>> {
+        self.seeds.poll_lookup()
+    }
+
+    /// Handles the result of looking up a name. Returns how many addresses were ignored because
+    /// there were more than [`ADDRS_PER_NAME_MAX`].
+    ///
+    /// Addresses of another family than the node's are ignored. A name without usable addresses
+    /// keeps its earlier ones, and there is one log line about it until it has usable ones again.
+    pub fn handle_lookup(
+        &mut self,
+        now: Instant,
+        name: &str,
+        found: io::Result<Vec<SocketAddr>>,
+    ) -> usize {
+        let Some(addr_of) = self.addr_of else {
+            return 0;
+        };
+        let own = self.foca.identity().peer_addr();
+        let addrs = match found.and_then(|addrs| reachable(own, addrs)) {
+            Ok(addrs) => addrs,
+            Err(error) => {
+                if self.seeds.lookup_failed(name) {
+                    tracing::warn!("seed {name} has no address, and is looked up again: {error}");
+                }
+                return 0;
+            }
+        };
+        let ignored = addrs.len().saturating_sub(ADDRS_PER_NAME_MAX);
+        let taken = addrs.iter().take(ADDRS_PER_NAME_MAX);
+        let taken = taken.map(|addr| I::placeholder(&addr_of(*addr)).addr().clone());
+        let new = self.seeds.lookup_succeeded(name, taken.collect());
+        self.announce_to_seeds(now, new);
+        ignored
+    }
+
+    /// Runs a round of announcements if one is due.
+    pub(crate) fn serve_seeds(&mut self, now: Instant) {
+        if self.seeds.poll_timeout().is_none_or(|due| now < due) {
+            return;
+        }
+        let silent: Vec<I::Addr> = self.seeds.silent().cloned().collect();
+        for seed in &silent {
+            if self.has_answered(seed) {
+                self.seeds.mark_answered(seed);
+            }
+        }
+        let turn = self.seeds.handle_timeout(now, self.foca.config());
+        self.announce_to_seeds(now, turn);
+        if self.joining.is_newcomer() && self.known_status() == Status::Joined {
+            self.poll_peers(now);
+        }
+    }
+
+    /// Marks seeds that have become members as answered, up to the first one that has not. That keeps the cost per
+    /// datagram constant.
+    pub(crate) fn note_answers(&mut self, now: Instant) {
+        if !self.seeds.is_retrying() && !self.joining.is_newcomer() {
+            return;
+        }
+        while let Some(seed) = self.seeds.first_silent()
+            && self.has_answered(&seed)
+        {
+            self.seeds.mark_answered(&seed);
+        }
+        if self.joining.is_newcomer() && self.seeds.have_all_answered() {
+            self.finish_handshakes(now);
+        }
+        if !self.joining.is_newcomer() {
+            self.seeds.finish_retries(now);
+        }
+    }
+
+    /// Ends the wait for seeds, all of which are members.
+    ///
+    /// A seed becomes a member halfway through the handshake, before it has named its peers. Two newcomers could agree on
+    /// a list without those, so the `Feed` gets one probe timeout to arrive. After that, anti-entropy takes its place.
+    fn finish_handshakes(&mut self, now: Instant) {
+        let Some(addr) = self.seeds.first_unconfirmed(self.foca.identity().addr()) else {
+            return self.establish(now, None);
+        };
+        let timeout = self.foca.config().probe_rtt;
+        if now >= *self.joining.handshakes_until.get_or_insert(now + timeout) {
+            let seed = self.foca.member(addr).map(|member| member.id.clone());
+            self.establish(now, seed);
+        }
+    }
+
+    /// The seeds that have not answered, in written form.
+    pub(crate) fn silent_seeds(&self) -> Vec<String> {
+        self.seeds
+            .silent()
+            .filter(|seed| !self.has_answered(seed))
+            .map(|seed| seed.clone().into().to_string())
+            .chain(self.seeds.unresolved().cloned())
+            .collect()
+    }
+
+    /// Whether the member at `addr` is active. Saved members count only once a peer has reached this node.
+    pub(crate) fn is_active(&self, addr: &I::Addr) -> bool {
+        let member = self.foca.member(addr);
+        self.known_status() == Status::Joined
+            && member.is_some_and(|member| member.state.is_active())
+    }
+
+    /// Whether a seed leads to an active member or to this node.
+    fn has_answered(&self, seed: &I::Addr) -> bool {
+        let addr = self.seeds.resolve(seed);
+        addr == self.foca.identity().addr() || self.is_active(addr) || self.is_active(seed)
+    }
+
+    /// Announces to the seeds that do not lead to an active member.
+    fn announce_to_seeds(&mut self, now: Instant, seeds: Vec<I::Addr>) {
+        for seed in seeds {
+            if self.is_active(&seed) {
+                self.seeds.forget_alias(&seed);
+            } else if !self.is_active(self.seeds.resolve(&seed)) && !self.is_self(&seed) {
+                // A full outbox costs one attempt of many.
+                let _ = self.foca.announce(now, &seed);
+            }
+        }
+    }
+
+    /// Asks a few members for a `Feed`, which shows whether they are still newcomers.
+    fn poll_peers(&mut self, now: Instant) {
+        let members = self.foca.members();
+        let spare = members.len().saturating_sub(PEERS_PER_ROUND);
+        let peers: Vec<I::Addr> = members
+            .skip((self.seeds.next_random() % (spare as u64 + 1)) as usize)
+            .take(PEERS_PER_ROUND)
+            .map(|member| member.id.addr().clone())
+            .collect();
+        for peer in peers {
+            let _ = self.foca.announce(now, &peer);
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The last step of readiness: waiting for the metadata of peers.
+//!
+//! A member without metadata looks the same as one whose metadata has not arrived. So if values are missing and no more
+//! arrive, the node waits until a peer confirms that it has no more either.
+
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
+use foca_meta::Meta;
+
+/// Shortest wait while a member has no metadata, because it may be about to publish some.
+pub(crate) const META_WAIT: Duration = Duration::from_secs(1);
+
+/// Time without a new value before a sync check, and between two checks.
+const CHECK_PERIOD: Duration = Duration::from_millis(200);
+
+/// Sync checks without a new value after which the node gives up. Digests may never match if metadata changes constantly.
+/// Checks are counted instead of time, so that a stalled process does not use them up.
+const CHECKS_MAX: usize = 25;
+
+/// The same limit if no peer is known to support metadata.
+const CHECKS_WITHOUT_PEER_MAX: usize = 4;
+
+/// Members asked in one check whether they support metadata.
+const GREETINGS_PER_CHECK: usize = 8;
+
+pub(crate) struct MetadataWait {
+    started: Instant,
+    /// The fewest missing values so far. Only a new minimum is progress, so churn cannot prolong the wait forever.
+    fewest_missing: usize,
+    progress_at: Instant,
+    check_at: Instant,
+    /// Checks since the last progress.
+    checks: usize,
+    has_peer: bool,
+}
+
+impl MetadataWait {
+    pub(crate) const fn new(now: Instant) -> Self {
+        Self {
+            started: now,
+            fewest_missing: usize::MAX,
+            progress_at: now,
+            check_at: now,
+            checks: 0,
+            has_peer: false,
+        }
+    }
+
+    /// Returns whether the wait is over, and sends a sync check if one is due.
+    pub(crate) fn poll<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        meta: &mut Meta<I>,
+        foca: &mut Foca<I, C, B>,
+    ) -> bool {
+        let present = meta.peers_with_value();
+        let missing = foca.members().len().saturating_sub(present);
+        // The count lags behind membership events that were not polled yet.
+        if missing == 0
+            && foca
+                .members()
+                .all(|member| meta.get(member.id.addr(), foca).is_some())
+        {
+            return true;
+        }
+        if missing < self.fewest_missing {
+            self.fewest_missing = missing;
+            self.progress_at = now;
+            self.check_at = now + CHECK_PERIOD;
+            self.checks = 0;
+        }
+        let is_in_sync = meta.last_in_sync().is_some_and(|at| at > self.progress_at);
+        let is_unsupported = !self.has_peer && self.checks >= CHECKS_WITHOUT_PEER_MAX;
+        if (is_in_sync || is_unsupported) && now >= self.started + META_WAIT {
+            return true;
+        }
+        if now < self.check_at {
+            return false;
+        }
+        if self.checks == CHECKS_MAX {
+            tracing::info!("stopped waiting for metadata; {missing} members have none so far");
+            return true;
+        }
+        self.has_peer = meta.check_sync(foca);
+        if missing > present {
+            // The few peers that we know to support metadata may be joining as well.
+            self.greet_members(now, foca);
+        }
+        self.checks += 1;
+        self.check_at = now + CHECK_PERIOD;
+        false
+    }
+
+    /// Asks the next few members whether they support metadata.
+    fn greet_members<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+        &self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let batches = foca.members().len().div_ceil(GREETINGS_PER_CHECK).max(1);
+        let unknown: Vec<I> = foca
+            .members()
+            .skip(self.checks % batches * GREETINGS_PER_CHECK)
+            .take(GREETINGS_PER_CHECK)
+            .filter(|member| foca.is_extended(&member.id).is_none())
+            .map(|member| member.id.clone())
+            .collect();
+        for id in unknown {
+            foca.greet(now, &id);
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The readiness of a node: it has found the cluster, has the same members as a peer, and has their metadata.
+
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant, Status, Wire};
+
+use crate::join::joining::{Joining, list_seeds};
+use crate::join::metadata_wait::{META_WAIT, MetadataWait};
+use crate::{Node, Peer};
+
+/// How long a node waits for a peer with the same list of members.
+const AGREEMENT_WAIT: Duration = Duration::from_secs(60);
+
+/// How often a node that is not ready checks again, once it has a peer or a caller waits.
+const CHECK_PERIOD: Duration = Duration::from_millis(50);
+
+/// What keeps a node from being ready.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Missing {
+    Left,
+    Defunct,
+    Answer,
+    Seeds,
+    Agreement,
+    Meta,
+}
+
+impl Joining {
+    /// What is missing apart from metadata. `compares` tells whether the node runs anti-entropy.
+    fn waits_for(&self, now: Instant, compares: bool) -> Option<Missing> {
+        let answered = self.answered.unwrap_or(now);
+        match self.status {
+            Status::Left => Some(Missing::Left),
+            Status::Defunct => Some(Missing::Defunct),
+            _ if self.is_ready => None,
+            Status::Alone => {
+                let is_first = !self.has_others() || now >= self.since + self.patience;
+                (!is_first).then_some(Missing::Answer)
+            }
+            Status::Joined if self.is_newcomer() => Some(Missing::Seeds),
+            Status::Joined if self.has_agreed || now >= answered + AGREEMENT_WAIT => None,
+            Status::Joined => compares.then_some(Missing::Agreement),
+        }
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+    /// Why this node is not ready: see [`Handle::not_ready`](crate::Handle::not_ready).
+    pub(crate) fn not_ready(&mut self, now: Instant) -> Option<String> {
+        self.follow_status(now);
+        self.joining.check_at = Some(now);
+        let reason = match self.update_readiness(now)? {
+            Missing::Left => "this member has left the cluster",
+            Missing::Defunct => "the others have declared this member down for good",
+            Missing::Answer => return Some(format!("no answer yet from {}", self.joining.seeds)),
+            Missing::Seeds if self.seeds.have_all_answered() => {
+                "a seed has not sent its members yet"
+            }
+            Missing::Seeds => {
+                let seeds = list_seeds(&self.silent_seeds());
+                return Some(format!(
+                    "only other newcomers have answered; waiting for {seeds}"
+                ));
+            }
+            Missing::Agreement => "no other member has the same list of members yet",
+            Missing::Meta => "the metadata of some members may still arrive",
+        };
+        Some(reason.to_owned())
+    }
+
+    /// What [`Handle::unanswered`](crate::Handle::unanswered) returns.
+    pub(crate) fn unanswered(&mut self, now: Instant) -> Option<String> {
+        self.follow_status(now);
+        let joining = &self.joining;
+        let waits = joining.takes_part() && joining.answered.is_none() && joining.has_others();
+        waits.then(|| joining.seeds.clone())
+    }
+
+    /// When another member last had the same list.
+    pub(crate) fn agreed(&mut self, now: Instant) -> Option<Instant> {
+        self.joining
+            .compared(now, self.foca.stats().comparisons_equal);
+        self.joining.agreed
+    }
+
+    pub(crate) const fn is_ready(&self) -> bool {
+        self.joining.is_ready
+    }
+
+    /// Does what is due at `now`. `equal` counts the comparisons that found another member with the same list.
+    pub(crate) fn serve_joining(&mut self, now: Instant, equal: u64) {
+        self.joining.compared(now, equal);
+        if !self.joining.is_ready {
+            self.update_readiness(now);
+        }
+        if self.joining.warn(now, self.foca.identity().peer_addr()) {
+            self.warn_about_aliases();
+        }
+        if self.joining.check_at.is_some_and(|at| at <= now) {
+            self.joining.check_at = self.joining.takes_part().then(|| now + CHECK_PERIOD);
+        }
+    }
+
+    /// Records that this node has found the cluster, through `peer` if there is one.
+    pub(crate) fn establish(&mut self, now: Instant, peer: Option<I>) {
+        self.joining.newcomer_until = None;
+        self.joining.answered = Some(now);
+        // Agreement with other newcomers says nothing about the members that `peer` knows.
+        let stats = self.foca.stats();
+        self.joining.compared(now, stats.comparisons_equal);
+        self.joining.has_agreed = false;
+        if stats.comparisons > 0 {
+            self.foca.reconcile_now(now, peer);
+        }
+    }
+
+    fn update_readiness(&mut self, now: Instant) -> Option<Missing> {
+        let config = self.foca.config();
+        let compares = config.wire == Wire::Native && config.reconciliation.is_some();
+        self.joining
+            .compared(now, self.foca.stats().comparisons_equal);
+        let mut missing = self.joining.waits_for(now, compares);
+        if missing.is_none() && !self.joining.is_ready && self.joining.status == Status::Joined {
+            // Without anti-entropy nothing shows that the list is complete, so updates get some time.
+            let answered = self.joining.answered.unwrap_or(now);
+            let is_settled = compares || now >= answered + META_WAIT;
+            missing = (!self.poll_metadata(now) || !is_settled).then_some(Missing::Meta);
+        }
+        if missing != Some(Missing::Meta) {
+            self.joining.metadata = None;
+        }
+        self.joining.is_ready = missing.is_none();
+        self.joining.check_at = self.joining.check_at.filter(|_| missing.is_some());
+        missing
+    }
+
+    /// Whether all metadata has arrived that can be expected.
+    fn poll_metadata(&mut self, now: Instant) -> bool {
+        let Some(meta) = &mut self.meta else {
+            return true;
+        };
+        let wait = self
+            .joining
+            .metadata
+            .get_or_insert_with(|| MetadataWait::new(now));
+        wait.poll(now, meta, &mut self.foca)
+    }
+}
