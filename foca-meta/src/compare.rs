@@ -24,6 +24,11 @@ const LACKED_PARTS: usize = 16;
 const LOOKED_AT_MAX: usize = 16_384;
 
 impl<I: Identity> Meta<I> {
+    /// Runs anti-entropy at least this often on average, for metadata whose lost updates must be repaired quickly.
+    pub fn limit_anti_entropy_interval(&mut self, interval: Duration) {
+        self.compare_interval_max = interval.max(RETRY_MIN);
+    }
+
     /// There is probably something to find.
     pub(crate) fn compare_soon(&mut self, now: Instant) {
         self.compare_at = self.compare_at.min(now + RETRY_MIN);
@@ -44,6 +49,7 @@ impl<I: Identity> Meta<I> {
             member.is_some_and(|member| member.id == *id)
         });
         let usual = foca.pace().reconciliation.unwrap_or(PAUSE_DEFAULT);
+        let usual = usual.min(self.compare_interval_max);
         let Some(id) = foca.draw_extended() else {
             let pause = RETRY_MIN.saturating_mul(1 << self.lonely.min(20));
             self.lonely += 1;

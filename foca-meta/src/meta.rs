@@ -55,6 +55,7 @@ pub struct Meta<I: Identity> {
     pub(crate) news: VecDeque<Name>,
     pub(crate) tell_at: Instant,
     pub(crate) compare_at: Instant,
+    pub(crate) compare_interval_max: Duration,
     /// When a peer last showed the same root digest.
     pub(crate) last_in_sync: Option<Instant>,
     /// Items found missing since the last comparison.
@@ -101,6 +102,7 @@ impl<I: Identity> Meta<I> {
             news: VecDeque::new(),
             tell_at: Instant::MAX,
             compare_at: Instant::MAX,
+            compare_interval_max: Duration::MAX,
             last_in_sync: None,
             lacked: 0,
             vain: 0,

@@ -289,6 +289,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             .map_or(0, |state| state.changes_forgotten);
         let (stats, sealed_forgotten) = (state.stats, state.node.sealing.forgotten());
         let silent_forgotten = state.node.silence.forgotten;
+        let metadata_timeouts = state.node.joining.metadata_timeouts;
         let types = [&state.node.meta_types, &state.node.event_types];
         let undecodable = types.map(|types| types.undecodable()).iter().sum();
         drop(state);
@@ -298,6 +299,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             gone_dropped,
             silent_forgotten,
             undecodable,
+            metadata_timeouts,
             changes_forgotten: names_forgotten + former_forgotten,
             ..stats
         }

@@ -22,6 +22,10 @@ pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
 /// Only the first few participants demote a returning peer, because each demotion is gossiped to the whole cluster.
 const WITNESSES: usize = 3;
 
+/// Probe periods between two anti-entropy rounds of a participant. A lost record can leave an election without a leader,
+/// and at the usual pace repairing it takes ten seconds or more.
+const ANTI_ENTROPY_PERIODS: u32 = 2;
+
 pub(crate) struct Electorate<I: Peer> {
     records: Arc<Records<I>>,
     /// The own record as the node last accepted it.
@@ -247,6 +251,8 @@ impl<I: Peer> Electorate<I> {
             return self.identity_for_rank();
         }
         self.published = Some(own.clone());
+        let interval = node.config().probe_period * ANTI_ENTROPY_PERIODS;
+        node.meta.as_mut()?.limit_anti_entropy_interval(interval);
         None
     }
 

@@ -52,6 +52,7 @@ pub(crate) struct Joining {
     pub(super) has_agreed: bool,
     /// Present while only metadata is missing.
     pub(super) metadata: Option<MetadataWait>,
+    pub(crate) metadata_timeouts: u64,
     /// When to check again whether the node is ready.
     pub(super) check_at: Option<Instant>,
 }
@@ -91,6 +92,7 @@ impl Joining {
             agreed: None,
             has_agreed: false,
             metadata: None,
+            metadata_timeouts: 0,
             check_at: None,
         }
     }

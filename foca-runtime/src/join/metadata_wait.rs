@@ -33,6 +33,8 @@ pub(crate) struct MetadataWait {
     /// Checks since the last progress.
     checks: usize,
     has_peer: bool,
+    /// Whether the wait ended at [`CHECKS_MAX`].
+    pub(super) has_timed_out: bool,
 }
 
 impl MetadataWait {
@@ -44,6 +46,7 @@ impl MetadataWait {
             check_at: now,
             checks: 0,
             has_peer: false,
+            has_timed_out: false,
         }
     }
 
@@ -80,6 +83,7 @@ impl MetadataWait {
         }
         if self.checks == CHECKS_MAX {
             tracing::info!("stopped waiting for metadata; {missing} members have none so far");
+            self.has_timed_out = true;
             return true;
         }
         self.has_peer = meta.check_sync(foca);

@@ -143,6 +143,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .joining
             .metadata
             .get_or_insert_with(|| MetadataWait::new(now));
-        wait.poll(now, meta, &mut self.foca)
+        let is_over = wait.poll(now, meta, &mut self.foca);
+        self.joining.metadata_timeouts += u64::from(wait.has_timed_out);
+        is_over
     }
 }

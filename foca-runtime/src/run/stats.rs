@@ -52,6 +52,8 @@ foca_core::counters! {
         /// joins a larger cluster or makes its first view of one. An election may have no leader for two seconds more, and
         /// a member that another one replaced may stay in `View::gone`.
         pub changes_forgotten: u64,
+        /// Times that this member became ready although some metadata was missing, because none had arrived for five seconds.
+        pub metadata_timeouts: u64,
     }
 }
 

@@ -204,6 +204,7 @@ fn change_of_leader_is_no_change_of_members() {
     assert!(updates.try_next().is_none());
 }
 
+/// Rule: ASK-6
 #[test]
 fn minority_has_no_leader_with_a_quorum() {
     let mut workers = Workers::start(3);

@@ -80,6 +80,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> DriverMachine<I, C, B> {
         command(&self.handle)
     }
 
+    /// Makes every send of the driver fail with this error, until it is `None` again.
+    pub fn fail_sends(&mut self, error: Option<io::ErrorKind>) {
+        self.port.fail_sends(error);
+    }
+
     /// The result of the driver, once it has ended: it was stopped, or its socket failed.
     #[must_use]
     pub const fn outcome(&self) -> Option<&io::Result<()>> {

@@ -29,6 +29,7 @@ struct Socket {
     leaving: VecDeque<(SocketAddr, Vec<u8>)>,
     /// Whether the network takes datagrams at this moment.
     is_open: bool,
+    send_error: Option<io::ErrorKind>,
     wakes_at: Option<Instant>,
     receiver: Option<Waker>,
     sender: Option<Waker>,
@@ -80,6 +81,10 @@ impl Port {
         if is_open {
             wake(&mut socket.sender);
         }
+    }
+
+    pub(super) fn fail_sends(&self, error: Option<io::ErrorKind>) {
+        self.socket.borrow_mut().send_error = error;
     }
 
     /// The next datagram that the driver sent, copied to the front of `out`.
@@ -136,6 +141,9 @@ impl Io for Port {
         to: SocketAddr,
     ) -> Poll<io::Result<()>> {
         let mut socket = self.socket.borrow_mut();
+        if let Some(kind) = socket.send_error {
+            return Poll::Ready(Err(kind.into()));
+        }
         if !socket.is_open {
             socket.sender = Some(cx.waker().clone());
             return Poll::Pending;

@@ -44,6 +44,8 @@ invariants! {
     SeedAlias => "seed-alias";
     /// Tags arrive over a path that drops large datagrams.
     SmallMtu => "small-mtu";
+    /// A member whose sends fail locally still detects a crash.
+    SendErrors => "send-errors";
     /// An event that was accepted before a graceful leave reaches all members.
     Flush => "flush";
     /// On a lossless network, no graceful leave is reported as a failure.

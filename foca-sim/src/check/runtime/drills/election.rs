@@ -81,6 +81,8 @@ pub(super) fn outage_of_leader(run: &mut Run<'_>) {
 
 /// A partition leaves the leader with fewer than half of the members.
 pub(super) fn leader_in_minority(run: &mut Run<'_>) {
+    // Earlier probe failures stretch the probe period for a while.
+    run.advance(40 * SECOND);
     let leader = leader(run);
     let nodes = run.cluster.plan.nodes;
     let size = 1 + run.cluster.dice.below(u64::from((nodes - 1) / 2)) as u16;

@@ -1,12 +1,10 @@
-//! Drills for joining, readiness and liveness.
+//! Drills for joining and readiness.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::FAULT;
 use crate::Link;
-use crate::check::processes::Stop;
-use crate::check::runtime::api;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::process::ALIAS_PORT;
 use crate::check::runtime::run::Run;
@@ -111,27 +109,4 @@ pub(super) fn small_mtu(run: &mut Run<'_>) {
         run.cluster.violate(Invariant::SmallMtu, seen);
     }
     set_mtu(run, usize::MAX);
-}
-
-/// One member is paused and another one cut off.
-pub(super) fn stall(run: &mut Run<'_>) {
-    let stalled = run.random_host();
-    let isolated = (stalled + 1) % run.cluster.plan.nodes;
-    run.workload.is_reliable = false;
-    let cluster = &mut run.cluster;
-    let addr = cluster.addr(stalled);
-    cluster
-        .stops
-        .begin(&mut cluster.network, FAULT, addr, Stop::Paused);
-    run.faults.isolate(cluster, FAULT, vec![isolated]);
-    let longer = run.random_time(10 * SECOND);
-    run.advance(15 * SECOND + longer);
-    for (host, expected) in [(stalled, false), (isolated, true)] {
-        if run.cluster.call(host, |_, node| api::is_live(node)) != Some(expected) {
-            let seen = format!("{host} is live: {}", !expected);
-            run.cluster.violate(Invariant::Liveness, seen);
-        }
-    }
-    run.cluster.stops.end(&mut run.cluster.network, FAULT);
-    run.faults.heal(&mut run.cluster, FAULT);
 }

@@ -1,6 +1,7 @@
 //! Single faults that are injected into a recovered cluster.
 
 mod election;
+mod health;
 mod join;
 mod leave;
 
@@ -18,7 +19,7 @@ const FAULT: usize = 0;
 
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 11] = [
+const DRILLS: [(&str, Drill); 12] = [
     ("step down", election::step_down),
     ("stray writer", election::stray_writer),
     ("outage of the leader", election::outage_of_leader),
@@ -28,7 +29,8 @@ const DRILLS: [(&str, Drill); 11] = [
     ("slow join", join::slow_join),
     ("seed alias", join::seed_alias),
     ("small MTU", join::small_mtu),
-    ("stall", join::stall),
+    ("stall", health::stall),
+    ("send errors", health::send_errors),
     ("wave of leaves", leave::wave),
 ];
 

@@ -1,0 +1,61 @@
+//! Drills for members whose own host fails them.
+
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use super::FAULT;
+use crate::check::processes::Stop;
+use crate::check::runtime::api;
+use crate::check::runtime::invariant::Invariant;
+use crate::check::runtime::run::Run;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// One member is paused and another one cut off.
+pub(super) fn stall(run: &mut Run<'_>) {
+    let stalled = run.random_host();
+    let isolated = (stalled + 1) % run.cluster.plan.nodes;
+    run.workload.is_reliable = false;
+    let cluster = &mut run.cluster;
+    let addr = cluster.addr(stalled);
+    cluster
+        .stops
+        .begin(&mut cluster.network, FAULT, addr, Stop::Paused);
+    run.faults.isolate(cluster, FAULT, vec![isolated]);
+    let longer = run.random_time(10 * SECOND);
+    run.advance(15 * SECOND + longer);
+    for (host, expected) in [(stalled, false), (isolated, true)] {
+        if run.cluster.call(host, |_, node| api::is_live(node)) != Some(expected) {
+            let seen = format!("{host} is live: {}", !expected);
+            run.cluster.violate(Invariant::Liveness, seen);
+        }
+    }
+    run.cluster.stops.end(&mut run.cluster.network, FAULT);
+    run.faults.heal(&mut run.cluster, FAULT);
+}
+
+/// Every send of one member fails as with `ENOBUFS`, and all others crash.
+pub(super) fn send_errors(run: &mut Run<'_>) {
+    let nodes = run.cluster.plan.nodes;
+    let host = run.random_host();
+    let addr = run.cluster.addr(host);
+    let fail_sends = |run: &mut Run<'_>, error| {
+        let network = &mut run.cluster.network;
+        network.with(&addr, |endpoint, _| endpoint.driver.fail_sends(error));
+    };
+    run.workload.is_reliable = false;
+    fail_sends(run, Some(ErrorKind::OutOfMemory));
+    for other in (0..nodes).filter(|other| *other != host) {
+        run.cluster.crash(other);
+    }
+    // An isolated member probes one peer every nine seconds.
+    let limit = SECOND * (90 + 10 * u32::from(nodes));
+    let is_alone = run.advance_until(limit, |cluster| {
+        cluster.processes[&host].node.members_count() == 0
+    });
+    if !is_alone {
+        let seen = format!("{host} lists crashed members after {limit:?}");
+        run.cluster.violate(Invariant::SendErrors, seen);
+    }
+    fail_sends(run, None);
+}
