@@ -361,6 +361,8 @@ impl<I: Identity> Meta<I> {
         {
             self.mtu
                 .on_response(sent.to, (item.digest, offset), sent.len);
+        } else if let Some(Line::Have(_) | Line::Show(_)) = first {
+            self.mtu.on_listing_sent(sent.to, sent.len);
         }
         Some((sent.to.clone(), sent.len))
     }

@@ -30,6 +30,9 @@ const LARGE_PROBE: Name = 0xFFFF_FFFE << 32;
 /// The digest of an item, and an offset in it.
 pub(crate) type Piece = (u32, usize);
 
+/// Stands for the offset in a [`Piece`] that is the listing for a peer with this root digest.
+const LISTING: usize = usize::MAX;
+
 enum State<I> {
     Normal,
     Probing {
@@ -46,6 +49,8 @@ pub(crate) struct PathMtu<I: Identity> {
     pub(crate) due: Instant,
     /// The receiver and the first piece of recent large responses.
     responses: VecDeque<(I::Addr, Piece)>,
+    /// The peer that started the last anti-entropy round, and its root digest.
+    last_round: Option<(I::Addr, u32)>,
     /// A black hole that the application has not been told of.
     pub(crate) unreported: Option<I::Addr>,
     pub(crate) black_holes: u64,
@@ -57,6 +62,7 @@ impl<I: Identity> PathMtu<I> {
             state: State::Normal,
             due: Instant::MAX,
             responses: VecDeque::new(),
+            last_round: None,
             unreported: None,
             black_holes: 0,
         }
@@ -80,6 +86,20 @@ impl<I: Identity> PathMtu<I> {
             self.responses.pop_front();
         }
         self.responses.push_back((to.clone(), piece));
+    }
+
+    /// A peer starts an anti-entropy round. If its digest is unchanged, our last listing has taught it nothing.
+    pub(crate) fn on_round(&mut self, now: Instant, from: &Peer<I>, root_digest: u32) {
+        self.on_request(now, from, (root_digest, LISTING));
+        self.last_round = Some((from.id.addr().clone(), root_digest));
+    }
+
+    /// We have listed items that a peer lacks.
+    pub(crate) fn on_listing_sent(&mut self, to: &I::Addr, len: usize) {
+        let is_large = len > FALLBACK_DATAGRAM_BYTES;
+        if let Some((_, digest)) = self.last_round.take_if(|(peer, _)| is_large && peer == to) {
+            self.on_response(to, (digest, LISTING), len);
+        }
     }
 
     pub(crate) fn on_request(&mut self, now: Instant, from: &Peer<I>, piece: Piece) {

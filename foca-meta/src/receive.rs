@@ -1,5 +1,6 @@
 //! What other members say.
 
+use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Extension, Foca, Identity, Instant};
 
 use crate::hashes::is_event;
@@ -59,7 +60,12 @@ impl<I: Identity> Meta<I> {
         foca: &mut Foca<I, C, B>,
     ) {
         match entry {
-            Entry::Sums { range, sums } => self.compare_sums(now, from, range, &sums),
+            Entry::Sums { range, sums } => {
+                if let (Range::ALL, &[root_digest]) = (range, &sums[..]) {
+                    self.mtu.on_round(now, from, root_digest);
+                }
+                self.compare_sums(now, from, range, &sums);
+            }
             // See also `complete`.
             Entry::Whole(range) => self.mtu.on_listing(&from.id, range),
             Entry::News(version) => self.hear(now, from, version, true),

@@ -220,7 +220,7 @@ impl<I: Peer> Electorate<I> {
             self.adopt(node.identity());
             // Unless it is the identity that we asked for: on `Wire::Foca2` a member renews it when it was declared down.
             if self.identity.generation() != self.records.own.rank {
-                self.move_to_back(now, node);
+                self.move_to_back(now, node, 0);
             }
         }
         self.settle(now, stability);
@@ -239,7 +239,8 @@ impl<I: Peer> Electorate<I> {
             position > own && record.token > 0 && self.is_newcomer
         };
         if self.records.is_demoted(own) || self.records.iter().any(has_led_behind_us) {
-            self.move_to_back(now, node);
+            // A demotion ends only when the rank changes, even if we are last already.
+            self.move_to_back(now, node, own.0);
             self.settle(now, stability);
         }
         let own = &self.records.own;
@@ -309,13 +310,19 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// Takes a rank behind every member that this node knows.
-    fn move_to_back<C: Codec<I>, B: Broadcasts<I>>(&mut self, now: Instant, node: &Node<I, C, B>) {
+    /// Takes a rank above `floor` and behind every member that this node knows.
+    fn move_to_back<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &Node<I, C, B>,
+        floor: u64,
+    ) {
         let generations = node.all_members().map(|member| member.id.generation());
         let ranks = self.records.peers.values().map(|peer| peer.rank);
-        let last = generations.chain(ranks).chain(self.absences.ranks()).max();
+        let known = generations.chain(ranks).chain(self.absences.ranks());
+        let last = known.fold(floor, u64::max);
         let records = Arc::make_mut(&mut self.records);
-        if let Some(last) = last.filter(|last| *last >= records.own_position.0) {
+        if last >= records.own_position.0 {
             records.own.rank = last.saturating_add(1);
             records.own_position.0 = records.own.rank;
         }
@@ -367,7 +374,7 @@ impl<I: Peer> Electorate<I> {
         node: &Node<I, C, B>,
         stability: &Stability,
     ) {
-        self.move_to_back(now, node);
+        self.move_to_back(now, node, 0);
         self.token
             .raise_blindly(self.departed_token, stability.clock_millis(now));
         self.publish_token();

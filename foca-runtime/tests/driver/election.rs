@@ -166,6 +166,18 @@ fn flaky_member_returns_as_the_youngest() {
 }
 
 #[test]
+fn demotion_of_the_youngest_member_ends() {
+    let mut workers = Workers::start(3);
+    let election = workers.members[2].handle.election(is_worker);
+    workers.set_isolated(2, true);
+    workers.run(25 * SECOND);
+    workers.set_isolated(2, false);
+    workers.run(20 * SECOND);
+    let leader = election.leader().unwrap();
+    assert_eq!(leader.id, workers.members[0].handle.identity());
+}
+
+#[test]
 fn leader_of_a_pair_yields_after_a_partition() {
     let mut workers = Workers::start(2);
     workers.set_isolated(0, true);

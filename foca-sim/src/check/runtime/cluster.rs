@@ -26,6 +26,9 @@ const SKEW_MILLIS_MAX: u64 = 3_600_000;
 /// The first hosts are the seeds of all.
 const SEEDS_MAX: u16 = 5;
 
+/// The first processes start within this time.
+pub(super) const START_WINDOW: Duration = Duration::from_millis(1_500);
+
 /// The agent's default.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -257,6 +260,14 @@ impl<'a> Cluster<'a> {
                 None => (!process.is_ready).then(|| format!("{host} is not ready")),
             }
         })
+    }
+
+    /// Whether some member has been running since well before all present seeds started.
+    pub(super) fn has_outlived_its_seeds(&self) -> bool {
+        let started = |(_, process): (_, &Process)| process.started;
+        let first_seed = self.processes.range(..SEEDS_MAX).map(started).min();
+        let first_other = self.processes.range(SEEDS_MAX..).map(started).min();
+        first_other.is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
     }
 
     /// The hosts that led at the last tick.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use super::cluster::{Cluster, Recipe};
+use super::cluster::{Cluster, Recipe, START_WINDOW};
 use super::faults::Faults;
 use super::invariant::Invariant;
 use super::workload::Workload;
@@ -73,7 +73,8 @@ impl<'a> Run<'a> {
         let plan = self.cluster.plan;
         let mut steps = Vec::new();
         for host in 0..plan.nodes {
-            let at = Duration::from_millis(self.cluster.dice.below(1_500));
+            let at =
+                Duration::from_millis(self.cluster.dice.below(START_WINDOW.as_millis() as u64));
             steps.push((at, Step::Start(host)));
         }
         for (position, planned) in plan.faults.iter().enumerate() {

@@ -81,8 +81,8 @@ impl Workload {
         });
         if let Some(age) = age.flatten() {
             cluster.note(format!("{host} is ready"));
-            // A member whose seeds are all down is as good as partitioned.
-            self.is_reliable &= age < JOIN_TIMEOUT;
+            // A member that no seed can introduce to the running ones is as good as partitioned.
+            self.is_reliable &= age < JOIN_TIMEOUT && !cluster.has_outlived_its_seeds();
         }
     }
 
