@@ -38,6 +38,10 @@ impl Elector {
         None
     }
 
+    pub(super) fn step_down(&self) {
+        self.node.step_down();
+    }
+
     pub(super) fn rejected(&self, _stored_token: u64) {
         self.node.step_down();
     }

@@ -57,6 +57,11 @@ impl Election {
         Ok(())
     }
 
+    fn step_down(&self) -> PyResult<()> {
+        self.get()?.step_down();
+        Ok(())
+    }
+
     fn listen(&self) -> PyResult<ElectionListener> {
         let mut election = self.get()?.clone();
         let ended = Awaited::new(&self.lifecycle, move |cx| {

@@ -321,6 +321,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn not_ready(&self) -> Option<String> {
         self.0.command(|state, now| match state.phase {
+            Phase::Running if state.is_flushing => Some("this member is leaving".to_owned()),
             Phase::Running => state.node.not_ready(now),
             Phase::Stopping | Phase::Ended => Some("this member has ended".to_owned()),
         })

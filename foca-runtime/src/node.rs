@@ -43,6 +43,8 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) event_types: Arc<Types>,
     /// The time of the last input.
     pub(crate) now: Instant,
+    /// When the last datagram was accepted.
+    pub(crate) received_at: Instant,
     /// How long views keep members that are gone.
     pub(crate) keep_gone: Duration,
     /// Who did not answer us.
@@ -115,6 +117,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             meta_types: Arc::default(),
             event_types: Arc::default(),
             now,
+            received_at: now,
             keep_gone: config.keep_gone,
             silence: Silence::new(),
             seeds,
@@ -169,6 +172,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ) -> Result<(), Reject> {
         let unproved = (!self.was_reached).then(|| self.unproved());
         let result = self.foca.handle_datagram(now, datagram);
+        if result.is_ok() {
+            self.received_at = now;
+        }
         let signal = self.foca.take_join_signal();
         if let Some(before) = unproved {
             // A datagram that we challenged, or that may be a recording, does not show that its sender hears us. Neither

@@ -4,6 +4,8 @@
     reason = "members of both versions have the same source"
 )]
 
+#[cfg(feature = "queries")]
+mod election;
 mod mixed;
 mod released;
 mod scenarios;
@@ -19,6 +21,10 @@ fn main() -> ExitCode {
     all_hold &= upgrade::holds(Uses::Metadata);
     if released::Host::HAS_METADATA {
         all_hold &= upgrade::holds(Uses::MetadataAndSecret);
+    }
+    #[cfg(feature = "queries")]
+    {
+        all_hold &= election::holds();
     }
     ExitCode::from(u8::from(!all_hold))
 }

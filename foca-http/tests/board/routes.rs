@@ -181,6 +181,7 @@ fn targets_include_members_that_are_down() {
     let count = |it: &Answer| it.json().as_array().expect("a list").len();
     site.wait(path, |it| (count(it) == 2).then_some(()));
     left.leave();
+    site.wait(path, |answer| (count(answer) == 1).then_some(()));
     site.kill(&web);
     site.wait("/v1/members?state=down", |it| {
         (!names(it).is_empty()).then_some(())

@@ -65,6 +65,21 @@ fn values_arrive_through_an_mtu_black_hole() {
     }
 }
 
+/// The list of what a newcomer lacks is lost, so it has no request to repeat.
+///
+/// Rule: META-12
+#[test]
+fn long_listing_arrives_through_an_mtu_black_hole() {
+    let mut network = cluster(80, 1);
+    let mut host = Host::new(80, 1, network.now());
+    host.path_bytes_max = 1_152;
+    host.set(network.now(), &value(80, 0));
+    join(&mut network, host, 0);
+    network.run_for(seconds(60));
+    let newcomer = network.machines().last().expect("a member").1;
+    assert_eq!(newcomer.shown().len(), 81);
+}
+
 /// Rule: META-10
 #[test]
 fn value_that_changes_while_it_arrives_is_never_mixed() {

@@ -74,8 +74,8 @@ class BaseElection:
         self._native.rejected(stored_token)
 
     def step_down(self) -> None:
-        """Hand the lead to the next candidate."""
-        self._node.step_down()
+        """Go to the back of the line in all elections, so that the next candidate leads."""
+        self._native.step_down()
 
     def _until_changed(self) -> Condition[bool]:
         return Condition(self._native.listen(), self._take_change)

@@ -180,7 +180,10 @@ class RunningNode:
         return self._native.leading(checked_meta(tags))
 
     def step_down(self) -> None:
-        """Go to the back of the line in all elections, so that the next candidate leads."""
+        """Report that the store rejected the token of ``leading``, and let the next candidate lead.
+
+        The next token has to be a guess. Prefer ``rejected`` and ``step_down`` of an ``election``.
+        """
         self._native.step_down()
 
     def set_meta(self, meta: Mapping[str, str]) -> None:

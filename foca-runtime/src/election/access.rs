@@ -1,5 +1,7 @@
 //! Access to the election state under the lock of the node.
 
+use std::time::Duration;
+
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
 use crate::election::electorate::Electorate;
@@ -7,6 +9,9 @@ use crate::election::stability::Stability;
 use crate::election::standings::Standings;
 use crate::run::shared::{Locked, Phase, Shared};
 use crate::{Node, Peer};
+
+/// A driver that is less late than this is not stalled, however short its probe period.
+const STALL_MIN: Duration = Duration::from_secs(1);
 
 impl<I, C, B> Shared<I, C, B>
 where
@@ -41,33 +46,21 @@ where
 
     /// A snapshot to evaluate. `None` while this node cannot tell who leads.
     pub(super) fn standings(&self) -> Option<Standings<I>> {
-        let is_running = self.elect(|_, now, node, _| {
+        self.elect(|electorate, now, node, _| {
             // After a pause the application may run before the driver has noticed it.
-            let tolerance = 2 * node.config().probe_period;
-            node.poll_timeout().is_none_or(|due| now < due + tolerance)
-        });
-        if !is_running? {
-            return None;
-        }
+            let tolerance = (2 * node.config().probe_period).max(STALL_MIN);
+            if node
+                .poll_timeout()
+                .is_some_and(|due| now >= due + tolerance)
+            {
+                electorate.on_stall(now);
+            }
+        })?;
         let mut state = self.lock();
         let follower = state.follower.as_mut()?;
         let view = follower.view().clone();
         let electorate = follower.electorate()?;
         electorate.is_settled().then(|| electorate.standings(view))
-    }
-
-    /// Raises the generation of this node to its rank. To its peers that looks like a restart.
-    pub(super) fn show_rank_in_generation(&self) {
-        self.command(|state, now| {
-            if state.is_member()
-                && let Some(next) = state
-                    .electorate()
-                    .and_then(|state| state.identity_for_rank())
-            {
-                // The address stays and the generation grows, so this cannot fail.
-                let _ = state.set_identity(now, next);
-            }
-        });
     }
 }
 

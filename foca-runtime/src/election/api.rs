@@ -123,9 +123,12 @@ where
             .elect(|electorate, now, _, _| electorate.on_rejected(now, stored_token));
     }
 
-    /// Hands the lead to the next candidate: see [`Handle::step_down`].
+    /// Moves this node to the back of the line in all its elections, so that the next candidate leads.
     pub fn step_down(&self) {
-        self.node.step_down();
+        // Finds out whether the next candidate can read our rank.
+        self.evaluate();
+        let shared = self.node.shared();
+        shared.elect(|electorate, now, node, _| electorate.step_down(now, node));
     }
 
     fn evaluate(&self) -> Outcome<I> {
@@ -212,13 +215,15 @@ where
         leadership.map(|leadership| leadership.token)
     }
 
-    /// Moves this node to the back of the line in all its elections, so that the next candidate leads.
+    /// Reports that the store rejected the token of [`leading`](Self::leading), and lets the next candidate lead.
     ///
-    /// The next token is at least the present time. After a rejected write, prefer [`Election::rejected`], which also
-    /// recovers at once from a writer whose clock was ahead.
+    /// The next token has to be a guess: it is ahead of the present time, by more with each rejection in a row. Prefer
+    /// [`Election::rejected`], and [`Election::step_down`] for a planned handover.
     pub fn step_down(&self) {
-        self.shared()
-            .elect(|electorate, now, node, stability| electorate.step_down(now, node, stability));
+        self.shared().elect(|electorate, now, node, stability| {
+            electorate.step_down(now, node);
+            electorate.on_rejected_blindly(now, stability);
+        });
     }
 
     fn evaluate_election(
@@ -230,15 +235,17 @@ where
             return (None, None);
         };
         let tally = standings.tally(is_candidate, quorum);
-        if tally.is_stalemate {
-            self.shared().show_rank_in_generation();
+        if tally.legacy_successor != standings.legacy_successor {
+            self.shared().elect(|electorate, _, _, _| {
+                electorate.set_legacy_successor(tally.legacy_successor)
+            });
         }
         match tally.leader {
             Some(leader) if leader.is_me => {
                 // Another thread may have stepped down since the snapshot.
-                let token = self.shared().elect(|electorate, _, _, _| {
+                let token = self.shared().elect(|electorate, now, _, _| {
                     let is_settled = electorate.is_settled();
-                    is_settled.then(|| electorate.claim(tally.token_floor))
+                    is_settled.then(|| electorate.claim(now, tally.token_floor))
                 });
                 let Some(token) = token.flatten() else {
                     return (None, None);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::AskError;
@@ -40,6 +41,10 @@ pub(crate) struct Electorate<I: Peer> {
     /// Present once an election has a quorum.
     roll_call: Option<RollCall<I>>,
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
+    /// Peers that appeared within the handover delay. Their record follows their tags.
+    newcomers: VecDeque<(Instant, SocketAddr)>,
+    /// See [`Tally::legacy_successor`](super::standings::Tally::legacy_successor), as of the last evaluation.
+    legacy_successor: Option<u64>,
     /// The handover delay counts from here at the earliest.
     restarted_at: Instant,
     /// When the handover delay ends, while it is running.
@@ -85,6 +90,8 @@ impl<I: Peer> Electorate<I> {
             absences: Absences::new(),
             roll_call: None,
             recent: VecDeque::new(),
+            newcomers: VecDeque::new(),
+            legacy_successor: None,
             restarted_at: stability.changed_at,
             settles_at: None,
             is_settled: false,
@@ -110,15 +117,19 @@ impl<I: Peer> Electorate<I> {
         record: Option<Record>,
     ) {
         self.is_dirty = true;
-        let absence = self.absences.on_up(&member.id);
-        let is_unknown = record.is_none() && absence.is_none();
-        if let Some(was) = before.or(is_unknown.then_some(member)) {
-            self.remember(now, was);
+        if let Some(before) = before {
+            self.remember(now, before);
         }
         if member.is_me {
             return;
         }
         let addr = member.id.peer_addr();
+        if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
+            self.newcomers.push_back((now, addr));
+            if self.newcomers.len() > RECENT_CHANGES_MAX {
+                self.newcomers.pop_front();
+            }
+        }
         let known = self.remove_record(addr);
         if let Some(record) = record {
             let participant = Participant::new(member, record, known);
@@ -131,18 +142,20 @@ impl<I: Peer> Electorate<I> {
         if self.demotions.get(&addr) < Some(&self.records.position(member).0) {
             self.demotions.remove(&addr);
         }
-        if let Some(absence) = absence {
+        if let Some(absence) = self.absences.on_up(&member.id) {
             self.on_return(now, addr, &absence);
         }
     }
 
-    /// A member is not active any more, which leaves `members` active ones.
+    /// A member is not active any more, which leaves `members` active ones. `silence` is the time since this node last
+    /// received anything.
     pub(crate) fn on_departed(
         &mut self,
         now: Instant,
         member: &MemberView<I>,
         why: Why,
         members: usize,
+        silence: Duration,
     ) {
         self.is_dirty = true;
         self.remember(now, member);
@@ -157,7 +170,8 @@ impl<I: Peer> Electorate<I> {
         match why {
             Why::Down => {
                 let rank = known.map(|peer| peer.rank);
-                self.absences.on_down(now, &member.id, rank, members);
+                self.absences
+                    .on_down(now, &member.id, rank, members, silence);
             }
             Why::Left | Why::Replaced => self.absences.on_left(),
         }
@@ -209,7 +223,8 @@ impl<I: Peer> Electorate<I> {
 impl<I: Peer> Electorate<I> {
     /// Reacts to the changes since the last call, and publishes the own record.
     ///
-    /// Returns an identity to continue with if the rank cannot be published in metadata.
+    /// Returns an identity to continue with if some peer cannot learn the rank from the record. To peers that looks like a
+    /// restart.
     pub(crate) fn run<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -243,18 +258,47 @@ impl<I: Peer> Electorate<I> {
             self.move_to_back(now, node, own.0);
             self.settle(now, stability);
         }
+        let (rank, _) = self.records.own_position;
+        let is_unseen =
+            !self.publish(now, node) || self.legacy_successor.is_some_and(|next| next <= rank);
+        (is_unseen && rank > self.identity.generation())
+            .then(|| self.identity.outrank(rank - 1))
+            .flatten()
+    }
+
+    /// Returns whether the metadata of the node has the own record.
+    fn publish<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+    ) -> bool {
         let own = &self.records.own;
         if self.published.as_ref() == Some(own) {
-            return None;
+            return true;
         }
         let text = own.to_string();
         if node.tell(now, |value| value.election = Some(text)).is_err() {
-            return self.identity_for_rank();
+            return false;
         }
         self.published = Some(own.clone());
         let interval = node.config().probe_period * ANTI_ENTROPY_PERIODS;
-        node.meta.as_mut()?.limit_anti_entropy_interval(interval);
-        None
+        if let Some(meta) = &mut node.meta {
+            meta.limit_anti_entropy_interval(interval);
+        }
+        true
+    }
+
+    pub(super) fn set_legacy_successor(&mut self, generation: Option<u64>) {
+        // Not otherwise, because a run wakes all elections, and two of them may disagree.
+        let (rank, _) = self.records.own_position;
+        self.is_dirty |=
+            rank > self.identity.generation() && generation.is_some_and(|next| next <= rank);
+        self.legacy_successor = generation;
+    }
+
+    /// The driver is late, so the view may be outdated.
+    pub(super) const fn on_stall(&mut self, now: Instant) {
+        self.restarted_at = now;
     }
 
     pub(super) fn require_quorum(&mut self) {
@@ -288,6 +332,12 @@ impl<I: Peer> Electorate<I> {
             && *at + HANDOVER_DELAY <= now
         {
             self.recent.pop_front();
+            self.version += 1;
+        }
+        while let Some((at, _)) = self.newcomers.front()
+            && *at + HANDOVER_DELAY <= now
+        {
+            self.newcomers.pop_front();
             self.version += 1;
         }
         let settles_at = stability
@@ -334,15 +384,6 @@ impl<I: Peer> Electorate<I> {
         self.is_dirty = true;
     }
 
-    /// An identity whose generation shows the rank, for peers that cannot read the record.
-    pub(super) fn identity_for_rank(&self) -> Option<I> {
-        let rank = self.records.own_position.0;
-        if rank <= self.identity.generation() {
-            return None;
-        }
-        self.identity.outrank(rank - 1)
-    }
-
     fn adopt(&mut self, identity: &I) {
         self.identity = identity.clone();
         let records = Arc::make_mut(&mut self.records);
@@ -354,10 +395,10 @@ impl<I: Peer> Electorate<I> {
     }
 
     /// Hands out the token to a leader, and publishes it as the floor for successors.
-    pub(super) fn claim(&mut self, floor: u64) -> u64 {
+    pub(super) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
         self.token.raise_above(floor.max(self.departed_token));
         self.publish_token();
-        self.token.take()
+        self.token.take(now)
     }
 
     pub(super) fn on_rejected(&mut self, now: Instant, stored_token: u64) {
@@ -372,9 +413,12 @@ impl<I: Peer> Electorate<I> {
         &mut self,
         now: Instant,
         node: &Node<I, C, B>,
-        stability: &Stability,
     ) {
         self.move_to_back(now, node, 0);
+    }
+
+    /// The store has rejected our token, and we do not know its own.
+    pub(super) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
         self.token
             .raise_blindly(self.departed_token, stability.clock_millis(now));
         self.publish_token();
@@ -398,6 +442,8 @@ impl<I: Peer> Electorate<I> {
             view,
             records: Arc::clone(&self.records),
             unreachable: roll_call.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
+            legacy_successor: self.legacy_successor,
+            newcomers: self.newcomers.iter().map(|(_, addr)| *addr).collect(),
             recent: recent.map(|(_, at, was)| (*at, was.clone())).collect(),
         }
     }
@@ -405,6 +451,10 @@ impl<I: Peer> Electorate<I> {
     /// When the next handover delay ends.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
-        recent.into_iter().chain(self.settles_at).min()
+        let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);
+        [recent, newcomer, self.settles_at]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }

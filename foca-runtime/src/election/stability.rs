@@ -10,7 +10,8 @@ pub(crate) struct Stability {
     start: (Instant, u64),
     /// Since when the node has been ready and has not stalled.
     pub(super) ready_since: Option<Instant>,
-    /// The last change of a member or of metadata.
+    /// The last change after which a former leader may not know yet that it has lost the lead: a peer was declared down,
+    /// or our own metadata changed.
     pub(super) changed_at: Instant,
     stalls: u64,
 }

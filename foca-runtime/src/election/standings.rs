@@ -86,8 +86,12 @@ impl<I: Peer> Records<I> {
 pub(super) struct Standings<I: Peer> {
     pub(super) view: View<I>,
     pub(super) records: Arc<Records<I>>,
-    /// Entries of the view that were replaced or removed within the handover delay, and new ones without a record.
+    /// Entries of the view that were replaced or removed within the handover delay.
     pub(super) recent: Vec<(Position, MemberView<I>)>,
+    /// [`Tally::legacy_successor`] of the last evaluation.
+    pub(super) legacy_successor: Option<u64>,
+    /// Peers whose record may still be on its way.
+    pub(super) newcomers: BTreeSet<SocketAddr>,
     /// Active peers that do not count towards a quorum.
     pub(super) unreachable: BTreeSet<SocketAddr>,
 }
@@ -97,9 +101,9 @@ pub(super) struct Tally<I> {
     pub(super) leader: Option<MemberView<I>>,
     /// The greatest token that an active peer has published as a candidate.
     pub(super) token_floor: u64,
-    /// Whether the first candidate defers to this node by mistake. Without a record it compares generations, as
-    /// released versions do, and does not see that this node has moved behind it.
-    pub(super) is_stalemate: bool,
+    /// The generation of the next candidate behind this node that has no record. It compares generations, as released
+    /// versions do, and defers to this node for as long as ours is lower.
+    pub(super) legacy_successor: Option<u64>,
 }
 
 impl<I: Peer> Standings<I> {
@@ -125,13 +129,15 @@ impl<I: Peer> Standings<I> {
         let leader = first
             .filter(|_| reachable.count() >= quorum)
             .filter(|(position, _)| self.is_handover_done(*position, is_candidate));
-        let me = candidates.iter().find(|(_, member)| member.is_me);
-        let is_stalemate = first.zip(me).is_some_and(|((first, _), (own, me))| {
-            // The record of a newcomer arrives shortly after its tags.
-            let has_changed = self.recent.iter().any(|((_, addr), _)| *addr == first.1);
-            let lacks_record = !has_changed && !records.peers.contains_key(&first.1);
-            lacks_record && first < own && me.id.generation() <= first.0
-        });
+        let own_generation = self.view.me().map_or(0, |me| me.id.generation());
+        let is_running = candidates.iter().any(|(_, member)| member.is_me);
+        let legacy_successor = candidates
+            .iter()
+            .filter(|(_, member)| is_running && !member.is_me)
+            .map(|(position, _)| position)
+            .filter(|(_, addr)| !records.peers.contains_key(addr) && !self.newcomers.contains(addr))
+            .map(|(generation, _)| *generation)
+            .find(|generation| *generation >= own_generation);
         let tokens = records
             .peers
             .values()
@@ -140,7 +146,7 @@ impl<I: Peer> Standings<I> {
         Tally {
             leader: leader.map(|(_, member)| (*member).clone()),
             token_floor: tokens.max().unwrap_or_default(),
-            is_stalemate,
+            legacy_successor,
         }
     }
 

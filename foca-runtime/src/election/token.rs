@@ -2,14 +2,20 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
+use std::time::Duration;
+
+use foca_core::Instant;
 
 /// A raised token lands at a pseudorandom one of this many values above its floor, so that the two sides of a partition
 /// do not pick the same one.
-const SPREAD: u64 = 1 << 20;
+const SPREAD: u64 = 1 << 18;
 
 /// Largest backoff of [`Token::raise_blindly`]: a day and a half in milliseconds. Without a limit, a program that steps
 /// down after every job would overflow its tokens.
 const BACKOFF_MAX: u64 = 1 << 27;
+
+/// A token that is handed out again this long after its first use counts as accepted by the store.
+const ACCEPTED_AFTER: Duration = Duration::from_secs(1);
 
 /// A token that only grows.
 pub(super) struct Token {
@@ -17,8 +23,8 @@ pub(super) struct Token {
     /// Distinguishes the jitter of this process from that of all others.
     salt: (SocketAddr, u64),
     backoff: u64,
-    /// How often `value` was handed to the application.
-    uses: u32,
+    /// When `value` was first and last handed to the application.
+    used: Option<(Instant, Instant)>,
 }
 
 impl Token {
@@ -28,7 +34,7 @@ impl Token {
             value: generation,
             salt: (addr, generation),
             backoff: 0,
-            uses: 0,
+            used: None,
         }
     }
 
@@ -37,8 +43,8 @@ impl Token {
     }
 
     /// Hands the token to the application.
-    pub(super) const fn take(&mut self) -> u64 {
-        self.uses = self.uses.saturating_add(1);
+    pub(super) fn take(&mut self, now: Instant) -> u64 {
+        self.used = Some((self.used.map_or(now, |(first, _)| first), now));
         self.value
     }
 
@@ -50,7 +56,7 @@ impl Token {
         let mut hasher = DefaultHasher::new();
         (self.salt, floor).hash(&mut hasher);
         self.value = floor.saturating_add(1 + hasher.finish() % SPREAD);
-        self.uses = 0;
+        self.used = None;
         true
     }
 
@@ -59,9 +65,11 @@ impl Token {
     /// Jumping to the present time overtakes every writer with a correct clock. For the others the step doubles, for as
     /// long as each token is rejected at its first use.
     pub(super) fn raise_blindly(&mut self, floor: u64, clock_millis: u64) {
-        self.backoff = match self.uses {
-            1 => (self.backoff * 2).clamp(SPREAD, BACKOFF_MAX),
-            _ => 0,
+        self.backoff = match self.used {
+            Some((first, last)) if last < first + ACCEPTED_AFTER => {
+                (self.backoff * 2).clamp(SPREAD, BACKOFF_MAX)
+            }
+            Some(_) | None => 0,
         };
         let floor = floor.max(self.value).max(clock_millis);
         self.raise_above(floor.saturating_add(self.backoff));
@@ -82,9 +90,10 @@ mod tests {
     fn two_sides_that_outbid_each_other_keep_their_magnitude_and_rarely_collide() {
         let mut sides = [token(1), token(2)];
         let (mut stored, mut collisions) = (0, 0);
-        for _ in 0..10_000 {
+        for round in 0..10_000 {
+            let now = Instant::ZERO + ACCEPTED_AFTER * round;
             for side in &mut sides {
-                while side.take() < stored {
+                while side.take(now) < stored {
                     side.raise_blindly(0, NOW);
                 }
                 collisions += u32::from(side.value() == stored);
@@ -99,10 +108,12 @@ mod tests {
     fn blind_raises_overtake_a_clock_that_is_a_day_ahead() {
         let mut token = token(1);
         let mut rejections = 0;
-        while token.take() < NOW + 86_400_000 {
+        while token.take(Instant::ZERO) < NOW + 86_400_000 {
+            // Reading it twice does not make it accepted.
+            token.take(Instant::ZERO);
             token.raise_blindly(0, NOW);
             rejections += 1;
         }
-        assert!(rejections <= 7, "{rejections}");
+        assert!(rejections <= 9, "{rejections}");
     }
 }

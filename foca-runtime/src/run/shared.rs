@@ -407,7 +407,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
     pub(crate) fn collect(&mut self) {
         while let Some(event) = self.node.poll_event() {
             self.has_news = true;
-            self.stability.on_change(self.now);
+            if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
+                self.stability.on_change(self.now);
+            }
             self.has_left |= event == Event::Left;
             #[cfg(not(feature = "tracing"))]
             crate::outage::log_conflict(&event);
@@ -418,7 +420,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
         while let Some(addr) = self.node.poll_meta_change() {
             self.has_news = true;
-            self.stability.on_change(self.now);
+            if addr == *self.node.identity().addr() {
+                self.stability.on_change(self.now);
+            }
             if let Some(follower) = &mut self.follower {
                 follower.note_meta(&self.node, &addr);
             }

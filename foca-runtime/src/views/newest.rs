@@ -116,7 +116,8 @@ impl<I: Peer> Follower<I> {
                 true => (State::Left, Why::Left),
                 false => (State::Down, Why::Down),
             };
-            return self.remove(node.now, addr, end);
+            let silence = node.now.duration_since(node.received_at);
+            return self.remove(node.now, addr, end, silence);
         };
         let (meta, record) = read_meta(node, addr);
         let meta = meta.as_ref();
@@ -158,13 +159,19 @@ impl<I: Peer> Follower<I> {
     }
 
     /// Takes a member that is not active any more out of the view.
-    fn remove(&mut self, now: Instant, addr: &I::Addr, (state, why): (State, Why)) {
+    fn remove(
+        &mut self,
+        now: Instant,
+        addr: &I::Addr,
+        (state, why): (State, Why),
+        silence: Duration,
+    ) {
         let Some(shown) = self.view.get(addr) else {
             return;
         };
         shown.ends(why);
         if let Some(electorate) = &mut self.electorate {
-            electorate.on_departed(now, shown, why, self.view.len() - 1);
+            electorate.on_departed(now, shown, why, self.view.len() - 1, silence);
         }
         if !shown.is_me && !self.gone.is_replaced(now, shown, &self.view) {
             self.gone.add(now, shown.gone(state), Duration::ZERO);

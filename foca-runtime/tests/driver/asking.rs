@@ -24,7 +24,11 @@ fn traffic(keep_gone: Duration, mut ask: impl FnMut(&Member)) -> u64 {
             40 => members.push(start(5, 7)),
             _ => {}
         }
-        members.iter().for_each(&mut ask);
+        for member in &members {
+            // Joining an election and taking the lead are published. Further calls are not.
+            let _ = member.handle.leading(|_| true);
+            ask(member);
+        }
         net.run(&mut members.iter_mut().collect::<Vec<_>>(), SECOND);
     }
     net.traffic()

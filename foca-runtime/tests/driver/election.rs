@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use foca_runtime::{Config, MemberView};
@@ -140,8 +144,9 @@ fn first_job_has_a_leader_with_or_without_an_earlier_call() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
     net.run(&mut [&mut first, &mut second], 15 * SECOND);
-    assert_eq!(first.handle.leading(|_| true), Some(1));
     assert_eq!(second.handle.leading(|_| true), None);
+    net.run(&mut [&mut first, &mut second], SECOND);
+    assert_eq!(first.handle.leading(|_| true), Some(1));
 }
 
 #[test]
@@ -178,6 +183,29 @@ fn demotion_of_the_youngest_member_ends() {
 }
 
 #[test]
+fn flaky_follower_does_not_unseat_the_leader() {
+    for seconds in (6..30).step_by(4) {
+        let mut workers = Workers::start(5);
+        workers.set_isolated(1, true);
+        workers.run(seconds * SECOND);
+        workers.set_isolated(1, false);
+        workers.run(20 * SECOND);
+        assert_eq!(workers.leader(), (0, EPOCH), "after {seconds} s");
+    }
+}
+
+#[test]
+fn planned_handovers_keep_tokens_near_the_clock() {
+    let mut workers = Workers::start(2);
+    let elections = [0, 1].map(|n| workers.members[n].handle.election(is_worker));
+    for turn in 0..20 {
+        assert!(elections[turn % 2].leadership().unwrap().token < EPOCH + 20 * 300_000);
+        elections[turn % 2].step_down();
+        workers.run(3 * SECOND);
+    }
+}
+
+#[test]
 fn leader_of_a_pair_yields_after_a_partition() {
     let mut workers = Workers::start(2);
     workers.set_isolated(0, true);
@@ -195,6 +223,44 @@ fn paused_leader_does_not_lead_when_it_resumes() {
     for _ in 0..100 {
         workers.run(SECOND / 10);
         assert_eq!(workers.leader().0, 1);
+    }
+}
+
+#[test]
+fn waiting_task_is_woken_after_a_stall() {
+    let net = Net::new();
+    let mut member = net.member_with(0, |node| node.config(Config::lan()));
+    let mut election = member.handle.election(|_| true);
+    let mut peer = net.member(1);
+    net.run(&mut [&mut member, &mut peer], 5 * SECOND);
+    assert!(election.leadership().is_some());
+    net.advance(net.now() + 4 * SECOND);
+    member.run();
+    let mut elected = pin!(election.elected());
+    let woken = Arc::new(Woken::default());
+    let waker = Waker::from(Arc::clone(&woken));
+    for _ in 0..10 {
+        if elected
+            .as_mut()
+            .poll(&mut Context::from_waker(&waker))
+            .is_ready()
+        {
+            return;
+        }
+        net.run_until(&mut [&mut member, &mut peer], 5 * SECOND, |_| {
+            woken.0.load(Ordering::Relaxed)
+        });
+        assert!(woken.0.swap(false, Ordering::Relaxed), "a lost wake-up");
+    }
+    panic!("it is never elected");
+}
+
+#[derive(Default)]
+struct Woken(AtomicBool);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
     }
 }
 
@@ -267,9 +333,15 @@ fn rank_moves_into_the_generation_for_a_candidate_without_a_record() {
     });
     let leader = &mut workers.members[0];
     workers.net.run(&mut [leader, &mut released], 10 * SECOND);
+    for load in ["1", "2", "3"] {
+        released
+            .handle
+            .set_tags([("role", "worker"), ("load", load)])
+            .unwrap();
+        workers.net.run(&mut [leader, &mut released], SECOND);
+    }
+    assert_eq!(leader.handle.leading(is_worker), Some(EPOCH));
     leader.handle.step_down();
-    workers.net.run(&mut [leader, &mut released], 3 * SECOND);
-    assert_eq!(leader.handle.leading(is_worker), None);
     assert!(leader.handle.identity().generation() > EPOCH + 1);
 }
 

@@ -34,6 +34,10 @@ impl Elector {
         (named != Some(expected)).then(|| format!("{named:?}"))
     }
 
+    pub(super) fn step_down(&self) {
+        self.0.step_down();
+    }
+
     pub(super) fn rejected(&self, stored_token: u64) {
         self.0.rejected(stored_token);
     }

@@ -65,6 +65,8 @@ pub(super) struct Cluster<'a> {
     pub(super) restarts_pending: BTreeSet<u16>,
     /// The length of the tag `padding`.
     pub(super) padding: usize,
+    /// Every report of a failure: the observing host, and the failed one.
+    pub(super) declared_down: Vec<(u16, u16)>,
     pub(super) violations: Vec<Violation>,
     pub(super) log: Vec<(Instant, String)>,
 }
@@ -90,6 +92,7 @@ impl<'a> Cluster<'a> {
             fates: Vec::new(),
             moves: BTreeMap::new(),
             restarts_pending: BTreeSet::new(),
+            declared_down: Vec::new(),
             violations: Vec::new(),
             log: vec![(Instant::ZERO, format!("{recipe:?}"))],
         }

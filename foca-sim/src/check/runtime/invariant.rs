@@ -26,7 +26,7 @@ invariants! {
     Leader => "leader";
     /// Without network faults or pauses, two members never lead at once.
     Overlap => "overlap";
-    /// A leader that was declared down does not get the lead back.
+    /// A leader that was declared down does not get the lead back, and an isolated follower does not unseat it.
     Demotion => "demotion";
     /// A change of leader is not reported as a failure or a restart.
     Handover => "handover";

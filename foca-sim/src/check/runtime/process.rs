@@ -104,6 +104,16 @@ pub(super) struct Process {
     pub(super) leaving: Option<Pin<Box<dyn Future<Output = bool>>>>,
 }
 
+impl Process {
+    pub(super) fn step_down(&mut self) {
+        match &self.elector {
+            Some(elector) => elector.step_down(),
+            None => self.node.step_down(),
+        }
+        self.leads = false;
+    }
+}
+
 /// A waker that remembers being woken.
 pub(super) struct Flag(AtomicBool);
 

@@ -8,7 +8,7 @@ use foca_runtime::{Change, MemberView, Why};
 
 use super::cluster::{Cluster, Fate};
 use super::invariant::Invariant;
-use super::process::{is_candidate, poll_once};
+use super::process::{host_of, is_candidate, poll_once};
 use super::store::{Store, Write};
 
 /// The default of `NodeConfig::patience`.
@@ -133,6 +133,10 @@ impl Workload {
     }
 
     fn judge_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: Why) {
+        if why == Why::Down {
+            let failed = host_of(&member.id.socket_addr());
+            cluster.declared_down.push((host, failed));
+        }
         let number = member.tag("process").parse::<usize>().ok();
         let Some(number) = number.filter(|_| self.is_reliable) else {
             return;
@@ -207,10 +211,7 @@ impl Workload {
             45..47 => cluster.retag(host, !is_candidate),
             47..57 if leads => {
                 cluster.note(format!("{host} steps down"));
-                cluster.call(host, |process, node| {
-                    node.step_down();
-                    process.leads = false;
-                });
+                cluster.call(host, |process, _| process.step_down());
             }
             _ => {}
         }

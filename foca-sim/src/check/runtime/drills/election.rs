@@ -25,7 +25,7 @@ fn leader(run: &Run<'_>) -> u16 {
 
 pub(super) fn step_down(run: &mut Run<'_>) {
     let leader = leader(run);
-    run.cluster.call(leader, |_, node| node.step_down());
+    run.cluster.call(leader, |process, _| process.step_down());
     if run.recover() && run.cluster.recipe != Recipe::Polling && run.cluster.leaders() == [leader] {
         let seen = format!("{leader} leads again after it stepped down");
         run.cluster.violate(Invariant::Leader, seen);
@@ -75,6 +75,31 @@ pub(super) fn outage_of_leader(run: &mut Run<'_>) {
     run.workload.cut_off_from_store = None;
     if run.cluster.leaders().contains(&leader) {
         let seen = format!("{leader} leads again after it was declared down");
+        run.cluster.violate(Invariant::Demotion, seen);
+    }
+}
+
+/// Another member than the leader is cut off for a while, and declares some or all of its peers down.
+pub(super) fn outage_of_follower(run: &mut Run<'_>) {
+    let leader = leader(run);
+    let follower = (leader + 1) % run.cluster.plan.nodes;
+    run.workload.is_reliable = false;
+    run.workload.cut_off_from_store = Some(follower);
+    run.faults.isolate(&mut run.cluster, FAULT, vec![follower]);
+    let outage = run.random_time(30 * SECOND);
+    run.advance(outage);
+    run.faults.heal(&mut run.cluster, FAULT);
+    let mark = run.cluster.declared_down.len();
+    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.disagreement().is_none());
+    run.advance(10 * SECOND);
+    run.workload.cut_off_from_store = None;
+    // The returning member may spread its verdicts. A leader that others declare down has to yield.
+    let verdicts = &run.cluster.declared_down[mark..];
+    let was_declared_down = verdicts
+        .iter()
+        .any(|(by, of)| *by != follower && *of == leader);
+    if !was_declared_down && run.cluster.leaders() != [leader] {
+        let seen = format!("{leader} lost the lead because {follower} was cut off");
         run.cluster.violate(Invariant::Demotion, seen);
     }
 }

@@ -19,10 +19,11 @@ const FAULT: usize = 0;
 
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 12] = [
+const DRILLS: [(&str, Drill); 13] = [
     ("step down", election::step_down),
     ("stray writer", election::stray_writer),
     ("outage of the leader", election::outage_of_leader),
+    ("outage of a follower", election::outage_of_follower),
     ("leader in the minority", election::leader_in_minority),
     ("cold start", election::cold_start),
     ("two newcomers", join::two_newcomers),
