@@ -41,7 +41,7 @@ class BaseElection:
             raise ValueError(msg)
         # Keeps the node, which leaves when nothing refers to it.
         self._node = node
-        self._native = node._native.election(checked_meta(tags), quorum)  # noqa: SLF001
+        self._native = node._native.election(checked_meta(tags), quorum)
         self._seen: tuple[tuple[str, int] | None, Leadership | None] = (None, None)
 
     @property

@@ -1,0 +1,53 @@
+"""A graceful leave, and strict readiness."""
+
+import os
+import socket
+import time
+from collections.abc import Callable
+
+import pytest
+from conftest import Program
+from foca_cluster import blocking
+
+ANY = "127.0.0.1:0"
+
+
+def test_event_before_a_leave_arrives() -> None:
+    with blocking.join(ANY, profile="local", meta={}) as staying:
+        events = staying.events(timeout=20)
+        leaving = blocking.join(ANY, seeds=[staying.addr], profile="local", meta={})
+        leaving.ready(timeout=20)
+        leaving.send_event("deploy", "v2")
+        assert leaving.leave() is True
+        event = next(events)
+        assert event is not None
+        assert (event.name, event.payload) == ("deploy", b"v2")
+
+
+def test_failed_flush_is_reported(
+    python: Callable[..., Program], caplog: pytest.LogCaptureFixture
+) -> None:
+    node = blocking.join(ANY, profile="wan", meta={})
+    code = "node = blocking.join('127.0.0.1:0', seeds=sys.argv[1:], meta={}); node.ready()\n"
+    peer = python(code + "print(flush=True); os.kill(os.getpid(), signal.SIGSTOP)", node.addr)
+    assert peer.stdout is not None
+    peer.stdout.readline()
+    os.waitpid(peer.pid, os.WUNTRACED)
+    node.send_event("deploy")
+    assert node.leave(timeout=0.3) is False
+    deadline = time.monotonic() + 20
+    while "leave is incomplete" not in caplog.text:
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+def test_unanswered_outlasts_the_join_timeout() -> None:
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 0))
+        seed = f"127.0.0.1:{silent.getsockname()[1]}"
+        node = blocking.join(ANY, seeds=[seed], profile="local", patience=0.1)
+        node.ready(timeout=20)
+        assert node.unanswered == seed
+    with node, blocking.join(seed, seeds=[node.addr], profile="local"):
+        node.wait_for_members(2, timeout=20)
+        assert node.unanswered is None
