@@ -68,7 +68,7 @@ impl Line {
         )
     }
 
-    /// Whether members of version 0.1.0 would reject the whole datagram for it.
+    /// Whether early 0.1.0 members would reject the whole datagram for it.
     const fn is_later(self) -> bool {
         matches!(self, Self::Question(..) | Self::Answer(_))
     }

@@ -338,7 +338,7 @@ fn entries(datagram: &[u8]) -> Vec<u8> {
     found
 }
 
-/// Members of version 0.1.0 understand the others.
+/// Early 0.1.0 members understand the others.
 /// Rule: 2.5
 #[test]
 fn questions_travel_in_datagrams_of_their_own() {
