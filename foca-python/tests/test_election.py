@@ -41,7 +41,7 @@ def test_quorum_is_awaited_and_lost_in_asyncio() -> None:
     async def main() -> None:
         async with foca_cluster.join(ANY, profile="local", meta=WORKER) as first:
             election = first.election(role="worker", quorum=2)
-            with pytest.raises(TimeoutError, match="not elected"):
+            with pytest.raises(TimeoutError, match=r"not elected.*1 members.*the quorum is 2"):
                 await election.elected(timeout=2.5)
             async with foca_cluster.join(ANY, seeds=[first.addr], profile="local", meta=WORKER):
                 await election.changed(timeout=20)

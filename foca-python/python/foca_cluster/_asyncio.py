@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _native
-from ._election import BaseElection, Leadership, timed_out
+from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
 from ._running import GOODBYE_TIME, LEFT, Plaintext, Profile, RunningNode, changes, forget, start
 from ._waiting import checked_timeout
@@ -230,7 +230,7 @@ class Election(BaseElection):
             EndedError: if this member has ended, after the loss of the leader was reported.
 
         """
-        await _within(self._until_changed(), timeout, "no change of the leader")
+        await self._within(self._until_changed(), timeout, "no change of the leader")
 
     async def elected(self, timeout: float | None = None) -> Leadership:
         """Wait until this member leads. Return at once if it does.
@@ -240,17 +240,16 @@ class Election(BaseElection):
             EndedError: if this member ends first.
 
         """
-        return await _within(self._until_elected(), timeout, "not elected")
+        return await self._within(self._until_elected(), timeout, "not elected")
 
-
-async def _within(source: Source[News], timeout: float | None, failure: str) -> News:
-    timeout = None if timeout is None else checked_timeout(timeout)
-    if (news := source.poll()) is not None:
-        return news
-    try:
-        return await asyncio.wait_for(_next(source), timeout)
-    except asyncio.TimeoutError:
-        raise timed_out(failure, timeout) from None
+    async def _within(self, source: Source[News], timeout: float | None, failure: str) -> News:
+        timeout = None if timeout is None else checked_timeout(timeout)
+        if (news := source.poll()) is not None:
+            return news
+        try:
+            return await asyncio.wait_for(_next(source), timeout)
+        except asyncio.TimeoutError:
+            raise self._timed_out(failure, timeout) from None
 
 
 class _Each(AsyncIterator[Item], Generic[Raw, Item]):

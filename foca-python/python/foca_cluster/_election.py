@@ -42,6 +42,8 @@ class BaseElection:
         # Keeps the node, which leaves when nothing refers to it.
         self._node = node
         self._native = node._native.election(checked_meta(tags), quorum)
+        self._tags = checked_meta(tags)
+        self._quorum = quorum
         self._seen: tuple[tuple[str, int] | None, Leadership | None] = (None, None)
 
     @property
@@ -77,6 +79,18 @@ class BaseElection:
         """Go to the back of the line in all elections, so that the next candidate leads."""
         self._native.step_down()
 
+    def _timed_out(self, what: str, timeout: float | None) -> TimeoutError:
+        """Return the error for a wait that took too long, with the state of the election."""
+        tags = self._tags.items()
+        candidates = sum(tags <= member.meta.items() for member in self._node.members)
+        leader = self.leader
+        state = self._node.not_ready or (
+            f"the leader is {leader.addr}"
+            if leader
+            else f"no leader; {candidates} members have {self._tags}, the quorum is {self._quorum}"
+        )
+        return TimeoutError(f"{what} after {timeout} s: {state}")
+
     def _until_changed(self) -> Condition[bool]:
         return Condition(self._native.listen(), self._take_change)
 
@@ -111,8 +125,3 @@ class Condition(Generic[Result]):
     def fileno(self) -> int:
         """Return the file descriptor."""
         return self._listener.fileno()
-
-
-def timed_out(what: str, timeout: float | None) -> TimeoutError:
-    """Return the error for a wait that took too long."""
-    return TimeoutError(f"{what} after {timeout} s")

@@ -13,7 +13,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, TypeVar, overload
 
 from . import _native
-from ._election import BaseElection, Leadership, timed_out
+from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
 from ._running import (
     GOODBYE_TIME,
@@ -199,20 +199,19 @@ class Election(BaseElection):
 
         ``foca_cluster.Election.changed`` describes the errors.
         """
-        _within(self._until_changed(), timeout, "no change of the leader")
+        self._within(self._until_changed(), timeout, "no change of the leader")
 
     def elected(self, timeout: float | None = None) -> Leadership:
         """Wait until this member leads. Return at once if it does.
 
         ``foca_cluster.Election.elected`` describes the errors.
         """
-        return _within(self._until_elected(), timeout, "not elected")
+        return self._within(self._until_elected(), timeout, "not elected")
 
-
-def _within(source: Source[Item], timeout: float | None, failure: str) -> Item:
-    if (news := wait(source, timeout)) is None:
-        raise timed_out(failure, timeout)
-    return news
+    def _within(self, source: Source[Item], timeout: float | None, failure: str) -> Item:
+        if (news := wait(source, timeout)) is None:
+            raise self._timed_out(failure, timeout)
+        return news
 
 
 def _each(source: Source[list[Item]], timeout: float | None) -> Iterator[Item | None]:

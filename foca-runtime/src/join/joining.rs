@@ -37,6 +37,8 @@ pub(crate) struct Joining {
     /// The end of the join timeout, while the node is a newcomer: it has not met an established member, and not all of
     /// its seeds have answered.
     pub(super) newcomer_until: Option<Instant>,
+    /// Whether the join timeout has ended that state, until the node is ready.
+    pub(super) has_timed_out: bool,
     /// How long a newcomer whose seeds have all answered waits for the rest of their handshakes. The periodic readiness
     /// check serves this deadline.
     pub(super) handshakes_until: Option<Instant>,
@@ -85,6 +87,7 @@ impl Joining {
             due: (!seeds.is_empty()).then(|| now + patience),
             is_news: true,
             newcomer_until: (!seeds.is_empty()).then(|| now + patience),
+            has_timed_out: false,
             handshakes_until: None,
             is_ready: seeds.is_empty(),
             answered: None,
@@ -99,7 +102,7 @@ impl Joining {
 
     /// Follows the status of the node, and ends the join timeout when it is due.
     pub(crate) fn observe(&mut self, now: Instant, status: Status) {
-        self.newcomer_until = self.newcomer_until.filter(|until| now < *until);
+        self.has_timed_out |= self.newcomer_until.take_if(|until| *until <= now).is_some();
         if status == self.status {
             return;
         }

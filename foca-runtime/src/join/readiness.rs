@@ -104,6 +104,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Records that this node has found the cluster, through `peer` if there is one.
     pub(crate) fn establish(&mut self, now: Instant, peer: Option<I>) {
         self.joining.newcomer_until = None;
+        self.joining.has_timed_out = false;
         self.joining.answered = Some(now);
         // Agreement with other newcomers says nothing about the members that `peer` knows.
         let stats = self.foca.stats();
@@ -129,9 +130,26 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if missing != Some(Missing::Meta) {
             self.joining.metadata = None;
         }
+        if missing.is_none()
+            && std::mem::take(&mut self.joining.has_timed_out)
+            && self.joining.status == Status::Joined
+        {
+            self.warn_about_island();
+        }
         self.joining.is_ready = missing.is_none();
         self.joining.check_at = self.joining.check_at.filter(|_| missing.is_some());
         missing
+    }
+
+    fn warn_about_island(&self) {
+        let seeds = self.silent_seeds();
+        if !seeds.is_empty() {
+            tracing::warn!(
+                "the join timeout has ended with only other newcomers, and no answer from {}; if a cluster runs there, this \
+                 member is cut off from it",
+                list_seeds(&seeds)
+            );
+        }
     }
 
     /// Whether all metadata has arrived that can be expected.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Member as Record, NodeId};
 
+use crate::log::Log;
 use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -86,6 +87,7 @@ fn newcomers_wait_for_every_address_of_a_name() {
 
 #[test]
 fn newcomers_with_a_dead_seed_are_ready_at_the_join_timeout() {
+    let log = Log::begin();
     let net = Net::new();
     let mut members = [0, 1].map(|n| start(&net, n, &[0, 1, DEAD]));
     run(&net, &mut members, SECOND);
@@ -98,6 +100,8 @@ fn newcomers_with_a_dead_seed_are_ready_at_the_join_timeout() {
         wait_ready(&net, &mut members, 0),
         (JOIN_TIMEOUT - SECOND, 2)
     );
+    let warning = format!("newcomers, and no answer from {}", Net::addr(DEAD));
+    assert!(log.text().contains(&warning), "{}", log.text());
 }
 
 #[test]
