@@ -14,6 +14,7 @@ use crate::join::lookup::Resolver;
 use crate::meta::metadata::MetaConfig;
 use crate::meta::types::Encoded;
 use crate::secrets::wrapping::Wrapping;
+use crate::views::gone::Retention;
 use crate::{Peer, Secret, Seed, StartError};
 
 /// Default of [`NodeConfig::events_max`]: events that can wait to be read.
@@ -45,7 +46,7 @@ pub(crate) struct Common<I: Identity, C> {
     pub(crate) resolver: Resolver,
     pub(crate) seed_period: Duration,
     pub(crate) patience: Duration,
-    pub(crate) keep_gone: Duration,
+    pub(crate) retention: Retention,
     pub(crate) saved: Vec<Member<I>>,
     pub(crate) events_max: usize,
     pub(crate) meta: MetaConfig,
@@ -68,7 +69,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
             resolver: Resolver::default(),
             seed_period: SEED_PERIOD_DEFAULT,
             patience: PATIENCE_DEFAULT,
-            keep_gone: Duration::ZERO,
+            retention: Retention::default(),
             saved: Vec::new(),
             events_max: EVENTS_MAX_DEFAULT,
             meta: MetaConfig::default(),
@@ -243,8 +244,19 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     ///
     /// The node keeps those that go after the first call of [`Handle::view`](crate::Handle::view),
     /// [`watch`](crate::Handle::watch) or [`ready`](crate::Handle::ready).
-    pub fn keep_gone(mut self, time: Duration) -> Self {
-        self.common.keep_gone = time;
+    pub fn keep_gone(self, time: Duration) -> Self {
+        self.retain_failed(time).retain_left(time)
+    }
+
+    /// As [`keep_gone`](Self::keep_gone), for failed members only.
+    pub fn retain_failed(mut self, time: Duration) -> Self {
+        self.common.retention.failed = time;
+        self
+    }
+
+    /// As [`keep_gone`](Self::keep_gone), only for members that left gracefully.
+    pub fn retain_left(mut self, time: Duration) -> Self {
+        self.common.retention.left = time;
         self
     }
 

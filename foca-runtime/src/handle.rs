@@ -284,6 +284,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         let mut state = self.0.lock();
         let gone_dropped = state.gone().map_or(0, |gone| gone.dropped);
         let names_forgotten = state.gone().map_or(0, |gone| gone.names_forgotten);
+        let pending_timeouts = state
+            .follower
+            .as_ref()
+            .map_or(0, |follower| follower.pending().timeouts);
         let former_forgotten = state
             .electorate()
             .map_or(0, |state| state.changes_forgotten);
@@ -297,6 +301,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             events_lost: self.0.events.with(|queue| queue.lost),
             sealed_forgotten,
             gone_dropped,
+            pending_timeouts,
             silent_forgotten,
             undecodable,
             metadata_timeouts,

@@ -3,7 +3,6 @@
 use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
@@ -23,6 +22,7 @@ use crate::notice::Notice;
 use crate::outage::Outage;
 use crate::secrets::sealing::{Sealing, SharedEnvelope};
 use crate::silent::Silence;
+use crate::views::gone::Retention;
 use crate::{NodeConfig, Peer, Secret, SecretError, StartError};
 
 /// A cluster member as a state machine, with the methods and the contract of [`Foca`]. `now` never
@@ -45,8 +45,7 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) now: Instant,
     /// When the last datagram was accepted.
     pub(crate) received_at: Instant,
-    /// How long views keep members that are gone.
-    pub(crate) keep_gone: Duration,
+    pub(crate) retention: Retention,
     /// Who did not answer us.
     pub(crate) silence: Silence<I>,
     pub(crate) seeds: Seeds<I::Addr>,
@@ -118,7 +117,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             event_types: Arc::default(),
             now,
             received_at: now,
-            keep_gone: config.keep_gone,
+            retention: config.retention,
             silence: Silence::new(),
             seeds,
             redirects: Redirects::new(),

@@ -1,5 +1,6 @@
 //! All counters, and what a node knows of the members, in the text format of Prometheus (0.0.4).
 
+use std::cmp::Reverse;
 use std::fmt::{Display, Write as _};
 use std::hash::Hasher as _;
 
@@ -9,8 +10,8 @@ use siphasher::sip::SipHasher13;
 use crate::views::json::{state_name, unix_seconds};
 use crate::{Handle, MemberView, Peer, View};
 
-/// Most members that went and are listed one by one, of each state.
-const LISTED_MAX: usize = 50;
+/// Most members that left and are listed one by one: the latest. Failed members are all listed, because alerts name them.
+const LEFT_LISTED_MAX: usize = 50;
 
 impl<I, C, B> Handle<I, C, B>
 where
@@ -85,7 +86,7 @@ impl Page {
     fn members<I: Peer>(&mut self, view: &View<I>) {
         self.describe("foca_members", "gauge", "Members, by state.");
         for state in [State::Alive, State::Suspect, State::Down, State::Left] {
-            let count = view.all().filter(|it| it.state == state).count();
+            let count = view.roster().filter(|member| member.state == state).count();
             self.sample("foca_members", &[("state", state_name(state))], count);
         }
         let name = "foca_member_down_timestamp_seconds";
@@ -95,11 +96,18 @@ impl Page {
     }
 
     fn gone<I: Peer>(&mut self, view: &View<I>, state: State, name: &str, help: &str) {
-        let mut gone = view.all().filter(|it| it.state == state).peekable();
-        if gone.peek().is_some() {
+        let mut gone: Vec<_> = view
+            .roster()
+            .filter(|member| member.state == state)
+            .collect();
+        if state == State::Left {
+            gone.sort_by_key(|member| Reverse(member.since()));
+            gone.truncate(LEFT_LISTED_MAX);
+        }
+        if !gone.is_empty() {
             self.describe(name, "gauge", help);
         }
-        for member in gone.take(LISTED_MAX) {
+        for member in gone {
             let addr = member.id.peer_addr().to_string();
             let labels = [("addr", &*addr), ("name", &member.short_name())];
             self.sample(name, &labels, unix_seconds(member.since()));

@@ -214,12 +214,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     {
         let mut guard = self.lock();
         let state = &mut *guard;
+        state.collect();
         let follower = state
             .follower
             .get_or_insert_with(|| Box::new(Follower::new(&state.node)));
         let newest = follower.newest();
         state.has_news = true;
-        state.collect();
         let waiting = state.show();
         drop(guard);
         waiting.wake();
@@ -380,9 +380,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         self.follower.as_mut().map(|follower| follower.gone())
     }
 
-    /// When departed members expire or a handover delay ends.
+    /// When the roster has a deadline or a handover delay ends.
     pub(crate) fn view_timeout(&mut self) -> Option<Instant> {
-        let expiry = self.gone().and_then(|gone| gone.poll_timeout());
+        let expiry = self
+            .follower
+            .as_ref()
+            .and_then(|views| views.poll_timeout());
         let handover = self.electorate().and_then(|state| state.poll_timeout());
         expiry.into_iter().chain(handover).min()
     }
@@ -393,9 +396,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         let Some(follower) = &mut self.follower else {
             return Waiting::default();
         };
-        let gone = follower.gone().poll_timeout();
+        let due = follower.poll_timeout();
         let is_due =
-            is_last || follower.has_election_news() || gone.is_some_and(|end| end <= self.now);
+            is_last || follower.has_election_news() || due.is_some_and(|due| due <= self.now);
         let readiness_changed = is_ready != std::mem::replace(&mut self.was_ready, is_ready);
         if std::mem::take(&mut self.has_news) || readiness_changed || is_due {
             return follower.show(self.now, &self.node, is_last);
@@ -405,6 +408,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
 
     /// Takes from the node what has happened since the last time, under its present identity.
     pub(crate) fn collect(&mut self) {
+        let first = self.happened.len();
         while let Some(event) = self.node.poll_event() {
             self.has_news = true;
             if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
@@ -413,10 +417,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             self.has_left |= event == Event::Left;
             #[cfg(not(feature = "tracing"))]
             crate::outage::log_conflict(&event);
-            if let Some(follower) = &mut self.follower {
-                follower.refresh(&self.node, &event);
-            }
             self.happened.push(event);
+        }
+        // Until all events are polled, a new generation can appear to have the metadata of the old one.
+        if let Some(follower) = &mut self.follower {
+            for event in &self.happened[first..] {
+                follower.refresh(&self.node, event);
+            }
         }
         while let Some(addr) = self.node.poll_meta_change() {
             self.has_news = true;

@@ -54,6 +54,8 @@ foca_core::counters! {
         pub changes_forgotten: u64,
         /// Times that this member became ready although some metadata was missing, because none had arrived for five seconds.
         pub metadata_timeouts: u64,
+        /// Members that were taken to have no metadata, because none had arrived after 15 seconds.
+        pub pending_timeouts: u64,
     }
 }
 

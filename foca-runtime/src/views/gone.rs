@@ -1,106 +1,148 @@
-//! Members that went: they are kept for a time, with their last metadata.
+//! Departed members, retained with their last metadata.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_core::{Identity, Instant};
+use foca_core::{Identity, Instant, State};
 
-use crate::join::metadata_wait::META_WAIT;
 use crate::meta::namesake::TOGETHER_MAX;
 use crate::views::tree::{self, Tree};
 use crate::{MemberView, View, Why};
 
-/// Most members in [`View::gone`](crate::View::gone). If there are more, the oldest are forgotten.
+/// Most members in [`View::gone`](crate::View::gone). Beyond it, members that left are evicted before failed ones, the
+/// oldest first.
 pub const GONE_MAX: usize = 1_024;
 
-/// Most bytes of metadata that members in [`View::gone`](crate::View::gone) have together. If they have more, the oldest
-/// are forgotten.
+/// Most bytes of metadata that members in [`View::gone`](crate::View::gone) have together. Beyond it, members are evicted
+/// as for [`GONE_MAX`].
 pub const GONE_BYTES_MAX: usize = 4_194_304;
 
 /// Most names taken lately that are remembered, so that a member that goes later is known to be replaced.
 const NAMED_MAX: usize = 1_024;
 
+/// How long a request to forget a member waits for this node to detect the failure. After that the member was evidently
+/// alive, and its next failure counts.
+const FORGET_WINDOW: Duration = Duration::from_secs(120);
+
+/// How long departed members are retained.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Retention {
+    pub(crate) failed: Duration,
+    pub(crate) left: Duration,
+}
+
+/// Members in the order in which they expire.
+type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
+
 pub(crate) struct Gone<I: Identity> {
-    /// How long each member is kept.
-    time: Duration,
-    /// By address, for views.
+    retention: Retention,
+    /// Both queues by address, for views.
     members: Tree<I>,
-    /// The same with the end of their time, the first of them first.
-    ends: VecDeque<(Instant, Arc<MemberView<I>>)>,
+    failed: Queue<I>,
+    left: Queue<I>,
     meta_bytes: usize,
     /// Active members that took a name lately, and when.
     named: VecDeque<(Instant, I)>,
-    /// Members forgotten before their time.
+    /// Active members that were forgotten elsewhere: up to which generation, and until when.
+    forgotten: BTreeMap<I::Addr, (u64, Instant)>,
+    /// Members evicted before their time.
     pub(crate) dropped: u64,
     /// Names forgotten because there were more than [`NAMED_MAX`].
     pub(crate) names_forgotten: u64,
 }
 
 impl<I: Identity> Gone<I> {
-    pub(crate) const fn new(time: Duration) -> Self {
+    pub(crate) const fn new(retention: Retention) -> Self {
         Self {
-            time,
+            retention,
             members: None,
-            ends: VecDeque::new(),
+            failed: VecDeque::new(),
+            left: VecDeque::new(),
             meta_bytes: 0,
             named: VecDeque::new(),
+            forgotten: BTreeMap::new(),
             dropped: 0,
             names_forgotten: 0,
         }
     }
 
-    /// Adds a member that went so long ago. Returns whether it has time left.
+    /// Adds a member that departed so long ago. Returns whether it has time left.
     pub(crate) fn add(&mut self, now: Instant, member: MemberView<I>, ago: Duration) -> bool {
-        if ago >= self.time {
+        self.remove_if(|other| {
+            other.id.addr() == member.id.addr()
+                && (other.id.generation() == member.id.generation()
+                    || other.name() == member.name())
+        });
+        let (queue, retention) = match member.state == State::Left {
+            true => (&mut self.left, self.retention.left),
+            false => (&mut self.failed, self.retention.failed),
+        };
+        if ago >= retention {
             return false;
         }
-        let end = now + (self.time - ago);
-        self.remove(member.id.addr());
+        let expiry = now + (retention - ago);
         let member = Arc::new(member);
         self.meta_bytes += value_bytes(&member);
         tree::insert(&mut self.members, Arc::clone(&member));
-        let place = self.ends.partition_point(|(other, _)| *other <= end);
-        self.ends.insert(place, (end, member));
-        while self.ends.len() > GONE_MAX || self.meta_bytes > GONE_BYTES_MAX {
-            self.forget_first();
+        queue.insert(
+            queue.partition_point(|(other, _)| *other <= expiry),
+            (expiry, member),
+        );
+        while (self.failed.len() + self.left.len() > GONE_MAX || self.meta_bytes > GONE_BYTES_MAX)
+            && let Some((_, evicted)) = self.left.pop_front().or_else(|| self.failed.pop_front())
+        {
+            self.unlist(&evicted);
             self.dropped += 1;
         }
         true
     }
 
-    /// Another process is active at an address. Its metadata arrives a moment later: until then, the last one is kept.
-    pub(crate) fn replace(&mut self, now: Instant, addr: &I::Addr) {
-        let Some(has_meta) = tree::get(&self.members, addr).map(|it| it.value().is_some()) else {
-            return;
-        };
-        let place = self.ends.iter().position(|(_, it)| it.id.addr() == addr);
-        if !has_meta {
-            self.remove(addr);
-        } else if let Some((end, member)) = place.and_then(|place| self.ends.remove(place)) {
-            let end = end.min(now + META_WAIT);
-            let place = self.ends.partition_point(|(other, _)| *other <= end);
-            self.ends.insert(place, (end, member));
+    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to another member.
+    pub(crate) fn on_departed(&mut self, now: Instant, member: MemberView<I>, view: &View<I>) {
+        let is_forgotten = self
+            .forgotten
+            .remove(member.id.addr())
+            .is_some_and(|(generation, until)| member.id.generation() <= generation && now < until);
+        let has_moved = self
+            .named
+            .iter()
+            .filter(|(at, id)| now < *at + TOGETHER_MAX && *id != member.id)
+            .filter_map(|(_, id)| view.get(id.addr()).filter(|other| other.id == *id))
+            .any(|other| other.name() == member.name());
+        if is_forgotten || has_moved {
+            self.forget(&member.id);
+        } else {
+            self.add(now, member, Duration::ZERO);
         }
     }
 
-    /// An active member with metadata has another entry than `before`: it came or restarted, its metadata changed, or a
-    /// suspicion began or ended. If it has taken the name of one that went, it is that one.
-    pub(crate) fn arrive(
+    /// Removes the departed members that an active one continues. `before` is the roster's last entry for its address.
+    pub(crate) fn on_identified(
         &mut self,
         now: Instant,
         member: &MemberView<I>,
         before: Option<&MemberView<I>>,
     ) {
-        let former = tree::get(&self.members, member.id.addr()).cloned();
-        self.remove(member.id.addr());
-        let has_name = |it: &MemberView<I>| it.name() == member.name();
-        let had_name = before.is_some_and(has_name) || former.is_some_and(|it| has_name(&it));
-        if self.time.is_zero() || member.name().is_empty() || had_name {
+        if self.retention.failed.is_zero() && self.retention.left.is_zero() {
             return;
         }
-        let is_old = |(at, _): &(Instant, I)| *at + TOGETHER_MAX <= now;
-        while self.named.front().is_some_and(is_old) {
+        let has_name = |other: &MemberView<I>| other.name() == member.name();
+        if before.is_some_and(|before| before.id == member.id && has_name(before)) {
+            return;
+        }
+        let continued = self.remove_if(|other| member.continues(other));
+        // A member that shares its name with a departed one does not become that one by restarting.
+        let had_name =
+            before.is_some_and(has_name) || continued.iter().any(|other| has_name(other));
+        if had_name || member.name().is_empty() {
+            return;
+        }
+        while self
+            .named
+            .front()
+            .is_some_and(|(at, _)| *at + TOGETHER_MAX <= now)
+        {
             self.named.pop_front();
         }
         if self.named.len() == NAMED_MAX {
@@ -108,68 +150,77 @@ impl<I: Identity> Gone<I> {
             self.names_forgotten += 1;
         }
         self.named.push_back((now, member.id.clone()));
-        let is_former = |it: &MemberView<I>| has_name(it) && is_later(&member.id, &it.id);
-        if let Some((_, former)) = self.ends.iter().find(|(_, it)| is_former(it)) {
-            former.ends(Why::Replaced);
-            let addr = former.id.addr().clone();
-            self.remove(&addr);
+        for moved in self.remove_if(has_name) {
+            moved.ends(Why::Replaced);
         }
     }
 
-    /// Whether a later member has taken the name of this one so lately that both are one.
-    pub(crate) fn is_replaced(&self, now: Instant, member: &MemberView<I>, view: &View<I>) -> bool {
-        let lately = self
-            .named
+    pub(crate) fn get(&self, id: &I) -> Option<&MemberView<I>> {
+        let mut members = self
+            .failed
             .iter()
-            .filter(|(at, id)| now < *at + TOGETHER_MAX && is_later(id, &member.id));
-        let mut active = lately.filter_map(|(_, id)| view.get(id.addr()).filter(|it| it.id == *id));
-        active.any(|it| it.name() == member.name())
+            .chain(&self.left)
+            .map(|(_, member)| &**member);
+        members.find(|member| member.id == *id)
     }
 
-    /// Removes the member at an address.
-    pub(crate) fn remove(&mut self, addr: &I::Addr) {
-        if let Some(member) = tree::get(&self.members, addr) {
-            self.meta_bytes -= value_bytes(member);
-            self.ends.retain(|(_, it)| it.id.addr() != addr);
-            tree::remove(&mut self.members, addr);
-        }
+    /// Whether a failed member is listed at this address.
+    pub(crate) fn has_failed_at(&self, addr: &I::Addr) -> bool {
+        self.failed
+            .iter()
+            .any(|(_, member)| member.id.addr() == addr)
     }
 
-    /// Removes this very member. Returns whether it was there.
+    /// Removes this very process. Returns whether it was there.
     pub(crate) fn forget(&mut self, id: &I) -> bool {
-        let is_there = tree::get(&self.members, id.addr()).is_some_and(|it| it.id == *id);
-        if is_there {
-            self.remove(id.addr());
+        !self.remove_if(|member| member.id == *id).is_empty()
+    }
+
+    /// Does not retain this active process if it departs soon.
+    pub(crate) fn forget_on_departure(&mut self, now: Instant, id: &I) {
+        self.forgotten
+            .insert(id.addr().clone(), (id.generation(), now + FORGET_WINDOW));
+    }
+
+    pub(crate) fn remove_if(
+        &mut self,
+        is_removed: impl Fn(&MemberView<I>) -> bool,
+    ) -> Vec<Arc<MemberView<I>>> {
+        let mut removed = Vec::new();
+        for queue in [&mut self.failed, &mut self.left] {
+            queue.retain(|(_, member)| {
+                let is_removed = is_removed(member);
+                removed.extend(is_removed.then(|| Arc::clone(member)));
+                !is_removed
+            });
         }
-        is_there
+        removed.iter().for_each(|member| self.unlist(member));
+        removed
+    }
+
+    fn unlist(&mut self, member: &MemberView<I>) {
+        self.meta_bytes -= value_bytes(member);
+        tree::remove(&mut self.members, tree::key(member));
     }
 
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
-        while self.poll_timeout().is_some_and(|end| end <= now) {
-            self.forget_first();
+        let mut expired = Vec::new();
+        for queue in [&mut self.failed, &mut self.left] {
+            let due = queue.partition_point(|(expiry, _)| *expiry <= now);
+            expired.extend(queue.drain(..due));
         }
+        expired.iter().for_each(|(_, member)| self.unlist(member));
     }
 
-    /// When the time of the next member is over.
+    /// When the next member expires.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        self.ends.front().map(|(end, _)| *end)
-    }
-
-    fn forget_first(&mut self) {
-        if let Some((_, member)) = self.ends.pop_front() {
-            self.meta_bytes -= value_bytes(&member);
-            tree::remove(&mut self.members, member.id.addr());
-        }
+        let first = self.failed.front().into_iter().chain(self.left.front());
+        first.map(|(expiry, _)| *expiry).min()
     }
 
     pub(crate) fn members(&self) -> Tree<I> {
         self.members.clone()
     }
-}
-
-/// Whether `id` started after `other`.
-fn is_later<I: Identity>(id: &I, other: &I) -> bool {
-    (id.generation(), id.addr()) > (other.generation(), other.addr())
 }
 
 fn value_bytes<I>(member: &MemberView<I>) -> usize {
@@ -178,13 +229,15 @@ fn value_bytes<I>(member: &MemberView<I>) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use foca_core::State;
-
     use super::*;
     use crate::NodeId;
     use crate::meta::tags::Own;
 
     const MINUTE: Duration = Duration::from_secs(60);
+    const RETENTION: Retention = Retention {
+        failed: MINUTE,
+        left: MINUTE,
+    };
 
     fn member(n: u16, bytes: &Arc<[u8]>) -> MemberView<NodeId> {
         let id = NodeId::new(([10, 0, 0, 1], n).into(), 1);
@@ -194,7 +247,7 @@ mod tests {
     #[test]
     fn gone_members_are_bounded_in_bytes_and_number() {
         for (value, expected) in [(60_000, GONE_BYTES_MAX / 60_000), (7, GONE_MAX)] {
-            let mut gone = Gone::new(MINUTE);
+            let mut gone = Gone::new(RETENTION);
             let mut values = Vec::new();
             for n in 1..=2_000 {
                 let bytes: Arc<[u8]> = vec![0; value].into();
@@ -214,22 +267,40 @@ mod tests {
     }
 
     #[test]
+    fn members_that_left_are_evicted_before_failed_ones() {
+        let mut gone = Gone::new(RETENTION);
+        let bytes: Arc<[u8]> = vec![0; 10].into();
+        gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
+        for n in 2..=10_001 {
+            gone.add(
+                Instant::ZERO,
+                member(n, &bytes).gone(State::Left),
+                Duration::ZERO,
+            );
+        }
+        let ports = tree::Iter::new(&gone.members).map(|member| member.id.socket_addr().port());
+        let latest = 10_003 - GONE_MAX as u16..=10_001;
+        assert!(ports.eq([1].into_iter().chain(latest)));
+        assert_eq!(gone.dropped, 10_001 - GONE_MAX as u64);
+    }
+
+    #[test]
     fn forgotten_names_are_counted() {
-        let mut gone = Gone::new(MINUTE);
+        let mut gone = Gone::new(RETENTION);
         for n in 0..NAMED_MAX as u16 + 2 {
             let own = Own {
                 name: Some(n.to_string()),
                 ..Own::default()
             };
             let value = own.to_value().expect("it is short").into();
-            gone.arrive(Instant::ZERO, &member(n, &value), None);
+            gone.on_identified(Instant::ZERO, &member(n, &value), None);
         }
         assert_eq!((gone.named.len(), gone.names_forgotten), (NAMED_MAX, 2));
     }
 
     #[test]
     fn restored_members_have_the_rest_of_their_time() {
-        let mut gone = Gone::new(MINUTE);
+        let mut gone = Gone::new(RETENTION);
         let bytes: Arc<[u8]> = vec![0; 10].into();
         gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
         for (n, ago) in [(2, MINUTE / 2), (3, MINUTE)] {
@@ -238,12 +309,12 @@ mod tests {
         assert_eq!(gone.poll_timeout(), Some(Instant::ZERO + MINUTE / 2));
         gone.handle_timeout(Instant::ZERO + MINUTE / 2);
         assert_eq!(gone.poll_timeout(), Some(Instant::ZERO + MINUTE));
-        assert_eq!((gone.ends.len(), gone.meta_bytes), (1, 10));
+        assert_eq!((gone.failed.len(), gone.meta_bytes), (1, 10));
     }
 
     #[test]
     fn gone_members_go_once() {
-        let mut gone = Gone::new(MINUTE);
+        let mut gone = Gone::new(RETENTION);
         let bytes: Arc<[u8]> = vec![0; 10].into();
         gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
         gone.add(
@@ -251,13 +322,13 @@ mod tests {
             member(1, &bytes),
             Duration::ZERO,
         );
-        assert_eq!((gone.ends.len(), gone.meta_bytes), (1, 10));
+        assert_eq!((gone.failed.len(), gone.meta_bytes), (1, 10));
         let id = member(1, &bytes).id;
         let later = NodeId::new(id.socket_addr(), 2);
         assert_eq!(
             [later, id, id].map(|id| gone.forget(&id)),
             [false, true, false]
         );
-        assert_eq!((gone.ends.len(), gone.meta_bytes), (0, 0));
+        assert_eq!((gone.failed.len(), gone.meta_bytes), (0, 0));
     }
 }

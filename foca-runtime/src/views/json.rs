@@ -17,10 +17,13 @@ struct Entry<'a> {
     tags: &'a BTreeMap<String, String>,
     name: &'a str,
     since: f64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pending: bool,
 }
 
 /// An object such as `{"addr":"10.0.0.3:7946","generation":1798044355044,"state":"alive","me":false,
-/// "tags":{"name":"db3"},"name":"db3","since":1798044362.0}`. Times are seconds since the Unix epoch.
+/// "tags":{"name":"db3"},"name":"db3","since":1798044362.0}`. Times are seconds since the Unix epoch. A member
+/// whose metadata has not arrived yet also has `"pending":true`.
 impl<I: Peer> Serialize for MemberView<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let entry = Entry {
@@ -31,6 +34,7 @@ impl<I: Peer> Serialize for MemberView<I> {
             tags: self.tags(),
             name: self.name(),
             since: unix_seconds(self.since()),
+            pending: self.is_pending(),
         };
         entry.serialize(serializer)
     }

@@ -10,9 +10,10 @@ use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::meta::tags::split_election;
 use crate::views::gone::Gone;
-use crate::views::view::{MemberView, View, Why};
+use crate::views::pending::Pending;
+use crate::views::tree;
 use crate::watched::{Waiting, Watched};
-use crate::{Node, Peer};
+use crate::{MemberView, Node, Peer, View, Why};
 
 /// The newest view, whether the node is ready, and whether the driver has ended.
 pub(crate) struct Newest<I: Peer> {
@@ -37,6 +38,11 @@ pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     /// The members that went.
     fn gone(&mut self) -> &mut Gone<I>;
 
+    fn pending(&self) -> &Pending<I>;
+
+    /// When a departed member expires, or pending ones are checked.
+    fn poll_timeout(&self) -> Option<Instant>;
+
     /// The view with the changes that are not published yet.
     fn view(&self) -> &View<I>;
 
@@ -54,6 +60,9 @@ pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
 pub(crate) struct Follower<I: Peer> {
     view: View<I>,
     gone: Gone<I>,
+    pending: Pending<I>,
+    /// Whether a new member without metadata is pending.
+    awaits_metadata: bool,
     electorate: Option<Box<Electorate<I>>>,
     /// The version of the electorate at the last publication.
     election_version: u64,
@@ -70,12 +79,16 @@ impl<I: Peer> Follower<I> {
         };
         let mut follower = Self {
             view: View::new(),
-            gone: Gone::new(node.keep_gone),
+            gone: Gone::new(node.retention),
+            pending: Pending::new(),
+            // A node that is ready has the metadata of the members that it knows.
+            awaits_metadata: !node.is_ready(),
             electorate: None,
             election_version: 0,
             newest: Watched::new(newest),
         };
         follower.update_all(node);
+        follower.awaits_metadata = true;
         follower
     }
 
@@ -119,42 +132,69 @@ impl<I: Peer> Follower<I> {
             let silence = node.now.duration_since(node.received_at);
             return self.remove(node.now, addr, end, silence);
         };
+        let shown = tree::get(&self.view.tree, addr).cloned();
+        let same = shown.as_deref().filter(|shown| shown.id == *id);
         let (meta, record) = read_meta(node, addr);
-        let meta = meta.as_ref();
-        let value = meta.map(|bytes| &**bytes);
-        let shown = self.view.get(addr);
-        if let Some(shown) = shown
-            && (&shown.id, shown.state, shown.is_me, shown.value()) == (id, state, is_me, value)
+        // The value of a later generation displaces this one's in the store, possibly before that generation is active.
+        // It may also have been dropped while this process was wrongly held to be down.
+        let meta = meta.or_else(|| {
+            let known = same.or_else(|| self.gone.get(id))?;
+            Some(Arc::clone(&known.metadata()?.bytes))
+        });
+        if meta.is_some() || is_me {
+            self.pending.remove(addr);
+        } else if same.is_none() && self.awaits_metadata && node.meta.is_some() {
+            self.pending.insert(node.now, addr);
+        }
+        let is_pending = self.pending.contains(addr);
+        if let Some(same) = same
+            && (same.state, same.is_me, same.is_pending()) == (state, is_me, is_pending)
+            && same.value() == meta.as_deref()
         {
             if let Some(electorate) = &mut self.electorate
                 && !electorate.knows(id, record.as_ref())
             {
-                electorate.on_active(node.now, Some(shown), shown, record);
+                electorate.on_active(node.now, Some(same), same, record);
             }
             return;
         }
-        let next = match shown {
+        let next = match &shown {
             None => MemberView::new(id.clone(), state, is_me),
             Some(shown) => shown.followed_by(id.clone(), state, is_me),
         };
-        let next = next.with_meta(meta, &node.meta_types);
-        if let Some(electorate) = &mut self.electorate {
-            electorate.on_active(node.now, shown, &next, record);
+        let next = next.with_meta(meta.as_ref(), &node.meta_types);
+        // The end of the pending state alone is no change to an election.
+        if let Some(electorate) = &mut self.electorate
+            && (same != Some(&next) || !electorate.knows(id, record.as_ref()))
+        {
+            electorate.on_active(node.now, shown.as_deref(), &next, record);
         }
-        let former = shown.filter(|shown| shown.id != *id);
-        if let Some(former) = former {
+        self.insert(node.now, next, shown.as_ref());
+    }
+
+    /// Puts an entry in place of `shown`, and records what that means for the member that was listed at its address.
+    fn insert(&mut self, now: Instant, next: MemberView<I>, shown: Option<&Arc<MemberView<I>>>) {
+        let is_pending = self.pending.contains(next.id.addr());
+        if let Some(former) = shown.filter(|shown| shown.id != next.id) {
             former.ends(Why::Replaced);
-        }
-        match (meta, former) {
-            (Some(_), _) => self.gone.arrive(node.now, &next, shown),
-            (None, Some(former)) => {
-                self.gone
-                    .add(node.now, former.gone(State::Down), Duration::ZERO);
-                self.gone.replace(node.now, addr);
+            if is_pending && !former.is_pending() && !former.is_me {
+                let mut provisional = former.gone(State::Down);
+                provisional.is_provisional = true;
+                self.gone.add(now, provisional, Duration::ZERO);
             }
-            (None, None) if shown.is_none() => self.gone.replace(node.now, addr),
-            (None, None) => {}
         }
+        let listed = shown.and_then(MemberView::listed);
+        if is_pending {
+            return self.view.insert(next.pending(listed));
+        }
+        if let Some(displaced) = listed
+            .as_ref()
+            .filter(|listed| !listed.is_me && !next.continues(listed))
+        {
+            self.gone
+                .on_departed(now, displaced.gone(State::Down), &self.view);
+        }
+        self.gone.on_identified(now, &next, listed.as_deref());
         self.view.insert(next);
     }
 
@@ -166,16 +206,23 @@ impl<I: Peer> Follower<I> {
         (state, why): (State, Why),
         silence: Duration,
     ) {
-        let Some(shown) = self.view.get(addr) else {
+        let Some(shown) = tree::get(&self.view.tree, addr) else {
             return;
         };
         shown.ends(why);
         if let Some(electorate) = &mut self.electorate {
             electorate.on_departed(now, shown, why, self.view.len() - 1, silence);
         }
-        if !shown.is_me && !self.gone.is_replaced(now, shown, &self.view) {
-            self.gone.add(now, shown.gone(state), Duration::ZERO);
+        // A process that never identified itself is most likely a failed restart of the member at its address.
+        let departed = match shown.listed() {
+            Some(previous) if shown.is_pending() => Some(previous.gone(State::Down)),
+            None if self.gone.has_failed_at(addr) => None,
+            Some(_) | None => Some(shown.gone(state)),
+        };
+        if let Some(departed) = departed.filter(|departed| !departed.is_me) {
+            self.gone.on_departed(now, departed, &self.view);
         }
+        self.pending.remove(addr);
         self.view.remove(addr);
     }
 }
@@ -213,6 +260,9 @@ where
     fn show(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Waiting {
         self.follow_address(node);
         self.update(node, node.identity().addr());
+        for addr in self.pending.expire(now, node) {
+            self.update(node, &addr);
+        }
         self.gone.handle_timeout(now);
         self.view.set_gone(self.gone.members());
         let is_ready = node.is_ready();
@@ -234,6 +284,15 @@ where
 
     fn gone(&mut self) -> &mut Gone<I> {
         &mut self.gone
+    }
+
+    fn pending(&self) -> &Pending<I> {
+        &self.pending
+    }
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        let expiry = self.gone.poll_timeout();
+        expiry.into_iter().chain(self.pending.poll_timeout()).min()
     }
 
     fn view(&self) -> &View<I> {

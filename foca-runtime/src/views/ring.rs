@@ -12,7 +12,7 @@ impl<I: Peer> View<I> {
     ///
     /// A key belongs to the [name](MemberView::name) of a member, or to its address if it has none. The tag `zone` keeps
     /// copies apart, and the tag `weight` is the share of the keys. A member in [`gone`](Self::gone) keeps its keys, but is
-    /// not among the owners.
+    /// not among the owners. A [pending](MemberView::is_pending) member has no keys yet, so a restart moves none.
     ///
     /// ```
     /// use foca_runtime::{MemberView, View};
@@ -24,7 +24,10 @@ impl<I: Peer> View<I> {
     /// }
     /// ```
     pub fn ring(&self, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
-        let present = self.iter().map(|member| (place(member), member));
+        let present = self
+            .iter()
+            .filter(|member| !member.is_pending())
+            .map(|member| (place(member), member));
         let gone = self.gone().map(|member| (place(member).gone(), member));
         let all = present.chain(gone).filter(|(_, member)| belongs(member));
         Ring::new(all.map(|(place, member)| (place, member.clone())))

@@ -18,6 +18,8 @@ static HASHES: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 pub(crate) type Tree<I> = Option<Arc<Node<I>>>;
 
+type Key<'a, I> = (&'a <I as Identity>::Addr, u64);
+
 pub(crate) struct Node<I> {
     member: Arc<MemberView<I>>,
     rank: u64,
@@ -36,32 +38,41 @@ impl<I> Clone for Node<I> {
     }
 }
 
+/// An address has one active member, but can have several departed ones.
+pub(crate) fn key<I: Identity>(member: &MemberView<I>) -> Key<'_, I> {
+    match member.state.is_active() {
+        true => (member.id.addr(), 0),
+        false => (member.id.addr(), member.id.generation()),
+    }
+}
+
 impl<I: Identity> Node<I> {
     fn new(member: Arc<MemberView<I>>) -> Self {
         Self {
-            rank: HASHES.hash_one(member.id.addr()),
+            rank: HASHES.hash_one(key(&member)),
             member,
             left: None,
             right: None,
         }
     }
 
-    fn addr(&self) -> &I::Addr {
-        self.member.id.addr()
+    fn key(&self) -> Key<'_, I> {
+        key(&self.member)
     }
 
     /// Whether it is above the other in every tree that has both.
     fn outranks(&self, other: &Self) -> bool {
-        (self.rank, self.addr()) > (other.rank, other.addr())
+        (self.rank, self.key()) > (other.rank, other.key())
     }
 }
 
+/// The active member at an address.
 pub(crate) fn get<'a, I: Identity>(
     mut tree: &'a Tree<I>,
     addr: &I::Addr,
-) -> Option<&'a MemberView<I>> {
+) -> Option<&'a Arc<MemberView<I>>> {
     while let Some(node) = tree {
-        tree = match addr.cmp(node.addr()) {
+        tree = match addr.cmp(node.key().0) {
             Ordering::Less => &node.left,
             Ordering::Equal => return Some(&node.member),
             Ordering::Greater => &node.right,
@@ -70,62 +81,62 @@ pub(crate) fn get<'a, I: Identity>(
     None
 }
 
-/// Inserts a member, or replaces the one at its address. Returns whether there was none.
+/// Inserts a member, or replaces the one with its key. Returns whether there was none.
 pub(crate) fn insert<I: Identity>(tree: &mut Tree<I>, member: Arc<MemberView<I>>) -> bool {
     insert_node(tree, Node::new(member))
 }
 
 fn insert_node<I: Identity>(tree: &mut Tree<I>, mut new: Node<I>) -> bool {
     match tree {
-        Some(node) if node.addr() == new.addr() => {
+        Some(node) if node.key() == new.key() => {
             Arc::make_mut(node).member = new.member;
             false
         }
         Some(node) if node.outranks(&new) => {
             let node = Arc::make_mut(node);
-            let side = match new.addr() < node.addr() {
+            let side = match new.key() < node.key() {
                 true => &mut node.left,
                 false => &mut node.right,
             };
             insert_node(side, new)
         }
         _ => {
-            (new.left, new.right) = split(tree.take(), new.addr());
+            (new.left, new.right) = split(tree.take(), new.key());
             *tree = Some(Arc::new(new));
             true
         }
     }
 }
 
-/// Removes the member at this address. Returns whether there was one; otherwise a path was copied
+/// Removes the member with this key. Returns whether there was one; otherwise a path was copied
 /// in vain.
-pub(crate) fn remove<I: Identity>(tree: &mut Tree<I>, addr: &I::Addr) -> bool {
+pub(crate) fn remove<I: Identity>(tree: &mut Tree<I>, key: Key<'_, I>) -> bool {
     let Some(node) = tree else {
         return false;
     };
     let node = Arc::make_mut(node);
-    match addr.cmp(node.addr()) {
-        Ordering::Less => remove(&mut node.left, addr),
+    match key.cmp(&node.key()) {
+        Ordering::Less => remove(&mut node.left, key),
         Ordering::Equal => {
             *tree = join(node.left.take(), node.right.take());
             true
         }
-        Ordering::Greater => remove(&mut node.right, addr),
+        Ordering::Greater => remove(&mut node.right, key),
     }
 }
 
-/// Splits a tree that lacks `addr` into the members before and after it.
-fn split<I: Identity>(tree: Tree<I>, addr: &I::Addr) -> (Tree<I>, Tree<I>) {
+/// Splits a tree that lacks `key` into the members before and after it.
+fn split<I: Identity>(tree: Tree<I>, key: Key<'_, I>) -> (Tree<I>, Tree<I>) {
     let Some(mut node) = tree else {
         return (None, None);
     };
     let root = Arc::make_mut(&mut node);
-    if root.addr() < addr {
-        let (before, behind) = split(root.right.take(), addr);
+    if root.key() < key {
+        let (before, behind) = split(root.right.take(), key);
         root.right = before;
         (Some(node), behind)
     } else {
-        let (before, behind) = split(root.left.take(), addr);
+        let (before, behind) = split(root.left.take(), key);
         root.left = behind;
         (before, Some(node))
     }
@@ -163,7 +174,7 @@ pub(crate) type Difference<'a, I> = (
     Option<&'a Arc<MemberView<I>>>,
 );
 
-/// Reports the differences, in the order of addresses.
+/// Reports the entries that are not shared, in the order of addresses. They may still be equal.
 pub(crate) fn compare<I: Identity>(
     old: &Tree<I>,
     new: &Tree<I>,
@@ -173,9 +184,9 @@ pub(crate) fn compare<I: Identity>(
     let (root, other, is_new) = match (old, new) {
         (None, None) => return,
         (Some(old), Some(new)) if Arc::ptr_eq(old, new) => return,
-        (Some(old), Some(new)) if old.addr() == new.addr() => {
+        (Some(old), Some(new)) if old.key() == new.key() => {
             compare(&old.left, &new.left, tell);
-            if old.member != new.member {
+            if !Arc::ptr_eq(&old.member, &new.member) {
                 tell((Some(&old.member), Some(&new.member)));
             }
             return compare(&old.right, &new.right, tell);
@@ -184,7 +195,7 @@ pub(crate) fn compare<I: Identity>(
         (Some(root), None) => (root, new, false),
         (_, Some(root)) => (root, old, true),
     };
-    let (before, behind) = split(other.clone(), root.addr());
+    let (before, behind) = split(other.clone(), root.key());
     if is_new {
         compare(&before, &root.left, tell);
         tell((None, Some(&root.member)));

@@ -10,7 +10,7 @@ use futures_core::Stream;
 use crate::error::plain_error;
 use crate::views::newest::Newest;
 use crate::watched::Watch;
-use crate::{Change, NodeId, Peer, View};
+use crate::{Change, MemberView, NodeId, Peer, RosterChange, View};
 
 /// What has changed since a listener's last update.
 #[derive(Clone, Debug)]
@@ -19,8 +19,33 @@ pub struct Update<I: Peer = NodeId> {
     /// All active members.
     pub view: View<I>,
     /// The differences from the update before. In the first update every member is `Up`. There is none if only
-    /// [`View::gone`] has changed, because a member came and went.
+    /// [`View::gone`] has changed, because a member came and went, or if a pending member turned out to have no metadata.
     pub changes: Vec<Change<I>>,
+    earlier: View<I>,
+}
+
+impl<I: Peer> Update<I> {
+    /// The changes of the [roster](View::roster) since the update before, for the members that `filter` accepts. The first
+    /// update starts from an empty roster. Replaying all changes yields the filtered roster, without pending members.
+    ///
+    /// ```
+    /// use foca_runtime::{ChangeKind, Handle};
+    ///
+    /// async fn report_web_servers(node: Handle) {
+    ///     let mut updates = node.watch();
+    ///     while let Some(update) = updates.next().await {
+    ///         for change in update.roster_changes(|member| member.tag("role") == "web") {
+    ///             if change.kind == ChangeKind::Failed {
+    ///                 println!("{} has failed", change.member().name());
+    ///             }
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    #[must_use]
+    pub fn roster_changes(&self, filter: impl Fn(&MemberView<I>) -> bool) -> Vec<RosterChange<I>> {
+        self.view.roster_changes_since(&self.earlier, filter)
+    }
 }
 
 /// A listener to the membership, made by [`Handle::watch`](crate::Handle::watch).
@@ -87,10 +112,17 @@ impl<I: Peer> Updates<I> {
     fn see(&mut self, view: View<I>) -> Option<Update<I>> {
         let seen = self.seen.replace(view.clone());
         let is_first = seen.is_none();
-        let seen = seen.unwrap_or_else(View::new);
-        let changes = view.changes_since(&seen);
-        let is_news = is_first || !changes.is_empty() || !view.has_same_gone(&seen);
-        is_news.then_some(Update { view, changes })
+        let earlier = seen.unwrap_or_else(View::new);
+        let changes = view.changes_since(&earlier);
+        let is_news = is_first
+            || !changes.is_empty()
+            || !view.has_same_gone(&earlier)
+            || !view.roster_pairs(&earlier).is_empty();
+        is_news.then_some(Update {
+            view,
+            changes,
+            earlier,
+        })
     }
 }
 

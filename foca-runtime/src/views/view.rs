@@ -1,179 +1,16 @@
 //! Snapshots of the membership, and the differences between them.
 
 use std::any::type_name;
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
-use std::time::SystemTime;
+use std::sync::Arc;
 
 use foca_core::{Identity, State};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::NodeId;
-use crate::meta::metadata::Metadata;
-use crate::meta::tags;
-use crate::meta::types::{Encoded, Types, decode_whole};
+use crate::meta::types::{Encoded, decode_whole};
 use crate::views::tree::{self, Tree};
-use crate::watched::lock;
-
-/// Longest name of a member in text that others may read. Its member chooses it.
-const NAME_CHARS_MAX: usize = 64;
-
-/// A member in a [`View`].
-#[derive(Clone)]
-#[non_exhaustive]
-pub struct MemberView<I = NodeId> {
-    /// The identity.
-    pub id: I,
-    /// `Alive`, or `Suspect` while the member has time to refute. Both are active. `Down` or `Left` in
-    /// [`View::gone`].
-    pub state: State,
-    /// Whether it is this node itself.
-    pub is_me: bool,
-    /// Why it is gone, once it is. All views share it, and so do successive generations of an
-    /// address, so that a listener learns the reason however old its view is.
-    end: Arc<Mutex<Why>>,
-    since: SystemTime,
-    meta: Option<Arc<Metadata>>,
-}
-
-impl<I> MemberView<I> {
-    pub(crate) fn new(id: I, state: State, is_me: bool) -> Self {
-        Self {
-            id,
-            state,
-            is_me,
-            end: Arc::new(Mutex::new(Why::Down)),
-            since: SystemTime::now(),
-            meta: None,
-        }
-    }
-
-    /// The entry that replaces this one: the same member in another state, or its next generation.
-    pub(crate) fn followed_by(&self, id: I, state: State, is_me: bool) -> Self
-    where
-        I: PartialEq,
-    {
-        let is_same = (&self.id, self.state) == (&id, state);
-        Self {
-            since: match is_same {
-                true => self.since,
-                false => SystemTime::now(),
-            },
-            id,
-            state,
-            is_me,
-            end: Arc::clone(&self.end),
-            meta: self.meta.clone(),
-        }
-    }
-
-    /// The same as of another time.
-    pub(crate) fn known_since(self, since: SystemTime) -> Self {
-        Self { since, ..self }
-    }
-
-    /// The last entry of a member that went.
-    pub(crate) fn gone(&self, state: State) -> Self
-    where
-        I: Clone + PartialEq,
-    {
-        self.followed_by(self.id.clone(), state, false)
-    }
-
-    /// The entry with this metadata. What was decoded already is kept if it is the same.
-    pub(crate) fn with_meta(self, bytes: Option<&Arc<[u8]>>, types: &Arc<Types>) -> Self {
-        let same = self.meta.filter(|meta| Some(&meta.bytes) == bytes);
-        Self {
-            meta: same.or_else(|| bytes.map(|bytes| Metadata::new(bytes, types))),
-            ..self
-        }
-    }
-
-    /// What the member tells about itself with [`NodeConfig::meta`](crate::NodeConfig::meta). It is
-    /// decoded once.
-    ///
-    /// `None` if the member has none, or if it has not arrived yet. That takes a fraction of a second
-    /// after a member has become active. Ask with the type that the member uses, and always with the
-    /// same: another type gives `None`, or a wrong value.
-    #[must_use]
-    pub fn meta<M: DeserializeOwned + Send + Sync + 'static>(&self) -> Option<&M> {
-        self.meta.as_ref()?.get()
-    }
-
-    /// The same as it was encoded. A member that has only tags has those here.
-    #[must_use]
-    pub fn meta_bytes(&self) -> Option<&[u8]> {
-        self.value().map(tags::facts_bytes)
-    }
-
-    /// What the member tells in text, such as its zone or version: see
-    /// [`NodeConfig::tags`](crate::NodeConfig::tags). Agents and Python have these as well.
-    #[must_use]
-    pub fn tags(&self) -> &BTreeMap<String, String> {
-        static NONE: BTreeMap<String, String> = BTreeMap::new();
-        self.meta.as_ref().map_or(&NONE, |meta| meta.tags())
-    }
-
-    /// One of the [`tags`](Self::tags). A missing one is empty.
-    #[must_use]
-    pub fn tag(&self, key: &str) -> &str {
-        self.tags().get(key).map_or("", String::as_str)
-    }
-
-    /// The name of the member, which is the tag `name`. It is empty if it has none. Two members may
-    /// have the same name.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        self.tag(tags::NAME)
-    }
-
-    /// The name, which nobody can use to steer a terminal or to fill a page.
-    pub(crate) fn short_name(&self) -> String {
-        let visible = |char: char| match char.is_control() {
-            true => char::REPLACEMENT_CHARACTER,
-            false => char,
-        };
-        let chars = self.name().chars().take(NAME_CHARS_MAX);
-        chars.map(visible).collect()
-    }
-
-    /// When this node learned of the present state, by the clock of its host. `==` ignores it.
-    #[must_use]
-    pub const fn since(&self) -> SystemTime {
-        self.since
-    }
-
-    /// Everything that the member tells, as it came.
-    pub(crate) fn value(&self) -> Option<&[u8]> {
-        self.meta.as_ref().map(|meta| &*meta.bytes)
-    }
-
-    pub(crate) fn ends(&self, why: Why) {
-        *lock(&self.end) = why;
-    }
-}
-
-/// Compares what the member is, not how this node learned of it.
-impl<I: PartialEq> PartialEq for MemberView<I> {
-    fn eq(&self, other: &Self) -> bool {
-        (&self.id, self.state) == (&other.id, other.state) && self.value() == other.value()
-    }
-}
-
-impl<I: Eq> Eq for MemberView<I> {}
-
-impl<I: fmt::Debug> fmt::Debug for MemberView<I> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MemberView")
-            .field("id", &self.id)
-            .field("state", &self.state)
-            .field("is_me", &self.is_me)
-            .finish()
-    }
-}
+use crate::{MemberView, NodeId};
 
 /// Why a member is not in the view any more, as far as this node knows.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -220,7 +57,7 @@ impl<I: fmt::Display> fmt::Display for Change<I> {
             Self::Gone(member, Why::Down) => (member, "is down"),
             Self::Gone(member, Why::Left) => (member, "left"),
             Self::Gone(member, Why::Replaced) => (member, "was replaced"),
-            Self::Changed { from, to } if from.state == to.state => match from.meta {
+            Self::Changed { from, to } if from.state == to.state => match from.value() {
                 Some(_) => (to, "has other metadata"),
                 None => (to, "has metadata"),
             },
@@ -239,8 +76,8 @@ impl<I: fmt::Display> fmt::Display for Change<I> {
 ///
 /// A view never changes, and a clone costs nothing. Members are in the order of their addresses.
 pub struct View<I: Identity = NodeId> {
-    tree: Tree<I>,
-    gone: Tree<I>,
+    pub(super) tree: Tree<I>,
+    pub(super) gone: Tree<I>,
     len: usize,
     own_addr: Option<I::Addr>,
 }
@@ -295,7 +132,7 @@ impl<I: Identity> View<I> {
     /// frozen then.
     #[must_use]
     pub fn me(&self) -> Option<&MemberView<I>> {
-        tree::get(&self.tree, self.own_addr.as_ref()?)
+        self.get(self.own_addr.as_ref()?)
     }
 
     /// Number of active members, this node included.
@@ -328,38 +165,37 @@ impl<I: Identity> View<I> {
     pub fn get(&self, addr: &I::Addr) -> Option<&MemberView<I>> {
         // Equal addresses may be written differently; `placeholder` gives the form that identities
         // use.
-        tree::get(&self.tree, I::placeholder(addr).addr())
+        tree::get(&self.tree, I::placeholder(addr).addr()).map(Arc::as_ref)
     }
 
-    /// Members that went, with their last metadata, in the order of their addresses. Their state is `Down` or `Left`.
+    /// Departed members with their last metadata, in the order of their addresses. Their state is `Down` or `Left`.
     ///
-    /// Each stays for the time of [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone), or until a process at its
-    /// address is active again and has told its metadata, or a later one with its [name](MemberView::name). So a program
-    /// can wait for members that restart, before others take over their work.
+    /// Each stays for the time of [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone), or until a member with its
+    /// [name](MemberView::name) is active again. One without a name stays until its address is. So a program can wait for
+    /// members that restart, before others take over their work.
     pub fn gone(&self) -> impl Iterator<Item = &MemberView<I>> {
         tree::Iter::new(&self.gone)
     }
 
-    /// All members: the active ones, and those that [went](Self::gone) and have not returned, in the order of their
-    /// addresses. The iterator keeps this view, and copies no member.
+    /// All members: the active ones, and those that [departed](Self::gone) and have not returned, in the order of their
+    /// addresses. A [pending](MemberView::is_pending) member hides those that departed at its address, which it does not in
+    /// the [`roster`](Self::roster). The iterator keeps this view, and copies no member.
     pub fn all(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
+        let active = self.tree.clone();
+        self.merged().filter(move |member| {
+            member.state.is_active()
+                || !tree::get(&active, member.id.addr()).is_some_and(|next| next.is_pending())
+        })
+    }
+
+    /// The entries of both trees, in the order of their addresses.
+    pub(super) fn merged(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
         let mut active = tree::IntoIter::new(&self.tree).peekable();
         let mut gone = tree::IntoIter::new(&self.gone).peekable();
-        std::iter::from_fn(move || {
-            let first =
-                |one: &MemberView<I>, other: &MemberView<I>| one.id.addr().cmp(other.id.addr());
-            match (active.peek(), gone.peek()) {
-                (Some(one), Some(other)) => match first(one, other) {
-                    Ordering::Less => active.next(),
-                    Ordering::Equal => {
-                        gone.next();
-                        active.next()
-                    }
-                    Ordering::Greater => gone.next(),
-                },
-                (Some(_), None) => active.next(),
-                (None, _) => gone.next(),
-            }
+        std::iter::from_fn(move || match (active.peek(), gone.peek()) {
+            (Some(one), Some(other)) if one.id.addr() > other.id.addr() => gone.next(),
+            (Some(_), _) => active.next(),
+            (None, _) => gone.next(),
         })
     }
 
@@ -374,6 +210,7 @@ impl<I: Identity> View<I> {
             &earlier.tree,
             &self.tree,
             &mut |difference| match difference {
+                (from, to) if from == to => {}
                 (Some(from), Some(to)) if from.id == to.id => changes.push(Change::Changed {
                     from: Arc::clone(from),
                     to: Arc::clone(to),
@@ -384,14 +221,15 @@ impl<I: Identity> View<I> {
                 }
             },
         );
-        tree::compare(&earlier.gone, &self.gone, &mut |difference| {
-            if let (Some(gone), None) = difference
-                && tree::get(&self.tree, gone.id.addr()).is_none()
-                && *lock(&gone.end) != Why::Replaced
-            {
-                changes.push(Change::Forgotten(Arc::clone(gone)));
+        if !tree::is_same(&earlier.gone, &self.gone) {
+            for pair in self.roster_pairs(earlier) {
+                if let (Some(departed), None) = pair
+                    && !departed.state.is_active()
+                {
+                    changes.push(Change::Forgotten(departed));
+                }
             }
-        });
+        }
         changes
     }
 
@@ -401,7 +239,9 @@ impl<I: Identity> View<I> {
 
     pub(crate) fn has_same_gone(&self, other: &Self) -> bool {
         let mut is_same = true;
-        tree::compare(&self.gone, &other.gone, &mut |_| is_same = false);
+        tree::compare(&self.gone, &other.gone, &mut |(one, other)| {
+            is_same &= one == other
+        });
         is_same
     }
 
@@ -415,13 +255,13 @@ impl<I: Identity> View<I> {
     }
 
     pub(crate) fn remove(&mut self, addr: &I::Addr) {
-        let was_there = tree::remove(&mut self.tree, addr);
+        let was_there = tree::remove(&mut self.tree, (addr, 0));
         self.len -= usize::from(was_there);
     }
 }
 
 fn gone_change<I>(member: &Arc<MemberView<I>>) -> Change<I> {
-    Change::Gone(Arc::clone(member), *lock(&member.end))
+    Change::Gone(Arc::clone(member), member.why())
 }
 
 /// A view of other members that are alive, to test code that uses views.

@@ -9,6 +9,7 @@ use foca_core::{Broadcasts, Codec, State};
 
 use crate::meta::tags::Own;
 use crate::views::newest::Newest;
+use crate::views::tree;
 use crate::{Ended, Handle, MemberView, Peer, Updates, View};
 
 /// Views of the membership, for any number of listeners.
@@ -58,6 +59,33 @@ where
     pub fn forget(&self, gone: &I) -> bool {
         self.shared()
             .command(|state, _| state.gone().is_some_and(|members| members.forget(gone)))
+    }
+
+    /// Applies a decision to forget a member that was made on another node, which lists it as `name` and `id`. Returns the
+    /// entries that were removed.
+    ///
+    /// Unlike [`forget`](Self::forget), this works if that node knows more: it covers earlier processes of the member, and
+    /// one whose failure this node detects only in the next two minutes. To forget a member everywhere, send `name` and
+    /// `id` in an [event](Self::send_event), and call this on each node that receives it.
+    pub fn forget_member(&self, name: &str, id: &I) -> Vec<Arc<MemberView<I>>> {
+        let is_meant = |member: &MemberView<I>| {
+            let is_same = match member.name() {
+                "" => member.id.addr() == id.addr(),
+                own => own == name || member.id == *id,
+            };
+            is_same && member.id.generation() <= id.generation()
+        };
+        self.shared().command(|state, now| {
+            let Some(follower) = &mut state.follower else {
+                return Vec::new();
+            };
+            let active = tree::get(&follower.view().tree, id.addr());
+            let listed = active.map(|active| active.listed().unwrap_or_else(|| Arc::clone(active)));
+            if let Some(listed) = listed.filter(|listed| is_meant(listed)) {
+                follower.gone().forget_on_departure(now, &listed.id);
+            }
+            follower.gone().remove_if(is_meant)
+        })
     }
 
     /// Puts a member into [`View::gone`] that was down before this node started, if you have saved that. It stays for the

@@ -121,11 +121,15 @@ fn gone_members_and_active_ones_have_the_same_names_during_a_restart() {
         let view = handle.view();
         assert_eq!((view.len(), view.gone().count()), (2, 0));
     }
-    // Without metadata it is not missed for long.
+    // A member without that name only reuses the address.
     drop(second);
     second = net.restarted_member(1, 4);
-    net.run(&mut [&mut first, &mut second], 10 * SECOND);
-    assert_eq!(handle.view().gone().count(), 0);
+    net.run(&mut [&mut first, &mut second], 20 * SECOND);
+    let view = handle.view();
+    assert_eq!(
+        Vec::from_iter(view.all().map(|member| member.name().to_owned())),
+        ["a", "", "b"]
+    );
 }
 
 /// As pods do, which get another address.

@@ -24,6 +24,7 @@ mod prometheus;
 mod questions;
 mod reading_first;
 mod ready;
+mod roster;
 mod seed_aliases;
 mod shutting_down;
 mod sim;

@@ -1,0 +1,95 @@
+//! Members whose metadata has not arrived yet.
+//!
+//! Nothing on the wire says that a member has no metadata, so this is the one place that decides when to stop waiting.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant};
+
+use crate::{Node, Peer};
+
+const CHECK_PERIOD: Duration = Duration::from_millis(500);
+
+/// Checks before a member can count as having no metadata.
+const CHECKS_MIN: u8 = 2;
+
+/// Checks after which it does. Checks are counted instead of time, so that a stalled process does not use them up.
+const CHECKS_MAX: u8 = 30;
+
+pub(crate) struct Pending<I: Peer> {
+    /// The checks so far, for active members only.
+    checks: BTreeMap<I::Addr, u8>,
+    check_at: Instant,
+    was_ready: bool,
+    /// Members that reached [`CHECKS_MAX`].
+    pub(crate) timeouts: u64,
+}
+
+impl<I: Peer> Pending<I> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            checks: BTreeMap::new(),
+            check_at: Instant::ZERO,
+            was_ready: false,
+            timeouts: 0,
+        }
+    }
+
+    pub(crate) fn insert(&mut self, now: Instant, addr: &I::Addr) {
+        if self.checks.is_empty() {
+            self.check_at = now + CHECK_PERIOD;
+        }
+        self.checks.insert(addr.clone(), 0);
+    }
+
+    pub(crate) fn remove(&mut self, addr: &I::Addr) {
+        self.checks.remove(addr);
+    }
+
+    pub(crate) fn contains(&self, addr: &I::Addr) -> bool {
+        self.checks.contains_key(addr)
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        (!self.checks.is_empty()).then_some(self.check_at)
+    }
+
+    /// Removes and returns the members that count as having no metadata from now on.
+    pub(crate) fn expire<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &Node<I, C, B>,
+    ) -> Vec<I::Addr> {
+        // Readiness includes a peer's confirmation that it has no more metadata than this node.
+        let became_ready =
+            !std::mem::replace(&mut self.was_ready, node.is_ready()) && self.was_ready;
+        let is_due = self.check_at <= now;
+        if self.checks.is_empty() || !(is_due || became_ready) {
+            return Vec::new();
+        }
+        if is_due {
+            self.check_at = now + CHECK_PERIOD;
+        }
+        let is_in_use = node.meta_bytes(node.identity().addr()).is_some()
+            || node
+                .meta
+                .as_ref()
+                .is_some_and(|meta| meta.peers_with_value() > 0);
+        let mut expired = Vec::new();
+        self.checks.retain(|addr, checks| {
+            *checks += u8::from(is_due);
+            let is_supported = node
+                .member(addr)
+                .and_then(|member| node.foca.is_extended(&member.id));
+            let is_expected = is_in_use && !became_ready && is_supported != Some(false);
+            let is_pending = *checks < if is_expected { CHECKS_MAX } else { CHECKS_MIN };
+            if !is_pending {
+                self.timeouts += u64::from(is_expected);
+                expired.push(addr.clone());
+            }
+            is_pending
+        });
+        expired
+    }
+}
