@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use foca_runtime::MemberView;
+
 /// Chooses members by one of their tags: `role=web`, or `role!=web` for all others. A missing tag has the empty value,
 /// as labels have in Prometheus. So `drain=` chooses members without a tag `drain`.
 ///
@@ -32,6 +34,15 @@ impl Filter {
     /// Whether all of them choose the member with these tags.
     pub fn all_accept<'a>(filters: &[Self], tag: impl Fn(&str) -> &'a str) -> bool {
         filters.iter().all(|filter| filter.accepts(&tag))
+    }
+
+    /// Whether all of them choose this member. No filter chooses a [pending](MemberView::is_pending) member, because its
+    /// tags are unknown and not missing.
+    #[must_use]
+    pub fn all_match<I>(filters: &[Self], member: &MemberView<I>) -> bool {
+        filters
+            .iter()
+            .all(|filter| !member.is_pending() && filter.accepts(|key| member.tag(key)))
     }
 
     /// Reads one that people wrote.

@@ -60,6 +60,8 @@ pub(crate) enum What {
     Down,
     Left,
     Restarted,
+    /// The process has departed, and its name lives on at another address.
+    Replaced,
     Tags {
         tags: Tags,
     },
@@ -141,6 +143,7 @@ impl Entry {
             | What::Down
             | What::Left
             | What::Restarted
+            | What::Replaced
             | What::Silent
             | What::Accused { .. }
             | What::Stalled { .. } => 0,

@@ -49,7 +49,7 @@ impl Info {
     {
         let (view, stats, not_ready) = (node.view(), node.stats(), node.not_ready());
         let mut members = Counts::default();
-        for member in view.all() {
+        for member in view.roster() {
             *match member.state {
                 State::Alive => &mut members.alive,
                 State::Suspect => &mut members.suspect,

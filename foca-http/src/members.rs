@@ -48,10 +48,10 @@ fn list<I>(view: &View<I>, states: Vec<State>, filters: Vec<Filter>) -> Body
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    let is_chosen = move |it: &Arc<MemberView<I>>| {
-        states.contains(&it.state) && Filter::all_accept(&filters, |key| it.tag(key))
+    let is_chosen = move |member: &Arc<MemberView<I>>| {
+        states.contains(&member.state) && Filter::all_match(&filters, member)
     };
-    let chosen = view.all().filter(is_chosen);
+    let chosen = view.roster().filter(is_chosen);
     let members = chosen.map(|member| to_json(&*member));
     Body::list("{\"members\":[", members, "]}\n")
 }

@@ -1,6 +1,5 @@
 //! Writes the history, without taking an event away from the program.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -9,8 +8,8 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime};
 
 use foca_runtime::{
-    AnyEvent, Broadcasts, Change, Codec, DriverStats, Handle, MemberView, Peer, Received, Silent,
-    State, Update, Updates, UserEvents, Why,
+    AnyEvent, Broadcasts, ChangeKind, Codec, DriverStats, Handle, MemberView, Peer, Received,
+    RosterChange, Silent, State, Updates, UserEvents,
 };
 
 use crate::history::{Entry, History, Tags, What, Who, unix_seconds};
@@ -18,9 +17,6 @@ use crate::note::Shown;
 
 /// Longest time between two looks at counters, and between two signs of life for readers. Each look wakes the process.
 const PERIOD: Duration = Duration::from_secs(15);
-
-/// How long the tags of a new member are waited for. It may have none.
-const TAGS_WAIT: Duration = Duration::from_secs(1);
 
 /// Time between two failed probes of a member that makes them two events.
 const SILENCE_PAUSE: Duration = Duration::from_secs(60);
@@ -84,8 +80,6 @@ struct Recorder<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     updates: Updates<I>,
     told: UserEvents<I, AnyEvent>,
     history: Weak<History>,
-    /// Members that are up and whose tags may still arrive, and until when they are waited for.
-    newcomers: BTreeMap<SocketAddr, (Instant, What, Arc<MemberView<I>>)>,
     /// Counters when we looked last.
     refutations: u64,
     driver: DriverStats,
@@ -108,7 +102,6 @@ where
             updates: node.watch(),
             told: node.user_events(),
             history: Arc::downgrade(&history),
-            newcomers: BTreeMap::new(),
             refutations: node.stats().refutations,
             driver: node.driver_stats(),
             silent: Vec::new(),
@@ -131,7 +124,9 @@ where
         let is_over = matches!(update, Poll::Ready(None));
         let mut is_idle = true;
         if let Poll::Ready(Some(update)) = update {
-            self.compare(&update, &mut news);
+            for change in update.roster_changes(|_| true) {
+                record_change(&change, &mut news);
+            }
             is_idle = false;
         }
         if let Poll::Ready(Some(received)) = note {
@@ -143,17 +138,12 @@ where
             self.due = now + PERIOD;
             history.change(|log| log.beats += 1);
         }
-        self.stop_waiting(now, &mut news);
         history.add(news);
         if is_over {
             history.change(|log| log.is_over = true);
             return None;
         }
-        let tags_due = self.newcomers.values().map(|(until, ..)| *until);
-        Some(match is_idle {
-            true => tags_due.fold(self.due, Instant::min),
-            false => now,
-        })
+        Some(if is_idle { self.due } else { now })
     }
 
     /// Probes that fail one after the other are one event.
@@ -167,7 +157,7 @@ where
             if pause.is_some_and(|pause| pause < SILENCE_PAUSE) {
                 continue;
             }
-            let gone = || view.gone().find(|it| it.id.addr() == now.id.addr());
+            let gone = || view.gone().find(|member| member.id == now.id);
             news.push(Entry {
                 time: unix_seconds(SystemTime::now()),
                 what: What::Silent,
@@ -186,76 +176,6 @@ where
                 what: What::User(Shown::new(event, received.time)),
                 member: who(received.from.peer_addr(), sender),
             });
-        }
-    }
-
-    fn compare(&mut self, update: &Update<I>, news: &mut Vec<Entry>) {
-        let mut replaced = None;
-        for change in &update.changes {
-            match change {
-                // It has another generation now, or leaves.
-                Change::Up(member) | Change::Gone(member, _) if member.is_me => {}
-                Change::Up(member) => {
-                    let addr = member.id.peer_addr();
-                    let what = match replaced.take_if(|it| *it == addr) {
-                        Some(_) => What::Restarted,
-                        None => What::Up,
-                    };
-                    if member.meta_bytes().is_some() {
-                        news.extend(arrival(what, member.state, member));
-                    } else {
-                        let until = Instant::now() + TAGS_WAIT;
-                        self.newcomers
-                            .insert(addr, (until, what, Arc::clone(member)));
-                    }
-                }
-                Change::Gone(member, why) => {
-                    self.introduce(member, news);
-                    match why {
-                        Why::Left => news.push(entry(What::Left, member)),
-                        Why::Replaced if update.view.get(member.id.addr()).is_some() => {
-                            replaced = Some(member.id.peer_addr());
-                        }
-                        Why::Down | Why::Replaced | _ => news.push(entry(What::Down, member)),
-                    }
-                }
-                Change::Changed { from, to } => self.change(from, to, news),
-                // It went before.
-                Change::Forgotten(_) | _ => {}
-            }
-        }
-    }
-
-    fn change(&mut self, from: &MemberView<I>, to: &MemberView<I>, news: &mut Vec<Entry>) {
-        let is_new = self.introduce(to, news);
-        match (from.state, to.state) {
-            (State::Alive, State::Suspect) => news.push(entry(What::Suspect, to)),
-            (State::Suspect, State::Alive) => news.push(entry(What::Refuted, to)),
-            _ => {}
-        }
-        if !is_new && from.tags() != to.tags() {
-            let tags = tags(Some(to));
-            news.push(entry(What::Tags { tags }, to));
-        }
-    }
-
-    /// Reports a new member whose tags are waited for. Returns whether there was one.
-    fn introduce(&mut self, member: &MemberView<I>, news: &mut Vec<Entry>) -> bool {
-        let newcomer = self.newcomers.remove(&member.id.peer_addr());
-        let newcomer =
-            newcomer.map(|(_, what, before)| news.extend(arrival(what, before.state, member)));
-        newcomer.is_some()
-    }
-
-    /// Reports new members whose tags did not arrive.
-    fn stop_waiting(&mut self, now: Instant, news: &mut Vec<Entry>) {
-        let newcomers = std::mem::take(&mut self.newcomers);
-        for (addr, (until, what, member)) in newcomers {
-            if until <= now {
-                news.extend(arrival(what, member.state, &member));
-            } else {
-                self.newcomers.insert(addr, (until, what, member));
-            }
         }
     }
 
@@ -286,17 +206,43 @@ fn entry<I: Peer>(what: What, member: &MemberView<I>) -> Entry {
     }
 }
 
-/// A member that came in this state: others may have suspected it already.
-fn arrival<I: Peer>(
-    what: What,
-    state: State,
-    member: &MemberView<I>,
-) -> impl Iterator<Item = Entry> {
-    let suspicion = (state == State::Suspect).then_some(What::Suspect);
-    [what]
-        .into_iter()
-        .chain(suspicion)
-        .map(|what| entry(what, member))
+fn record_change<I: Peer>(change: &RosterChange<I>, news: &mut Vec<Entry>) {
+    let member = change.member();
+    let before = change.before.as_deref();
+    let mut add = |what, member| news.push(entry(what, member));
+    match (change.kind, before) {
+        (ChangeKind::Updated, Some(before)) => {
+            match (before.state, member.state) {
+                (State::Alive, State::Suspect) => add(What::Suspect, member),
+                (State::Suspect, State::Alive) => add(What::Refuted, member),
+                _ => {}
+            }
+            if before.tags() != member.tags() {
+                add(
+                    What::Tags {
+                        tags: tags(Some(member)),
+                    },
+                    member,
+                );
+            }
+            return;
+        }
+        _ if member.is_me => return,
+        (ChangeKind::Joined, _) => add(What::Up, member),
+        (ChangeKind::Restarted, _) => add(What::Restarted, member),
+        (ChangeKind::Moved, Some(before)) => {
+            add(What::Replaced, before);
+            add(What::Up, member);
+        }
+        (ChangeKind::Replaced, _) => return add(What::Replaced, member),
+        (ChangeKind::Failed, _) if change.was_active() => add(What::Down, member),
+        (ChangeKind::Left, _) if change.was_active() => add(What::Left, member),
+        _ => return,
+    }
+    // Peers may have suspected it before this node met it.
+    if member.state == State::Suspect {
+        add(What::Suspect, member);
+    }
 }
 
 /// A member as the history keeps it. It may have left since, so that nothing but its address is known.
@@ -340,11 +286,23 @@ mod tests {
         let config = NodeConfig::new(NodeId::starting_now(me), PostcardCodec).saved([other]);
         let [socket, _silent] = sockets;
         let (node, _) = spawn(socket, config).expect("valid");
-        let (_history, mut recorder) = Recorder::begin(&node);
+        let mut updates = node.watch();
+        let (history, mut recorder) = Recorder::begin(&node);
+        while updates
+            .next()
+            .await
+            .expect("it runs")
+            .view
+            .iter()
+            .any(MemberView::is_pending)
+        {}
         recorder.write(&mut Context::from_waker(Waker::noop()));
-        let mut news = Vec::new();
-        recorder.stop_waiting(Instant::now() + TAGS_WAIT, &mut news);
-        let events: Vec<&What> = news.iter().map(|it| &it.what).collect();
+        let log = history.lock();
+        let entries = (1..=log.written).filter_map(|number| log.get(number));
+        let events: Vec<&What> = entries
+            .map(|entry| &entry.what)
+            .filter(|what| !matches!(what, What::Silent))
+            .collect();
         assert!(matches!(events[..], [What::Up, What::Suspect]));
     }
 }

@@ -45,10 +45,10 @@ where
     };
     let filters = query.end()?;
     let groups = view
-        .all()
-        .filter(move |it| {
-            it.state != State::Left && Filter::all_accept(&filters, |key| it.tag(key))
-        })
+        .roster()
+        // The labels of a pending member would change a moment later.
+        .filter(|member| member.state != State::Left && !member.is_pending())
+        .filter(move |member| Filter::all_match(&filters, member))
         .filter_map(move |it| Some(to_json(&group(&it, &place)?)));
     Ok(answer("application/json", Body::list("[", groups, "]\n")))
 }
