@@ -5,7 +5,7 @@ use std::time::Duration;
 use foca_runtime_tokio::{AnyEvent, Handle, NamedEvent, NodeId, Question, Questions, UserEvents};
 use tokio::time::Instant;
 
-use crate::forgetting::{FORGET, forget};
+use crate::forgetting::forget;
 use crate::status::{STATUS, Status};
 
 /// Questions and events whose names begin like this are the agent's own. No command or handler can have them.
@@ -47,13 +47,11 @@ impl Answering {
                     None => return,
                 },
                 Some(received) = self.events.next() => match received.value.0 {
-                    Some(event) if event.name == FORGET => {
+                    Some(event) if event.name.starts_with(OWN) => {
                         forget(&self.handle, &event, &received.from);
                     }
-                    Some(event) if !event.name.starts_with(OWN) => {
-                        on_event(received.from, received.time, event);
-                    }
-                    _ => {}
+                    Some(event) => on_event(received.from, received.time, event),
+                    None => {}
                 },
             }
         }

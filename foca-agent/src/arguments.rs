@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
@@ -16,9 +17,13 @@ use crate::handlers::{Handler, parse_handler};
 use crate::names::parse_name;
 use crate::settings::{BIND_ADDR, Settings};
 use crate::tags::parse_tag;
+use crate::time::parse_time;
 use crate::{DemoOptions, RunOptions, config_file};
 
 const RUN: &str = "run";
+
+/// How long departed members stay listed by default.
+pub(crate) const RETENTION_DEFAULT: Duration = Duration::from_secs(24 * 3_600);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -106,7 +111,7 @@ pub(crate) enum Action {
     /// Tell all members that something happened, such as a deployment.
     #[cfg(unix)]
     Event(client::EventOptions),
-    /// Take a member that will not return out of the lists of all agents.
+    /// Take members that will not return out of the lists of all agents.
     #[cfg(unix)]
     Forget(client::ForgetOptions),
     /// Show or change the tags of a running agent.
@@ -174,6 +179,14 @@ pub(crate) struct MemberOptions {
     #[arg(long, value_name = "FILE")]
     pub(crate) state: Option<PathBuf>,
 
+    /// How long a failed member stays listed, such as 2h or 7d. The default is 24h.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(crate) retain_failed: Option<Duration>,
+
+    /// How long a member that left gracefully stays listed. The default is 24h.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(crate) retain_left: Option<Duration>,
+
     /// Address at which browsers and programs can read what this agent knows, such as 127.0.0.1:7947. Nobody
     /// can change anything there.
     #[arg(long, value_name = "ADDR")]
@@ -216,6 +229,8 @@ impl From<RunOptions> for MemberOptions {
             tags: None,
             members_json: None,
             state: None,
+            retain_failed: None,
+            retain_left: None,
             http: None,
             http_host: Vec::new(),
             // A program that calls `run` is no daemon.

@@ -18,6 +18,8 @@ pub(crate) struct Company {
     pub(crate) notify: Notify,
     /// What writes the files for a last time when the member has ended.
     pub(crate) keepers: Vec<Keeper>,
+    /// Handlers for `member-leave`, which finish after this agent's own leave.
+    pub(crate) leave_handlers: Tasks,
     #[expect(dead_code, reason = "its end is noticed")]
     tasks: Tasks,
 }
@@ -33,10 +35,12 @@ impl Company {
         let answering = Answering::begin(handle);
         let (board, history) = Board::without_thread(handle);
         tasks.spawn(history);
+        #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
+        let mut leave_handlers = Tasks::default();
         #[cfg(not(unix))]
         let (boards, heard) = ([board.clone(), board], answering.follow(drop, |_, _, _| {}));
         #[cfg(unix)]
-        let handlers = Handlers::begin(&reload, doors.socket(), &mut tasks);
+        let handlers = Handlers::begin(&reload, doors.socket(), &mut tasks, &mut leave_handlers);
         #[cfg(unix)]
         let (boards, heard) = (handlers.shown_on(&board), handlers.hear(answering));
         tasks.spawn(heard);
@@ -46,6 +50,7 @@ impl Company {
         Ok(Self {
             notify,
             keepers,
+            leave_handlers,
             tasks,
         })
     }

@@ -1,9 +1,8 @@
 //! Names of members, for people.
 
 use std::fmt::Display;
-use std::net::SocketAddr;
 
-use foca_runtime_tokio::{MemberView, NodeId, View};
+use foca_runtime_tokio::{MemberView, NodeId};
 
 /// Longest name that is shown. Others choose it.
 const CHARS_MAX: usize = 64;
@@ -114,13 +113,6 @@ pub(crate) fn few(items: impl IntoIterator<Item = impl Into<String>>, between: &
         "...".clone_into(more);
     }
     first.join(between)
-}
-
-/// The name of the member at an address, or its last name if it went. Empty if it has none.
-pub(crate) fn name_at(view: &View<NodeId>, addr: SocketAddr) -> String {
-    let gone = || view.gone().find(|member| member.id.socket_addr() == addr);
-    let member = view.get(&addr).or_else(gone);
-    member.map_or_else(String::new, name)
 }
 
 pub(crate) fn name(member: &MemberView<NodeId>) -> String {

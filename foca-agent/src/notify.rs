@@ -93,7 +93,10 @@ impl Notify {
 /// Such as `4 members, 1 down: db3`.
 fn status(view: &View<NodeId>) -> String {
     let members = members(view.len());
-    let down: Vec<_> = view.all().filter(|it| it.state == State::Down).collect();
+    let down: Vec<_> = view
+        .roster()
+        .filter(|member| member.state == State::Down)
+        .collect();
     let names = down.iter().map(|it| name_or_addr(it));
     match down.len() {
         0 => members,

@@ -3,10 +3,13 @@
 use std::io;
 use std::time::Duration;
 
-use foca_runtime_tokio::{Event, Handle, MetaSettings, NodeConfig, NodeId, PostcardCodec, Status};
+use foca_runtime_tokio::{
+    Event, Handle, MetaSettings, NodeConfig, NodeId, PostcardCodec, Status, Updates,
+};
+use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::arguments::MemberOptions;
+use crate::arguments::{MemberOptions, RETENTION_DEFAULT};
 use crate::company::Company;
 use crate::doors::Doors;
 use crate::files::{Files, check_apart};
@@ -18,11 +21,14 @@ use crate::reload::Reload;
 use crate::report::Report;
 use crate::sealing::Sealing;
 use crate::signals::Signals;
-use crate::state::{GONE_TIME, State};
+use crate::state::State;
 use crate::{Failure, RunOptions, tags};
 
 /// Timeout of a graceful leave, including the flush of events and tags.
 pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// How long handlers may take for this agent's own `member-leave`.
+const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long an event waits for earlier ones. Handlers get `deploy v2` before `deploy v3`, though each spreads by chance.
 const EVENTS_WAIT: Duration = Duration::from_millis(500);
@@ -86,7 +92,7 @@ pub(crate) async fn take_part(all: &MemberOptions) -> Result<(), Failure> {
         handle: member.handle.clone(),
     };
     let company = Company::begin(files, doors, reload)?;
-    let report = Report::of(&member.handle, all.log);
+    let report = Report::new(all.log);
     attend_until_signal(member, company, signals, report).await
 }
 
@@ -95,7 +101,10 @@ fn node_config(all: &MemberOptions, place: &Place) -> NodeConfig<NodeId, Postcar
         .config(all.run.profile.config())
         .join_through(place.seeds.iter().cloned())
         .meta_settings(meta_settings())
-        .keep_gone(GONE_TIME);
+        // Even without a name and tags there is a value, so that peers do not wait for one.
+        .meta(&())
+        .retain_failed(all.retain_failed.unwrap_or(RETENTION_DEFAULT))
+        .retain_left(all.retain_left.unwrap_or(RETENTION_DEFAULT));
     if let Some(name) = &all.run.cluster {
         config = config.cluster(name);
     }
@@ -113,13 +122,14 @@ fn meta_settings() -> MetaSettings {
 
 async fn attend_until_signal(
     member: Member,
-    company: Company,
+    mut company: Company,
     mut signals: Signals,
     mut report: Report,
 ) -> Result<(), Failure> {
     let handle = member.handle.clone();
+    let mut updates = handle.watch();
     let outcome = tokio::select! {
-        outcome = attend(&handle, &mut report) => outcome,
+        outcome = attend(&handle, &mut updates, &mut report) => outcome,
         caught = signals.next() => {
             company.notify.stopping();
             leave(&handle, caught.name, &mut signals).await
@@ -130,6 +140,9 @@ async fn attend_until_signal(
     }
     handle.stop();
     let ended = member.ended().await;
+    if let Some(update) = updates.try_next() {
+        report.log_update(&update);
+    }
     while let Some(event) = handle.try_event() {
         if event != Event::Left || handle.told_goodbye() > 0 {
             report.log(&event);
@@ -139,14 +152,28 @@ async fn attend_until_signal(
     for keeper in company.keepers {
         keeper.finish().await;
     }
+    tokio::select! {
+        finished = timeout(LEAVE_HANDLERS_TIMEOUT, company.leave_handlers.join()) => if finished.is_err() {
+            warn!("handlers for member-leave did not finish within {LEAVE_HANDLERS_TIMEOUT:?}");
+        },
+        caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
+    }
     outcome.and(ended)
 }
 
 /// Logs events until the member ends or is declared down for good.
-async fn attend(handle: &Handle, report: &mut Report) -> Result<(), Failure> {
+async fn attend(
+    handle: &Handle,
+    updates: &mut Updates,
+    report: &mut Report,
+) -> Result<(), Failure> {
     loop {
         let event = tokio::select! {
             event = handle.next_event() => event,
+            Some(update) = updates.next() => {
+                report.log_update(&update);
+                continue;
+            }
             () = report.until_due() => {
                 report.conclude();
                 continue;
@@ -190,7 +217,7 @@ mod tests {
     use super::*;
     use crate::arguments::LogFormat;
     use crate::member::started;
-    use tokio::time::{sleep, timeout};
+    use tokio::time::sleep;
 
     /// Time-out of each condition in the test.
     const PATIENCE: Duration = Duration::from_secs(20);
@@ -211,7 +238,11 @@ mod tests {
 
         let outcome = timeout(
             PATIENCE,
-            attend(&victim, &mut Report::of(&victim, LogFormat::Text)),
+            attend(
+                &victim,
+                &mut victim.watch(),
+                &mut Report::new(LogFormat::Text),
+            ),
         )
         .await;
         assert!(

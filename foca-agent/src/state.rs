@@ -10,10 +10,8 @@ use foca_runtime_tokio::{Handle, MemberView, NodeId, State as MemberState};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
+use crate::arguments::RETENTION_DEFAULT;
 use crate::tags::Tags;
-
-/// How long members that went are remembered.
-pub(crate) const GONE_TIME: Duration = Duration::from_secs(24 * 3_600);
 
 /// Shortest time between two writes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
@@ -77,10 +75,10 @@ impl State {
     pub(crate) fn of(handle: &Handle, tags: Tags, unmet: &mut Vec<SocketAddr>) -> Self {
         let view = handle.view();
         let runs = view.me().and_then(|me| me.since().elapsed().ok());
-        if view.iter().any(|it| !it.is_me) || runs.is_some_and(|time| time > GONE_TIME) {
+        if view.iter().any(|it| !it.is_me) || runs.is_some_and(|time| time > RETENTION_DEFAULT) {
             unmet.clear();
         }
-        unmet.retain(|addr| view.all().all(|it| it.id.socket_addr() != *addr));
+        unmet.retain(|addr| view.roster().all(|member| member.id.socket_addr() != *addr));
         // From the whole list, because neighbours may fail together.
         let step = view.len().div_ceil(MEMBERS_MAX).max(1);
         let active = view.iter().filter(|it| !it.is_me).step_by(step);
@@ -88,14 +86,18 @@ impl State {
         let members = active.map(addr).chain(unmet.iter().copied());
         // If there are few, those that went may be the first to return.
         let members = members.chain(view.gone().map(addr));
-        let mut down: Vec<&MemberView> = view
-            .gone()
-            .filter(|it| it.state == MemberState::Down)
+        let mut down: Vec<_> = view
+            .roster()
+            .filter(|member| member.state == MemberState::Down)
             .collect();
-        down.sort_by_key(|it| std::cmp::Reverse(it.since()));
+        down.sort_by_key(|member| std::cmp::Reverse(member.since()));
         Self {
             members: members.take(MEMBERS_MAX).collect(),
-            down: down.into_iter().take(MEMBERS_MAX).map(Down::of).collect(),
+            down: down
+                .iter()
+                .take(MEMBERS_MAX)
+                .map(|member| Down::of(member))
+                .collect(),
             tags,
         }
     }

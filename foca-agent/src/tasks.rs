@@ -21,4 +21,9 @@ impl Tasks {
         let task: Task = Box::pin(task);
         self.0.spawn(task);
     }
+
+    /// Waits until all of them have finished.
+    pub(crate) async fn join(&mut self) {
+        while self.0.join_next().await.is_some() {}
+    }
 }

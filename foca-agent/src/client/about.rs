@@ -71,7 +71,7 @@ pub(super) fn about(agent: &Agent, word: &str) -> Result<About, Failure> {
     // It can have returned at another address.
     let member = members
         .into_iter()
-        .find(|it| it.addr == addr)
+        .find(|other| other.addr == addr && other.name == member.name)
         .unwrap_or(member);
     let no_answer_to = gaps.to(&addr);
     let look_at = no_answer_to.iter().filter_map(|gap| {

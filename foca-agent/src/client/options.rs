@@ -117,9 +117,13 @@ pub(crate) struct EventOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct ForgetOptions {
-    /// Name or address of a member that is down or left.
-    #[arg(value_name = "MEMBER")]
-    pub(super) member: String,
+    /// Name or address of a member that is down or left, or filters such as role=worker for all such members that match.
+    #[arg(value_name = "MEMBER|FILTER", required_unless_present = "state")]
+    pub(super) words: Vec<String>,
+
+    /// All members in this state that match the filters.
+    #[arg(long, value_name = "STATE", value_parser = ["down", "left"])]
+    pub(super) state: Option<String>,
 
     #[command(flatten)]
     pub(super) asked: Asked,

@@ -34,14 +34,17 @@ pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
 }
 
 pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
-    let body = json!({"member": options.member});
+    let body = match (&options.words[..], &options.state) {
+        ([member], None) if !member.contains('=') => json!({"member": member}),
+        (filters, state) => json!({"tag": filters, "state": state}),
+    };
     let Forgot { listed } = parse(&command(&options.asked, "POST /v1/forget", &body)?)?;
     if !listed {
         // It can be misspelt. If stderr is closed, nobody wants to know.
         let _ = writeln!(
             io::stderr(),
             "this agent does not list {}; the others were told to forget it",
-            options.member
+            options.words.join(" ")
         );
     }
     Ok(())

@@ -93,7 +93,7 @@ impl Query {
         }
         let is_chosen = |it: &Arc<MemberView<NodeId>>| {
             let is_named = self.member.is_empty() || self.member.iter().any(|w| is_called(w, it));
-            is_named && Filter::all_accept(&filters, |key| it.tag(key))
+            is_named && Filter::all_match(&filters, it)
         };
         let chosen: Vec<_> = members.into_iter().filter(is_chosen).collect();
         match chosen.is_empty() {

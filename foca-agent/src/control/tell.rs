@@ -2,15 +2,15 @@
 
 use std::net::SocketAddr;
 
-use foca_http::{Body, Problem, json};
-use foca_runtime_tokio::{EventError, Handle, NamedEvent, NodeId};
+use foca_http::{Body, Filter, Problem, json};
+use foca_runtime_tokio::{EventError, Handle, NamedEvent, NodeId, State};
 use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
 use super::request::{bad, check_name, read, unknown_member};
 use crate::answering::OWN;
-use crate::forgetting::{forget, forgetting};
-use crate::names::{is_called, nobody};
+use crate::forgetting::{address_event, forget, member_events};
+use crate::names::{is_called, name, nobody, with_name};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -23,7 +23,18 @@ struct Event {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Forget {
-    member: String,
+    member: Option<String>,
+    /// Filters, which must all accept a member.
+    #[serde(default)]
+    tag: Vec<String>,
+    state: Option<Departure>,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Departure {
+    Down,
+    Left,
 }
 
 #[derive(Serialize)]
@@ -33,6 +44,8 @@ struct Done {}
 struct Forgot {
     /// Whether this agent had the member in its list.
     listed: bool,
+    /// How many members it had.
+    forgotten: usize,
 }
 
 /// What to add if a name is unknown.
@@ -53,37 +66,92 @@ pub(super) fn tell_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>,
 }
 
 pub(super) fn tell_to_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let Forget { member: word } = read(body)?;
-    let addr = word.parse::<SocketAddr>();
-    // An address can be written in several ways.
-    let word = addr.as_ref().map_or(word, SocketAddr::to_string);
-    let called = handle.view().all().filter(|it| is_called(&word, it));
-    let called: Vec<_> = called.collect();
-    let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
-    let event = match &called[..] {
-        [member] if member.state.is_active() => {
-            let message =
-                format!("{word} is active: only members that are down or left can be forgotten");
-            return Err(conflict("is_active", message));
-        }
-        [member] => forgetting(&member.id),
-        [] => match addr {
-            // Others may know it still: those that were off when it was forgotten.
-            Ok(addr) => forgetting(&NodeId::starting_now(addr)),
-            Err(_) => return Err(unknown_member(nobody(&word) + ONLY_OTHERS)),
-        },
-        several => {
-            let addrs = several.iter().map(|it| it.id.socket_addr().to_string());
-            let addrs: Vec<String> = addrs.collect();
-            let message = format!("several members are called {word}: {}", addrs.join(", "));
-            return Err(conflict("ambiguous_member", message));
+    let request: Forget = read(body)?;
+    let (events, forgotten) = match &request {
+        Forget {
+            member: Some(word),
+            tag,
+            state: None,
+        } if tag.is_empty() => forget_one(handle, word)?,
+        Forget {
+            member: None,
+            tag,
+            state,
+        } if !tag.is_empty() || state.is_some() => forget_matching(handle, tag, *state)?,
+        Forget { .. } => {
+            return Err(bad(
+                "bad_json",
+                "give either one member, or filters and a state",
+            ));
         }
     };
-    send(handle, &event)?;
-    // This agent answers the next command already without it.
-    forget(handle, &event, &handle.identity());
-    let listed = !called.is_empty();
-    Ok(json(&Forgot { listed }))
+    for event in &events {
+        send(handle, event)?;
+        // This agent answers the next command already without them.
+        forget(handle, event, &handle.identity());
+    }
+    Ok(json(&Forgot {
+        listed: forgotten > 0,
+        forgotten,
+    }))
+}
+
+/// The events that forget a member, and how many this agent lists.
+fn forget_one(handle: &Handle, word: &str) -> Result<(Vec<NamedEvent>, usize), Problem> {
+    let addr = word.parse::<SocketAddr>();
+    // An address can be written in several ways.
+    let word = addr
+        .as_ref()
+        .map_or_else(|_| word.to_owned(), SocketAddr::to_string);
+    let called = handle
+        .view()
+        .roster()
+        .filter(|member| is_called(&word, member));
+    let (active, departed): (Vec<_>, Vec<_>) = called.partition(|member| member.state.is_active());
+    let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
+    match (&departed[..], addr) {
+        ([_], _) => Ok((member_events(&departed), 1)),
+        ([], _) if !active.is_empty() => {
+            let message =
+                format!("{word} is active: only members that are down or left can be forgotten");
+            Err(conflict("is_active", message))
+        }
+        // Peers may still list it: those that were off when it was forgotten.
+        ([], Ok(addr)) => Ok((vec![address_event(&NodeId::starting_now(addr))], 0)),
+        ([], Err(_)) => Err(unknown_member(nobody(&word) + ONLY_OTHERS)),
+        (several, _) => {
+            let labels = several
+                .iter()
+                .map(|member| with_name(member.id.socket_addr(), &name(member)));
+            let labels: Vec<String> = labels.collect();
+            let message = format!("several members are called {word}: {}", labels.join(", "));
+            Err(conflict("ambiguous_member", message))
+        }
+    }
+}
+
+fn forget_matching(
+    handle: &Handle,
+    filters: &[String],
+    state: Option<Departure>,
+) -> Result<(Vec<NamedEvent>, usize), Problem> {
+    let filters: Result<Vec<_>, _> = filters.iter().map(|text| Filter::read(text)).collect();
+    let filters = filters.map_err(|problem| bad("bad_filter", problem))?;
+    let has_state = |member: State| match state {
+        Some(Departure::Down) => member == State::Down,
+        Some(Departure::Left) => member == State::Left,
+        None => !member.is_active(),
+    };
+    let members: Vec<_> = handle
+        .view()
+        .roster()
+        .filter(|member| has_state(member.state) && Filter::all_match(&filters, member))
+        .collect();
+    match members.len() {
+        // A misspelt filter must not look like success.
+        0 => Err(unknown_member("no departed member matches")),
+        count => Ok((member_events(&members), count)),
+    }
 }
 
 fn send(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {

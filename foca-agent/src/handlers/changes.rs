@@ -1,64 +1,81 @@
-//! Handlers of what happens to members.
+//! Handlers for member events, which follow the roster.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use foca_runtime_tokio::{Change, MemberView, Updates, Why};
-use tokio::time::timeout;
+use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, Update};
 
 use super::lines::line;
-use super::option::OF_MEMBERS;
+use super::option::{Handler, LEAVE, OF_MEMBERS};
 use super::runner::Runner;
 
-/// How long the tags of a new member are waited for. It may have none.
-const TAGS_WAIT: Duration = Duration::from_secs(1);
-
-/// Tells the command all that happens, until this agent leaves. The members with the same event are in one run.
+/// Runs the command for each update, up to this agent's own leave. Members with the same event share one run.
 pub(super) async fn follow(runner: &Runner) {
     let mut updates = runner.handle.watch();
     // No queue: an update has all differences from the one before, however long a run has taken.
-    while let Some(changes) = next(&mut updates).await {
+    while let Some(update) = updates.next().await {
+        let events = events(&runner.handler, &update);
+        if let Some((_, me)) = events.iter().find(|(_, member)| member.is_me) {
+            runner.set_me(me);
+        }
         for event in OF_MEMBERS
             .into_iter()
-            .filter(|it| runner.handler.is_for(it))
+            .filter(|event| runner.handler.is_for(event))
         {
-            let concerned = changes.iter().filter_map(|it| concerned(event, it));
-            let chosen = concerned.filter(|it| runner.handler.accepts(it));
-            let lines: String = chosen.map(|it| line(it)).collect();
+            let members = events.iter().filter(|(other, _)| *other == event);
+            let lines: String = members.map(|(_, member)| line(member)).collect();
             if !lines.is_empty() {
                 runner.run(&[("SERF_EVENT", event)], lines.into()).await;
             }
         }
+        if update.view.me().is_none() {
+            return;
+        }
     }
 }
 
-/// The member of a change, if it is this event.
-fn concerned<'a>(event: &str, change: &'a Change) -> Option<&'a Arc<MemberView>> {
-    let (what, member) = match change {
-        Change::Up(member) => ("member-join", member),
-        Change::Gone(member, Why::Left) => ("member-leave", member),
-        Change::Gone(member, _) => ("member-failed", member),
-        Change::Changed { from, to } if from.tags() != to.tags() => ("member-update", to),
-        Change::Forgotten(member) => ("member-reap", member),
-        Change::Changed { .. } | _ => return None,
+/// A serf event and its member.
+type MemberEvent = (&'static str, Arc<MemberView>);
+
+fn events(handler: &Handler, update: &Update) -> Vec<MemberEvent> {
+    let filtered = update.roster_changes(|member| handler.accepts(member));
+    // Unfiltered, because the change that makes a member match is an update as well.
+    let updated = update
+        .roster_changes(|_| true)
+        .into_iter()
+        .filter_map(tag_update)
+        .filter(|(_, member)| handler.accepts(member));
+    filtered
+        .into_iter()
+        .filter_map(membership_event)
+        .chain(updated)
+        .collect()
+}
+
+fn membership_event(change: RosterChange) -> Option<MemberEvent> {
+    let (event, member) = match change.kind {
+        ChangeKind::Joined | ChangeKind::Moved => ("member-join", change.after),
+        ChangeKind::Left | ChangeKind::Unmatched if change.was_active() => {
+            (LEAVE, change.after.or(change.before))
+        }
+        ChangeKind::Failed if change.was_active() && !change.member().is_me => {
+            ("member-failed", change.after)
+        }
+        ChangeKind::Forgotten if !change.member().is_me => ("member-reap", change.before),
+        // A member that has restarted, or whose name lives on elsewhere, is still there.
+        ChangeKind::Updated
+        | ChangeKind::Restarted
+        | ChangeKind::Replaced
+        | ChangeKind::Failed
+        | ChangeKind::Left
+        | ChangeKind::Forgotten
+        | ChangeKind::Unmatched
+        | _ => return None,
     };
-    (what == event).then_some(member)
+    Some((event, member?))
 }
 
-/// Waits for changes, and for the tags of new members. Returns `None` once this agent has left.
-async fn next(updates: &mut Updates) -> Option<Vec<Change>> {
-    // The changes of the meantime belong to the same update, so another listener waits for them.
-    let mut ahead = updates.clone();
-    ahead.next().await?.view.me()?;
-    let arrive = async { while lacks_tags(updates) && ahead.next().await.is_some() {} };
-    let _ = timeout(TAGS_WAIT, arrive).await;
-    let update = updates.try_next();
-    Some(update.map_or_else(Vec::new, |update| update.changes))
-}
-
-fn lacks_tags(updates: &Updates) -> bool {
-    let update = updates.clone().try_next();
-    let changes = update.iter().flat_map(|update| &update.changes);
-    let mut members = changes.filter_map(|it| concerned("member-join", it));
-    members.any(|it| !it.is_me && it.meta_bytes().is_none())
+fn tag_update(change: RosterChange) -> Option<MemberEvent> {
+    let stays = matches!(change.kind, ChangeKind::Updated | ChangeKind::Restarted);
+    let after = change.after.filter(|_| stays)?;
+    (change.before?.tags() != after.tags()).then_some(("member-update", after))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use foca_http::member_list;
-use foca_runtime_tokio::{Change, Updates};
+use foca_runtime_tokio::Updates;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
@@ -88,15 +88,12 @@ async fn next(handler: &Handler, updates: &mut Updates) -> Option<()> {
     loop {
         let update = updates.next().await?;
         update.view.me()?;
-        let is_wanted = |change: &Change| match change {
-            Change::Up(member) | Change::Gone(member, _) | Change::Forgotten(member) => {
-                handler.accepts(member)
-            }
-            Change::Changed { from, to } => handler.accepts(from) || handler.accepts(to),
-            _ => true,
-        };
-        // There is no difference if somebody came and went.
-        if update.changes.is_empty() || update.changes.iter().any(is_wanted) {
+        // A list without filters also has the pending members, which no change reports.
+        if handler.filters.is_empty()
+            || !update
+                .roster_changes(|member| handler.accepts(member))
+                .is_empty()
+        {
             return Some(());
         }
     }

@@ -35,8 +35,13 @@ struct Info {
 }
 
 impl Handlers {
-    /// Starts all handlers. None waits for another.
-    pub(crate) fn begin(reload: &Reload, socket: Option<&Path>, tasks: &mut Tasks) -> Self {
+    /// Starts all handlers. None waits for another. Those for `member-leave` go into `leave_handlers`.
+    pub(crate) fn begin(
+        reload: &Reload,
+        socket: Option<&Path>,
+        tasks: &mut Tasks,
+        leave_handlers: &mut Tasks,
+    ) -> Self {
         let Reload {
             options, handle, ..
         } = reload;
@@ -50,12 +55,13 @@ impl Handlers {
             let runner = Arc::new(Runner::new(handler, handle, socket));
             let (sender, events) = mpsc::channel(WAITING_MAX);
             let (of_members, of_events) = (Arc::clone(&runner), Arc::clone(&runner));
-            tasks.spawn(async move {
-                match of_members.handler.is_for_list() {
-                    true => members::follow(&of_members).await,
-                    false => changes::follow(&of_members).await,
-                }
-            });
+            if runner.handler.is_for_list() {
+                tasks.spawn(async move { members::follow(&of_members).await });
+            } else if runner.handler.is_for(option::LEAVE) {
+                leave_handlers.spawn(async move { changes::follow(&of_members).await });
+            } else {
+                tasks.spawn(async move { changes::follow(&of_members).await });
+            }
             tasks.spawn(async move { told::follow(&of_events, events).await });
             (runner, sender)
         };

@@ -16,10 +16,11 @@ const ALL: &str = "*";
 /// The members have changed. Unlike all others, it is for a command that wants to know the list, and not what happened.
 pub(super) const MEMBERS: &str = "members";
 
-/// What happens to members, in the words of serf. The events of one update are told in this order: a member that restarted went
-/// before it came.
+pub(super) const LEAVE: &str = "member-leave";
+
+/// The member events of serf. Those of one update run in this order, so an address is released before it is reused.
 pub(super) const OF_MEMBERS: [&str; 5] = [
-    "member-leave",
+    LEAVE,
     "member-failed",
     "member-reap",
     "member-join",
@@ -124,7 +125,7 @@ impl Handler {
     }
 
     pub(super) fn accepts(&self, member: &MemberView) -> bool {
-        Filter::all_accept(&self.filters, |key| member.tag(key))
+        Filter::all_match(&self.filters, member)
     }
 
     /// Whether it gets the list of members, and not events.

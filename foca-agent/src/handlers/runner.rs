@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use foca_http::Body;
-use foca_runtime_tokio::{Handle, NodeId};
+use foca_runtime_tokio::{Handle, MemberView, NodeId};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::{debug, warn};
@@ -51,6 +52,8 @@ pub(super) struct Runner {
     turn: Semaphore,
     /// The control socket of this agent.
     socket: Option<PathBuf>,
+    /// This agent's last entry, which the view lacks after a leave.
+    me: Mutex<Option<MemberView>>,
 }
 
 impl Runner {
@@ -63,6 +66,7 @@ impl Runner {
             turn: Semaphore::new(1),
             // A command may change its directory.
             socket: socket.and_then(|path| std::path::absolute(path).ok()),
+            me: Mutex::new(handle.view().me().cloned()),
         }
     }
 
@@ -71,6 +75,11 @@ impl Runner {
         let view = self.handle.view();
         let sender = view.get(&from.socket_addr());
         self.handler.filters.is_empty() || sender.is_some_and(|it| self.handler.accepts(it))
+    }
+
+    /// Records this agent's entry for the variables of later runs.
+    pub(super) fn set_me(&self, me: &MemberView) {
+        *self.me.lock().unwrap_or_else(PoisonError::into_inner) = Some(me.clone());
     }
 
     /// Counts an event that found the queue full, and says so the first time.
@@ -125,7 +134,12 @@ impl Runner {
         if let Some(socket) = &self.socket {
             command.env("FOCA_AGENT", socket);
         }
-        if let Some(me) = self.handle.view().me() {
+        let last = self
+            .me
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        if let Some(me) = self.handle.view().me().or(last.as_ref()) {
             command.env("SERF_SELF_NAME", name_or_addr(me));
             command.env("SERF_SELF_ROLE", me.tag("role"));
             for (key, value) in me.tags().iter().filter(|(key, _)| *key != "name") {

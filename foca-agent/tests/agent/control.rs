@@ -54,7 +54,11 @@ impl Site {
 
     /// An agent and its control socket.
     pub(crate) fn start(&self, name: &str, more: &[&str]) -> (Agent, PathBuf) {
-        let mut run = command(&["run", "127.0.0.1:0", "--name", name]);
+        self.start_at(name, "127.0.0.1:0", more)
+    }
+
+    pub(crate) fn start_at(&self, name: &str, addr: &str, more: &[&str]) -> (Agent, PathBuf) {
+        let mut run = command(&["run", addr, "--name", name]);
         run.args(["--cluster", self.cluster]).args(more);
         run.env("RUNTIME_DIRECTORY", &self.sockets);
         let agent = Agent::of(run, self.directory.join(name));

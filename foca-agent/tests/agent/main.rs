@@ -23,6 +23,7 @@ mod questions;
 mod refusals;
 #[cfg(target_os = "linux")]
 mod refused;
+mod roster;
 #[cfg(target_os = "linux")]
 mod routes;
 mod secrets;
