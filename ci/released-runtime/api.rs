@@ -1,9 +1,10 @@
 //! Stands in for `foca-sim/src/check/runtime/api.rs` on version 0.1.0, with the closest calls that it has.
 
+use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use foca_runtime::{Handle, NodeId};
+use foca_runtime::{Change, Handle, MemberView, NodeId, Update, View};
 
 use super::process::is_candidate;
 
@@ -53,4 +54,30 @@ pub(super) async fn leave(node: Handle, timeout: Duration) -> bool {
 
 pub(super) fn is_live(node: &Handle) -> bool {
     !node.has_ended()
+}
+
+/// The entries of a member before and after a change.
+type Step = (Option<Arc<MemberView>>, Option<Arc<MemberView>>);
+
+pub(super) fn roster(view: &View) -> impl Iterator<Item = Arc<MemberView>> + use<> {
+    view.all()
+}
+
+pub(super) fn roster_changes(update: &Update, filter: fn(&MemberView) -> bool) -> Vec<Step> {
+    let departed = |member: &MemberView| update.view.all().find(|other| other.id == member.id);
+    let steps = update.changes.iter().cloned().map(|change| match change {
+        Change::Up(member) => (None, Some(member)),
+        Change::Gone(member, _) => (Some(Arc::clone(&member)), departed(&member)),
+        Change::Changed { from, to } => (Some(from), Some(to)),
+        Change::Forgotten(member) => (Some(member), None),
+        _ => (None, None),
+    });
+    let accepted = |entry: Option<Arc<MemberView>>| entry.filter(|member| filter(member));
+    steps
+        .map(|(before, after)| (accepted(before), accepted(after)))
+        .collect()
+}
+
+pub(super) fn forget(node: &Handle, member: &MemberView) {
+    node.forget(&member.id);
 }

@@ -2,10 +2,11 @@
 //!
 //! `ci/invariants-on-released` replaces this file, to show that the invariants fail on that version.
 
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Election, Handle, Liveness, NodeId};
+use foca_runtime::{Election, Handle, Liveness, MemberView, NodeId, Update, View};
 
 use super::process::{is_candidate, poll_once};
 
@@ -50,4 +51,22 @@ pub(super) async fn leave(node: Handle, timeout: Duration) -> bool {
 
 pub(super) fn is_live(node: &Handle) -> bool {
     node.liveness() == Liveness::Live
+}
+
+/// The entries of a member before and after a change.
+type Step = (Option<Arc<MemberView>>, Option<Arc<MemberView>>);
+
+pub(super) fn roster(view: &View) -> impl Iterator<Item = Arc<MemberView>> + use<> {
+    view.roster().filter(|member| !member.is_pending())
+}
+
+pub(super) fn roster_changes(update: &Update, filter: fn(&MemberView) -> bool) -> Vec<Step> {
+    let changes = update.roster_changes(filter).into_iter();
+    changes
+        .map(|change| (change.before, change.after))
+        .collect()
+}
+
+pub(super) fn forget(node: &Handle, member: &MemberView) {
+    node.forget_member(member.name(), &member.id);
 }

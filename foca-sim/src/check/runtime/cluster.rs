@@ -12,6 +12,7 @@ use foca_sim_network::random::Dice;
 use super::api::{self, Elector};
 use super::invariant::{Invariant, Violation};
 use super::process::{Endpoint, Flag, Process, host_addr};
+use super::roster::Replicas;
 use crate::Network;
 use crate::check::processes::Stops;
 use crate::check::{Feature, Plan};
@@ -31,6 +32,9 @@ pub(super) const START_WINDOW: Duration = Duration::from_millis(1_500);
 
 /// The agent's default.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The agent's default, which no run reaches.
+const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 
 /// How a process has ended, or is ending.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -63,6 +67,8 @@ pub(super) struct Cluster<'a> {
     pub(super) moves: BTreeMap<u16, u8>,
     /// Hosts whose process is to start again as soon as it has left.
     pub(super) restarts_pending: BTreeSet<u16>,
+    /// The name of the next process, if it is not that of its host.
+    pub(super) next_name: Option<String>,
     /// The length of the tag `padding`.
     pub(super) padding: usize,
     /// Every report of a failure: the observing host, and the failed one.
@@ -92,6 +98,7 @@ impl<'a> Cluster<'a> {
             fates: Vec::new(),
             moves: BTreeMap::new(),
             restarts_pending: BTreeSet::new(),
+            next_name: None,
             declared_down: Vec::new(),
             violations: Vec::new(),
             log: vec![(Instant::ZERO, format!("{recipe:?}"))],
@@ -138,7 +145,12 @@ impl<'a> Cluster<'a> {
             .random_seed(self.dice.below(u64::MAX))
             .events_max(1)
             .seeds(seeds)
-            .name(format!("host-{host}"))
+            .keep_gone(RETENTION)
+            .name(
+                self.next_name
+                    .take()
+                    .unwrap_or_else(|| format!("host-{host}")),
+            )
             .tags(tags(number, is_candidate, 0, self.padding));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
@@ -161,6 +173,7 @@ impl<'a> Cluster<'a> {
             leads: false,
             has_written: false,
             updates: node.watch(),
+            replicas: Replicas::default(),
             events: node.user_events(),
             events_received: BTreeSet::new(),
             queries: node.questions(),

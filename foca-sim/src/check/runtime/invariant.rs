@@ -52,6 +52,14 @@ invariants! {
     Leave => "leave";
     /// A query is read at most once.
     QueryOnce => "query-once";
+    /// Replaying the changes of the roster, with any filter, yields the filtered roster.
+    RosterReplay => "roster-replay";
+    /// A failed member stays listed with its name and tags until that name returns or is forgotten.
+    Retention => "retention";
+    /// A forgotten member disappears on every running one once the network heals.
+    Forget => "forget";
+    /// A restart moves no key in the ring.
+    Ring => "ring";
     /// A process receives an event at most once.
     EventOnce => "event-once";
     /// After the faults, all members list exactly the running ones, with their current tags.

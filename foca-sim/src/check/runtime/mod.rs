@@ -1,4 +1,4 @@
-//! Checks the guarantees of the runtime under random faults: elections, readiness, graceful leave, events and queries.
+//! Checks the guarantees of the runtime under random faults: elections, readiness, graceful leave, events, queries and the roster.
 //!
 //! Each process is a real driver with a name, tags and a small application. A run has three phases: the faults of the
 //! [`plan`], recovery, and a few drills that inject one fault each into the recovered cluster, for guarantees that need a
@@ -10,6 +10,7 @@ mod drills;
 mod faults;
 mod invariant;
 mod process;
+mod roster;
 mod run;
 mod store;
 mod workload;

@@ -11,6 +11,7 @@ use foca_core::Instant;
 use foca_runtime::{Handle, MemberView, NodeId, Questions, Updates, UserEvents};
 
 use super::api::Elector;
+use super::roster::Replicas;
 use crate::Machine;
 use crate::levels::DriverMachine;
 
@@ -97,6 +98,7 @@ pub(super) struct Process {
     pub(super) leads: bool,
     pub(super) has_written: bool,
     pub(super) updates: Updates,
+    pub(super) replicas: Replicas,
     pub(super) events: UserEvents<NodeId, u64>,
     pub(super) events_received: BTreeSet<u64>,
     pub(super) queries: Questions,

@@ -1,11 +1,13 @@
 //! What the applications do at each tick, and the invariants that hold at all times.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use foca_runtime::{Change, MemberView, Why};
 
+use super::api;
 use super::cluster::{Cluster, Fate};
 use super::invariant::Invariant;
 use super::process::{host_of, is_candidate, poll_once};
@@ -27,6 +29,9 @@ pub(super) struct Workload {
     /// Numbers events and queries.
     messages: u64,
     queries_read: BTreeSet<u64>,
+    /// The members that events ask to forget, by event, and their names.
+    forgets: BTreeMap<u64, Arc<MemberView>>,
+    forgotten: BTreeSet<String>,
     /// Hosts whose leave reported a failure.
     pub(super) failed_leaves: Vec<u16>,
 }
@@ -41,6 +46,8 @@ impl Workload {
             cut_off_from_store: None,
             messages: 0,
             queries_read: BTreeSet::new(),
+            forgets: BTreeMap::new(),
+            forgotten: BTreeSet::new(),
             failed_leaves: Vec::new(),
         }
     }
@@ -93,7 +100,9 @@ impl Workload {
         };
         let waker = Waker::noop();
         let mut duplicate = None;
+        let mut forgets = Vec::new();
         while let Poll::Ready(Some(event)) = poll_once(process.events.next(), waker) {
+            forgets.extend(self.forgets.get(&event.value));
             if !process.events_received.insert(event.value) {
                 duplicate = Some(event.value);
             }
@@ -105,6 +114,9 @@ impl Workload {
         let cx = &mut Context::from_waker(waker);
         let sent = &mut process.queries_sent;
         sent.retain_mut(|query| query.as_mut().poll(cx).is_pending());
+        for member in forgets {
+            cluster.call(host, |_, node| api::forget(node, member));
+        }
         if let Some(event) = duplicate {
             let seen = format!("{host} receives event {event} again");
             cluster.violate(Invariant::EventOnce, seen);
@@ -120,9 +132,16 @@ impl Workload {
     }
 
     fn watch(&self, cluster: &mut Cluster<'_>, host: u16) {
-        let process = cluster.processes.get_mut(&host);
-        let update = process.and_then(|process| process.updates.try_next());
-        for change in update.map(|update| update.changes).unwrap_or_default() {
+        let Some(process) = cluster.processes.get_mut(&host) else {
+            return;
+        };
+        let Some(update) = process.updates.try_next() else {
+            return;
+        };
+        for (invariant, seen) in process.replicas.check(&update, &self.forgotten) {
+            cluster.violate(invariant, format!("{host} {seen}"));
+        }
+        for change in update.changes {
             if let Change::Gone(member, why) = &change {
                 self.judge_departure(cluster, host, member, *why);
             }
@@ -223,6 +242,22 @@ impl Workload {
         let number = self.messages;
         let sent = cluster.call(host, |_, node| node.send_event(&number))?;
         sent.ok().map(|()| number)
+    }
+
+    /// Asks all members to forget one, as the agent does. Returns whether the node accepted the event.
+    pub(super) fn send_forget(
+        &mut self,
+        cluster: &mut Cluster<'_>,
+        host: u16,
+        member: Arc<MemberView>,
+    ) -> bool {
+        let Some(event) = self.send_event(cluster, host) else {
+            return false;
+        };
+        cluster.note(format!("{host} forgets {}", member.id));
+        self.forgotten.insert(member.name().to_owned());
+        self.forgets.insert(event, member);
+        true
     }
 
     fn send_query(&mut self, cluster: &mut Cluster<'_>, host: u16) {

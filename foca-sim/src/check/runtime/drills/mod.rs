@@ -4,6 +4,7 @@ mod election;
 mod health;
 mod join;
 mod leave;
+mod roster;
 
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ const FAULT: usize = 0;
 
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 13] = [
+const DRILLS: [(&str, Drill); 16] = [
     ("step down", election::step_down),
     ("stray writer", election::stray_writer),
     ("outage of the leader", election::outage_of_leader),
@@ -33,6 +34,9 @@ const DRILLS: [(&str, Drill); 13] = [
     ("stall", health::stall),
     ("send errors", health::send_errors),
     ("wave of leaves", leave::wave),
+    ("address reuse", roster::address_reuse),
+    ("forget", roster::forget),
+    ("restart", roster::restart),
 ];
 
 impl Run<'_> {

@@ -1,0 +1,82 @@
+//! A listener that replays the changes of the roster, and checks what the roster retains.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use foca_runtime::{MemberView, State, Update};
+
+use super::api;
+use super::invariant::Invariant;
+use super::process::is_candidate;
+
+type Entries = BTreeMap<(SocketAddr, u64), Arc<MemberView>>;
+
+/// No filter, one that members start and stop matching, and one that missing tags would match.
+const FILTERS: [fn(&MemberView) -> bool; 3] =
+    [|_| true, is_candidate, |member| !is_candidate(member)];
+
+#[derive(Default)]
+pub(super) struct Replicas {
+    replayed: [Entries; FILTERS.len()],
+    /// The roster at the last update.
+    last: Entries,
+}
+
+impl Replicas {
+    /// Returns the violations in an update. `forgotten` has the names that an application has asked to forget.
+    pub(super) fn check(
+        &mut self,
+        update: &Update,
+        forgotten: &BTreeSet<String>,
+    ) -> Vec<(Invariant, String)> {
+        let mut violations = Vec::new();
+        let roster: Entries = api::roster(&update.view)
+            .map(|member| (key(&member), member))
+            .collect();
+        for (replica, filter) in self.replayed.iter_mut().zip(FILTERS) {
+            let mut is_consistent = true;
+            for (before, after) in api::roster_changes(update, filter) {
+                is_consistent &=
+                    before.is_none_or(|before| replica.remove(&key(&before)) == Some(before));
+                is_consistent &=
+                    after.is_none_or(|after| replica.insert(key(&after), after).is_none());
+            }
+            if !is_consistent
+                || !replica
+                    .values()
+                    .eq(roster.values().filter(|member| filter(member)))
+            {
+                let seen = format!("replays {:?} for {:?}", replica.values(), roster.values());
+                violations.push((Invariant::RosterReplay, seen));
+            }
+        }
+        // No run reaches the time or the size limit.
+        let own_name = self
+            .last
+            .values()
+            .find(|member| member.is_me)
+            .map(|me| me.name());
+        for before in self.last.values() {
+            let name = before.name();
+            if name.is_empty() || Some(name) == own_name || forgotten.contains(name) {
+                continue;
+            }
+            let is_kept = match roster.get(&key(before)) {
+                Some(after) if [before.state, after.state] == [State::Down; 2] => {
+                    after.name() == name
+                }
+                Some(_) | None => roster.values().any(|member| member.name() == name),
+            };
+            if !is_kept {
+                violations.push((Invariant::Retention, format!("no longer lists {name}")));
+            }
+        }
+        self.last = roster;
+        violations
+    }
+}
+
+fn key(member: &MemberView) -> (SocketAddr, u64) {
+    (member.id.socket_addr(), member.id.generation())
+}
