@@ -1,6 +1,6 @@
 //! Departed members, retained with their last metadata.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,8 +21,8 @@ pub const GONE_BYTES_MAX: usize = 4_194_304;
 /// Most names taken lately that are remembered, so that a member that goes later is known to be replaced.
 const NAMED_MAX: usize = 1_024;
 
-/// How long a request to forget a member waits for this node to detect the failure. After that the member was evidently
-/// alive, and its next failure counts.
+/// How long a forgotten process is not retained again. This node may not have detected its failure yet, or a peer that was
+/// cut off may revive it for a moment. After that it was evidently alive, and its next failure counts.
 const FORGET_WINDOW: Duration = Duration::from_secs(120);
 
 /// How long departed members are retained.
@@ -44,11 +44,11 @@ pub(crate) struct Gone<I: Identity> {
     meta_bytes: usize,
     /// Active members that took a name lately, and when.
     named: VecDeque<(Instant, I)>,
-    /// Active members that were forgotten elsewhere: up to which generation, and until when.
-    forgotten: BTreeMap<I::Addr, (u64, Instant)>,
+    /// Processes forgotten within [`FORGET_WINDOW`], and when. At most [`GONE_MAX`].
+    forgotten: VecDeque<(Instant, I)>,
     /// Members evicted before their time.
     pub(crate) dropped: u64,
-    /// Names forgotten because there were more than [`NAMED_MAX`].
+    /// Entries dropped from `named` and `forgotten` at their limits.
     pub(crate) names_forgotten: u64,
 }
 
@@ -61,7 +61,7 @@ impl<I: Identity> Gone<I> {
             left: VecDeque::new(),
             meta_bytes: 0,
             named: VecDeque::new(),
-            forgotten: BTreeMap::new(),
+            forgotten: VecDeque::new(),
             dropped: 0,
             names_forgotten: 0,
         }
@@ -102,8 +102,8 @@ impl<I: Identity> Gone<I> {
     pub(crate) fn on_departed(&mut self, now: Instant, member: MemberView<I>, view: &View<I>) {
         let is_forgotten = self
             .forgotten
-            .remove(member.id.addr())
-            .is_some_and(|(generation, until)| member.id.generation() <= generation && now < until);
+            .iter()
+            .any(|(at, id)| *id == member.id && now < *at + FORGET_WINDOW);
         let has_moved = self
             .named
             .iter()
@@ -138,18 +138,8 @@ impl<I: Identity> Gone<I> {
         if had_name || member.name().is_empty() {
             return;
         }
-        while self
-            .named
-            .front()
-            .is_some_and(|(at, _)| *at + TOGETHER_MAX <= now)
-        {
-            self.named.pop_front();
-        }
-        if self.named.len() == NAMED_MAX {
-            self.named.pop_front();
-            self.names_forgotten += 1;
-        }
-        self.named.push_back((now, member.id.clone()));
+        self.names_forgotten +=
+            push_recent(&mut self.named, now, &member.id, TOGETHER_MAX, NAMED_MAX);
         for moved in self.remove_if(has_name) {
             moved.ends(Why::Replaced);
         }
@@ -176,10 +166,9 @@ impl<I: Identity> Gone<I> {
         !self.remove_if(|member| member.id == *id).is_empty()
     }
 
-    /// Does not retain this active process if it departs soon.
+    /// Does not retain this process if it departs soon.
     pub(crate) fn forget_on_departure(&mut self, now: Instant, id: &I) {
-        self.forgotten
-            .insert(id.addr().clone(), (id.generation(), now + FORGET_WINDOW));
+        self.names_forgotten += push_recent(&mut self.forgotten, now, id, FORGET_WINDOW, GONE_MAX);
     }
 
     pub(crate) fn remove_if(
@@ -221,6 +210,21 @@ impl<I: Identity> Gone<I> {
     pub(crate) fn members(&self) -> Tree<I> {
         self.members.clone()
     }
+}
+
+/// Appends to a list of recent identities. Returns how many were dropped before their time.
+fn push_recent<I: Clone>(
+    recent: &mut VecDeque<(Instant, I)>,
+    now: Instant,
+    id: &I,
+    window: Duration,
+    limit: usize,
+) -> u64 {
+    let expired = recent.partition_point(|(at, _)| *at + window <= now);
+    let is_full = recent.len() - expired == limit;
+    recent.drain(..expired + usize::from(is_full));
+    recent.push_back((now, id.clone()));
+    u64::from(is_full)
 }
 
 fn value_bytes<I>(member: &MemberView<I>) -> usize {

@@ -65,7 +65,7 @@ where
     /// entries that were removed.
     ///
     /// Unlike [`forget`](Self::forget), this works if that node knows more: it covers earlier processes of the member, and
-    /// one whose failure this node detects only in the next two minutes. To forget a member everywhere, send `name` and
+    /// one whose failure this node detects, or detects again, in the next two minutes. To forget a member everywhere, send `name` and
     /// `id` in an [event](Self::send_event), and call this on each node that receives it.
     pub fn forget_member(&self, name: &str, id: &I) -> Vec<Arc<MemberView<I>>> {
         let is_meant = |member: &MemberView<I>| {
@@ -81,9 +81,10 @@ where
             };
             let active = tree::get(&follower.view().tree, id.addr());
             let listed = active.map(|active| active.listed().unwrap_or_else(|| Arc::clone(active)));
-            if let Some(listed) = listed.filter(|listed| is_meant(listed)) {
+            if let Some(listed) = listed.filter(|listed| listed.id != *id && is_meant(listed)) {
                 follower.gone().forget_on_departure(now, &listed.id);
             }
+            follower.gone().forget_on_departure(now, id);
             follower.gone().remove_if(is_meant)
         })
     }

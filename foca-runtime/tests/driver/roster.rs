@@ -251,6 +251,20 @@ fn forgetting_covers_a_failure_that_is_detected_later() {
 }
 
 #[test]
+fn forgetting_outlasts_a_brief_revival() {
+    let net = Net::new();
+    let mut observer = Observer::new(&net);
+    observer.run([&mut start(&net, 1, 1, "db1")], 5);
+    observer.run([], 60);
+    let id = NodeId::new(Net::addr(1), 1);
+    assert_eq!(observer.member.handle.forget_member("db1", &id).len(), 1);
+    observer.run([&mut start(&net, 1, 1, "db1")], 5);
+    assert_eq!(observer.roster(), ["db1 db Alive"]);
+    observer.run([], 60);
+    assert_eq!(observer.roster(), [""; 0]);
+}
+
+#[test]
 fn retention_differs_for_members_that_failed_and_left() {
     let net = Net::new();
     let mut first = net.member_with(0, |config| {

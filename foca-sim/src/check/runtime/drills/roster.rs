@@ -70,6 +70,8 @@ pub(super) fn forget(run: &mut Run<'_>) {
         let mut hosts = cluster.processes.keys().copied();
         hosts.find(|host| entry(cluster, *host, id).is_some())
     };
+    // The isolated member may revive the crashed one for a moment.
+    run.advance(DETECTS_WITHIN / 2);
     if is_sent && !run.advance_until(3 * DETECTS_WITHIN, |cluster| lister(cluster).is_none()) {
         let seen = format!("{:?} still lists {id}", lister(&run.cluster));
         run.cluster.violate(Invariant::Forget, seen);
