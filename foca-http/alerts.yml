@@ -1,10 +1,19 @@
 # Alerts for Prometheus, for agents or programs whose /metrics it reads.
+#
+# The `name` label of foca_member_* is the member that is down or left. If the scraped target has a `name` label too,
+# Prometheus keeps the target's and moves the member's to `exported_name`. The first branch of each `or` moves it back.
+# `up` tells the two cases apart, because it has only the target's labels.
 groups:
 - name: foca
   rules:
   # All members that are asked report one that is down, so there is one alert for it.
   - alert: MemberDown
-    expr: max by (addr, name) (time() - foca_member_down_timestamp_seconds) > 60
+    expr: |
+      max by (addr, name) (time() - (
+        label_replace(foca_member_down_timestamp_seconds and on (job, instance, name) up, "name", "$1", "exported_name", "(.*)")
+        or
+        (foca_member_down_timestamp_seconds unless on (job, instance, name) up)
+      )) > 60
     annotations:
       summary: '{{ if $labels.name }}{{ $labels.name }}, {{ end }}{{ $labels.addr }} is down'
   # Two groups of members do not see each other. It also fires if members never stop changing.
@@ -16,6 +25,11 @@ groups:
   # A member said goodbye and did not return, as after an update that broke its host. Forgetting it ends the alert.
   # Those without a name are left out, because they may have returned at another address.
   - alert: MemberLeft
-    expr: max by (addr, name) (time() - foca_member_left_timestamp_seconds{name!=""}) > 900
+    expr: |
+      max by (addr, name) (time() - (
+        label_replace(foca_member_left_timestamp_seconds{exported_name!=""}, "name", "$1", "exported_name", "(.*)")
+        or
+        (foca_member_left_timestamp_seconds{name!=""} unless on (job, instance, name) up)
+      )) > 900
     annotations:
       summary: '{{ $labels.name }}, {{ $labels.addr }} left and did not return'
