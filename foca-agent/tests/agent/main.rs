@@ -7,6 +7,7 @@ mod command_line;
 mod config;
 mod control;
 mod demonstration;
+mod doc_examples;
 mod file;
 #[cfg(target_os = "linux")]
 mod full_socket;
@@ -29,6 +30,7 @@ mod routes;
 mod secrets;
 #[cfg(target_os = "linux")]
 mod seed_aliases;
+mod serf;
 #[cfg(target_os = "linux")]
 mod systemd;
 mod tags;

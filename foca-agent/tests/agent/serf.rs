@@ -1,0 +1,1 @@
+//! Handler behavior that scripts written for serf rely on.
