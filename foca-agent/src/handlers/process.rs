@@ -1,11 +1,11 @@
 //! One run of a command, with all processes that it starts.
 
 use std::future::poll_fn;
-use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::pin::pin;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
+use std::{env, io};
 
 use foca_http::Body;
 use foca_runtime_tokio::ANSWER_BYTES_MAX;
@@ -15,6 +15,7 @@ use nix::unistd::Pid;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, ChildStdin};
 use tokio::time::{sleep, timeout};
+use tracing::warn;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
@@ -79,23 +80,19 @@ pub(super) async fn run(command: Command, input: Body, time_max: Duration) -> Ra
 async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::Result<Ran> {
     command.stdin(Stdio::piped()).stderr(Stdio::piped());
     let mut group = Group::start(command)?;
-    let Child {
-        stdin,
-        stdout,
-        stderr,
-        ..
-    } = &mut group.leader;
-    let (stdin, stdout, stderr) = (stdin.take(), stdout.take(), stderr.take());
+    let stdin = group.leader.stdin.take();
+    let mut stdout = group.leader.stdout.take();
+    let mut stderr = group.leader.stderr.take();
     let (mut answer, mut said) = (Vec::new(), Vec::new());
+    let mut is_closed = false;
     let ended = {
         let mut streams = pin!(async {
             tokio::join!(
                 feed(stdin, input),
-                keep_beginning(stdout, &mut answer),
-                keep_end(stderr, &mut said)
+                keep_beginning(stdout.as_mut(), &mut answer),
+                keep_end(stderr.as_mut(), &mut said)
             )
         });
-        let mut is_closed = false;
         let ended = timeout(time_max, async {
             loop {
                 tokio::select! {
@@ -109,10 +106,18 @@ async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::R
             group.end().await;
         }
         if !is_closed {
-            let _ = timeout(REST, streams).await;
+            is_closed = timeout(REST, streams).await.is_ok();
         }
         ended
     };
+    if !is_closed {
+        let pipes = [stdout.map(TryInto::try_into), stderr.map(TryInto::try_into)];
+        for pipe in pipes.into_iter().flatten() {
+            if let Err(error) = pipe.and_then(spawn_drain) {
+                warn!("cannot run `cat`, so a handler's background job may get SIGPIPE: {error}");
+            }
+        }
+    }
     let (outcome, code) = match ended.map(|status| status.map(code)) {
         Ok(Ok(0)) => (Outcome::Done, 0),
         Ok(status) => (Outcome::Failed, status?),
@@ -124,6 +129,24 @@ async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::R
         answer,
         said,
     })
+}
+
+/// Discards what background jobs still write to `pipe`, because closing it would kill them with SIGPIPE.
+///
+/// The reader is a process rather than a task, so that jobs survive a restart of the agent and cost it neither file
+/// descriptors nor CPU. It exits when the last writer closes the pipe, and tokio reaps it.
+fn spawn_drain(pipe: Stdio) -> io::Result<()> {
+    tokio::process::Command::new("cat")
+        // The agent's environment can hold the secret.
+        .env_clear()
+        .envs(env::var_os("PATH").map(|path| ("PATH", path)))
+        .stdin(pipe)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        // Ctrl-C in the agent's terminal does not reach the jobs, so it must not reach their reader.
+        .process_group(0)
+        .spawn()
+        .map(drop)
 }
 
 fn code(status: ExitStatus) -> i32 {
@@ -214,6 +237,7 @@ async fn keep_end(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
 mod tests {
     use std::io::Read as _;
     use std::time::Instant;
+    use std::{fs, process};
 
     use tokio::task::spawn_blocking;
     use tokio::time::{advance, pause, resume};
@@ -242,6 +266,34 @@ mod tests {
         let ran = shell(script, &input, TEN_SECONDS).await;
         assert_eq!((ran.code, ran.said.len()), (0, SAID_BYTES_MAX));
         assert!(ran.said.ends_with(b"end\n"));
+    }
+
+    #[tokio::test]
+    async fn background_job_can_write_after_the_command_has_exited() {
+        let directory = env::temp_dir().join(format!("foca-agent-job-{}", process::id()));
+        fs::create_dir_all(&directory).expect("a directory");
+        // More than a pipe holds, so the job blocks unless the output is read.
+        let script = "(until test -e go; do sleep 0.01; done
+            head -c 200000 /dev/zero && head -c 200000 /dev/zero >&2; echo $? > status) &
+            echo started";
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", script]).current_dir(&directory);
+        command.stdout(Stdio::piped());
+        let ran = run(command, Body::from(String::new()), TEN_SECONDS).await;
+        fs::write(directory.join("go"), "").expect("a file");
+        assert_eq!(ran.outcome, Outcome::Done);
+        assert_eq!(ran.answer, b"started\n");
+
+        let status = timeout(TEN_SECONDS, async {
+            loop {
+                match fs::read_to_string(directory.join("status")) {
+                    Ok(status) if !status.is_empty() => return status,
+                    _ => sleep(LOOK_INTERVAL).await,
+                }
+            }
+        });
+        assert_eq!(status.await.expect("the job finishes"), "0\n");
+        fs::remove_dir_all(&directory).expect("it is ours");
     }
 
     /// Runs a script that writes a line once it is ready. Then the clock is paused, and `then` goes on.
