@@ -23,7 +23,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Problem> {
         return Ok(());
     }
     let message = format!(
-        "{name:?} is no name: it has up to {QUESTION_NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`"
+        "{name:?} is no name: it has up to {QUESTION_NAME_BYTES_MAX} letters, digits, `.`, `:`, `_` and `-`"
     );
     Err(bad("bad_name", message))
 }

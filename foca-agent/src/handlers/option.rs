@@ -162,9 +162,11 @@ impl Handler {
     }
 }
 
-/// Whether an event or a question can have this name, which is in a variable of its command.
+/// Whether `name` is valid for an event or a query.
+///
+/// Peers choose names and scripts build paths and commands from them, so `/`, whitespace and shell syntax are rejected.
 pub(crate) fn is_name(name: &str) -> bool {
-    let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
+    let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-:".contains(char);
     (1..=QUESTION_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
 }
 
@@ -186,7 +188,8 @@ fn check(word: &str) -> Result<(), String> {
         return Ok(());
     }
     if let Some((USER | QUERY, name)) = word.split_once(':') {
-        let problem = || format!("{name:?} is no name: it has letters, digits, `.`, `-` and `_`");
+        let problem =
+            || format!("{name:?} is no name: it has letters, digits, `.`, `:`, `-` and `_`");
         return is_for_handlers(name).then_some(()).ok_or_else(problem);
     }
     Err(format!(

@@ -2,8 +2,32 @@
 
 use std::fs;
 
-use crate::control::{Site, printed};
+use crate::control::{Site, printed, said};
 use crate::process::{PATIENCE, directory, within};
+
+#[test]
+fn event_and_query_names_can_contain_colons() {
+    let out = directory("colon-names-out").join("out");
+    let on_event = format!("user:app:deploy=echo \"$SERF_USER_EVENT $(cat)\" >> {out:?}");
+    let on_query = "query:app:version=echo \"$SERF_QUERY_NAME\"";
+    let handlers = ["--handler", &on_event, "--handler", on_query];
+    let site = Site::new("colon-names");
+    let (_agent, socket) = site.start("db1", &[&["--plaintext", "send"], &handlers[..]].concat());
+
+    // The handler must match the whole name, not one of its parts.
+    for event in ["event app v0", "event deploy v1", "event app:deploy v2"] {
+        assert_eq!(said(&socket, event).0, 0, "{event}");
+    }
+    let handled = within(PATIENCE, "the handler runs", || {
+        fs::read_to_string(&out)
+            .ok()
+            .filter(|text| !text.is_empty())
+    });
+    assert_eq!(handled, "app:deploy v2\n");
+
+    let (code, response, _) = printed(&socket, "query app:version");
+    assert_eq!((code, &*response), (0, "db1: app:version\n"));
+}
 
 #[test]
 fn background_job_outlives_the_agent() {
