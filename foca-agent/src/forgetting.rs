@@ -20,6 +20,10 @@ const FORGET_MEMBERS: &str = "_forget_members";
 #[cfg(unix)]
 const PAYLOAD_BYTES_MAX: usize = 900;
 
+/// Bytes for the entries of one command, so that its events fit into the queue of a node. Beyond it, names are left out.
+#[cfg(unix)]
+const ENTRIES_BYTES_MAX: usize = 56 * PAYLOAD_BYTES_MAX;
+
 /// Most members in one command for which agents of version 0.1.0 are notified too. Each takes an event of its own.
 #[cfg(unix)]
 const COPIES_MAX: usize = 16;
@@ -34,12 +38,13 @@ pub(crate) fn address_event(id: &NodeId) -> NamedEvent {
 /// They list members and not a filter, because an event can arrive late and must not hide a crash that happened since.
 #[cfg(unix)]
 pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
+    let entry_bytes_max = (ENTRIES_BYTES_MAX / members.len().max(1)).min(PAYLOAD_BYTES_MAX);
     let mut lists: Vec<String> = Vec::new();
     for member in members {
         let entry = |name| serde_json::json!([member.id.to_string(), name]).to_string();
         // Without the name, the identity still matches.
         let entry = Some(entry(member.name()))
-            .filter(|entry| entry.len() < PAYLOAD_BYTES_MAX)
+            .filter(|entry| entry.len() < entry_bytes_max)
             .unwrap_or_else(|| entry(""));
         match lists.last_mut() {
             Some(list) if list.len() + entry.len() < PAYLOAD_BYTES_MAX => {
@@ -77,9 +82,13 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     } else if let Some(id) = forgotten(&event.name, &event.payload)
         && !event.payload.contains(&b'+')
     {
-        removed.extend(handle.view().roster().filter(|member| {
+        let view = handle.view();
+        // Other members may have departed at that address before.
+        let is_listed = view.gone().any(|member| member.id == id);
+        removed.extend(view.roster().filter(|member| {
             member.id.socket_addr() == id.socket_addr()
                 && member.id.generation() <= id.generation()
+                && (member.id == id || !is_listed)
                 && handle.forget(&member.id)
         }));
     }
@@ -118,7 +127,11 @@ mod tests {
         let handle = crate::member::started(|config| config.keep_gone(Duration::from_secs(60)));
         for n in 0..foca_runtime_tokio::GONE_MAX as u16 {
             let id = NodeId::starting_now(([127, 0, 0, 1], n).into());
-            assert!(handle.remember(&id, SystemTime::now(), [("name", format!("worker-{n}"))]));
+            assert!(handle.remember(
+                &id,
+                SystemTime::now(),
+                [("name", format!("worker-{n:057}"))]
+            ));
         }
         let departed = || Vec::from_iter(handle.view().roster().filter(|member| !member.is_me));
         let single = member_events(&departed()[..1]);

@@ -44,12 +44,23 @@ where
         }
     };
     let filters = query.end()?;
+    let active = view.clone();
     let groups = view
         .roster()
         // The labels of a pending member would change a moment later.
         .filter(|member| member.state != State::Left && !member.is_pending())
         .filter(move |member| Filter::all_match(&filters, member))
-        .filter_map(move |it| Some(to_json(&group(&it, &place)?)));
+        .filter_map(move |member| {
+            let own = group(&member, &place)?;
+            // Prometheus would scrape the member that has taken over the address, under the name of the failed one.
+            let successor = active
+                .get(member.id.addr())
+                .filter(|next| next.id != member.id && !next.is_pending());
+            let is_taken = successor
+                .and_then(|next| group(next, &place))
+                .is_some_and(|next| next.targets == own.targets);
+            (!is_taken).then(|| to_json(&own))
+        });
     Ok(answer("application/json", Body::list("[", groups, "]\n")))
 }
 

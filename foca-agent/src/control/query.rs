@@ -85,7 +85,7 @@ impl Query {
         let filters = self.tag.iter().map(|text| Filter::read(text));
         let filters = filters.collect::<Result<Vec<_>, _>>();
         let filters = filters.map_err(|problem| bad("bad_filter", problem))?;
-        let members = view.all().filter(|it| it.state != State::Left);
+        let members = view.roster().filter(|it| it.state != State::Left);
         let members: Vec<_> = members.collect();
         let is_unknown = |word: &&String| !members.iter().any(|it| is_called(word, it));
         if let Some(word) = self.member.iter().find(is_unknown) {

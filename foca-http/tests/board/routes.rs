@@ -291,3 +291,26 @@ fn history_without_a_thread_ends_with_its_board() {
         written.await.expect("no panic");
     });
 }
+
+#[test]
+fn targets_list_a_reused_address_once() {
+    let site = Site::new(Bounds::default());
+    let db = site.join(&[("name", "db3"), ("role", "app")]);
+    let names_of = |answer: &Answer| {
+        let groups = answer.json().as_array().expect("a list").clone();
+        Vec::from_iter(
+            groups
+                .iter()
+                .map(|group| group["labels"]["__meta_foca_name"].clone()),
+        )
+    };
+    let path = "/v1/targets?port=9100&tag=role=app";
+    site.wait(path, |answer| (names_of(answer) == ["db3"]).then_some(()));
+    site.kill(&db);
+    let _web = site.join_at(
+        db.identity().socket_addr(),
+        &[("name", "web7"), ("role", "app")],
+    );
+    site.wait(path, |answer| (names_of(answer) == ["web7"]).then_some(()));
+    assert_eq!(names(&site.get("/v1/members?state=down")), ["db3"]);
+}

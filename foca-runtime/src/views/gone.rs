@@ -107,7 +107,7 @@ impl<I: Identity> Gone<I> {
         let has_moved = self
             .named
             .iter()
-            .filter(|(at, id)| now < *at + TOGETHER_MAX && *id != member.id)
+            .filter(|(at, id)| now < *at + TOGETHER_MAX && is_later(id, &member.id))
             .filter_map(|(_, id)| view.get(id.addr()).filter(|other| other.id == *id))
             .any(|other| other.name() == member.name());
         if is_forgotten || has_moved {
@@ -140,7 +140,7 @@ impl<I: Identity> Gone<I> {
         }
         self.names_forgotten +=
             push_recent(&mut self.named, now, &member.id, TOGETHER_MAX, NAMED_MAX);
-        for moved in self.remove_if(has_name) {
+        for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
             moved.ends(Why::Replaced);
         }
     }
@@ -210,6 +210,11 @@ impl<I: Identity> Gone<I> {
     pub(crate) fn members(&self) -> Tree<I> {
         self.members.clone()
     }
+}
+
+/// Whether `id` can be the successor of `other`. A process that started earlier is a second member with that name.
+fn is_later<I: Identity>(id: &I, other: &I) -> bool {
+    (id.generation(), id.addr()) > (other.generation(), other.addr())
 }
 
 /// Appends to a list of recent identities. Returns how many were dropped before their time.

@@ -61,9 +61,10 @@ impl<I: Peer> Pending<I> {
         now: Instant,
         node: &Node<I, C, B>,
     ) -> Vec<I::Addr> {
-        // Readiness includes a peer's confirmation that it has no more metadata than this node.
-        let became_ready =
-            !std::mem::replace(&mut self.was_ready, node.is_ready()) && self.was_ready;
+        // Readiness includes a peer's confirmation that it has no more metadata than this node, unless it timed out.
+        let became_ready = !std::mem::replace(&mut self.was_ready, node.is_ready())
+            && self.was_ready
+            && node.joining.metadata_timeouts == 0;
         let is_due = self.check_at <= now;
         if self.checks.is_empty() || !(is_due || became_ready) {
             return Vec::new();

@@ -1,6 +1,6 @@
 //! The roster: active and departed members, identified by name, and the changes between two versions of it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use foca_core::{Identity, State};
@@ -103,8 +103,9 @@ impl<I: Identity> View<I> {
                 after,
             })
         };
-        let mut names = None;
-        for (before, after) in self.roster_pairs(earlier) {
+        let pairs = self.roster_pairs(earlier);
+        let live_names = self.live_names(&pairs, &filter);
+        for (before, after) in pairs {
             match (before.filter(|before| filter(before)), after) {
                 (before, Some(after)) if filter(&after) => {
                     push(classify(before.as_deref(), &after), before, Some(after));
@@ -115,8 +116,7 @@ impl<I: Identity> View<I> {
                     push(ChangeKind::Forgotten, Some(before), None);
                 }
                 (Some(before), None) => {
-                    let names = names.get_or_insert_with(|| self.active_names(&filter));
-                    if !before.is_me && names.binary_search(&before.name()).is_ok() {
+                    if !before.is_me && live_names.contains(before.name()) {
                         push(ChangeKind::Replaced, Some(before), None);
                         continue;
                     }
@@ -140,13 +140,25 @@ impl<I: Identity> View<I> {
         changes
     }
 
-    fn active_names(&self, filter: impl Fn(&MemberView<I>) -> bool) -> Vec<&str> {
-        let named = self
+    /// The names of members that have vanished from the roster, as far as an active member still has them.
+    fn live_names(
+        &self,
+        pairs: &[Pair<I>],
+        filter: impl Fn(&MemberView<I>) -> bool,
+    ) -> BTreeSet<&str> {
+        let vanished: BTreeSet<&str> = pairs
             .iter()
-            .filter(|member| !member.name().is_empty() && filter(member));
-        let mut names: Vec<&str> = named.map(MemberView::name).collect();
-        names.sort_unstable();
-        names
+            .filter_map(|(before, after)| before.as_deref().filter(|_| after.is_none()))
+            .filter(|before| before.state.is_active() && !before.name().is_empty())
+            .map(MemberView::name)
+            .collect();
+        if vanished.is_empty() {
+            return BTreeSet::new();
+        }
+        self.iter()
+            .filter(|member| vanished.contains(member.name()) && filter(member))
+            .map(MemberView::name)
+            .collect()
     }
 
     /// The entries that differ between two rosters, paired by member.

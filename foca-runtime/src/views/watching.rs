@@ -85,7 +85,12 @@ where
                 follower.gone().forget_on_departure(now, &listed.id);
             }
             follower.gone().forget_on_departure(now, id);
-            follower.gone().remove_if(is_meant)
+            // Another member may have the same name.
+            let is_listed = follower.gone().get(id).is_some();
+            follower.gone().remove_if(|member| match is_listed {
+                true => member.id == *id,
+                false => is_meant(member),
+            })
         })
     }
 

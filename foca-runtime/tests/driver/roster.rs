@@ -150,6 +150,23 @@ fn roster_never_fails_a_name_that_has_moved() {
 }
 
 #[test]
+fn crash_of_the_newer_of_two_members_with_one_name_is_a_failure() {
+    let net = Net::new();
+    let mut observer = Observer::new(&net);
+    let mut older = start(&net, 1, 1, "web1");
+    observer.run([&mut older, &mut start(&net, 2, 2, "web1")], 5);
+    assert_eq!(observer.run([&mut older], 20), ["Failed web1"]);
+    assert_eq!(observer.run([], 60), ["Failed web1"]);
+
+    let newer = NodeId::new(Net::addr(2), 2);
+    assert_eq!(
+        observer.member.handle.forget_member("web1", &newer).len(),
+        1
+    );
+    assert_eq!(observer.roster(), ["web1 web Down"]);
+}
+
+#[test]
 fn roster_reports_a_move_to_a_slow_listener() {
     let net = Net::new();
     let mut observer = Observer::new(&net);
