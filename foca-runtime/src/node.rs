@@ -11,6 +11,7 @@ use foca_core::{
 };
 use foca_meta::{Meta, MetaSettings};
 
+use crate::election::contact::Contact;
 use crate::join::aliases::Redirects;
 use crate::join::joining::Joining;
 use crate::join::seeds::Seeds;
@@ -43,8 +44,7 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) event_types: Arc<Types>,
     /// The time of the last input.
     pub(crate) now: Instant,
-    /// When the last datagram was accepted.
-    pub(crate) received_at: Instant,
+    pub(crate) contact: Contact,
     pub(crate) retention: Retention,
     /// Who did not answer us.
     pub(crate) silence: Silence<I>,
@@ -116,7 +116,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             meta_types: Arc::default(),
             event_types: Arc::default(),
             now,
-            received_at: now,
+            contact: Contact::new(now),
             retention: config.retention,
             silence: Silence::new(),
             seeds,
@@ -172,7 +172,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let unproved = (!self.was_reached).then(|| self.unproved());
         let result = self.foca.handle_datagram(now, datagram);
         if result.is_ok() {
-            self.received_at = now;
+            self.contact
+                .on_received(now, self.foca.config().probe_period);
         }
         let signal = self.foca.take_join_signal();
         if let Some(before) = unproved {

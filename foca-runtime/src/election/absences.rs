@@ -8,9 +8,6 @@ use foca_core::{Identity, Instant};
 /// Failures at most this far apart count as one outage. An isolated node declares its peers down one by one.
 const OUTAGE_GAP: Duration = Duration::from_secs(60);
 
-/// A node that has received nothing for this long when it declares a peer down is isolated.
-const ISOLATED_AFTER: Duration = Duration::from_secs(2);
-
 /// A peer that is down.
 pub(super) struct Absence {
     generation: u64,
@@ -20,10 +17,13 @@ pub(super) struct Absence {
     members_before: usize,
     /// The fewest active members during the absence.
     members_during: usize,
+    /// Whether this node, and not the peer, was cut off from a cluster of more than two. An isolated node is slow to
+    /// declare its peers down, and may be back before it has lost half of them.
+    pub(super) was_isolated: bool,
 }
 
 impl Absence {
-    /// Whether this node lost more than half of the cluster. Then it was the one that was cut off.
+    /// Whether this node lost more than half of the cluster. Then it was probably the one that was cut off.
     pub(super) const fn was_in_minority(&self) -> bool {
         self.members_during * 2 < self.members_before
     }
@@ -44,25 +44,18 @@ impl<I: Identity> Absences<I> {
         }
     }
 
-    /// Records that `peer` was declared down, which leaves `members` active ones, this node included. `silence` is the
-    /// time since this node last received anything.
+    /// Records that `peer` was declared down, which leaves `members` active ones, this node included.
     pub(super) fn on_down(
         &mut self,
         now: Instant,
         peer: &I,
         rank: Option<u64>,
         members: usize,
-        silence: Duration,
+        is_isolated: bool,
     ) {
         let ongoing = self.outage.filter(|(last, _)| now < *last + OUTAGE_GAP);
         let members_before = ongoing.map_or(0, |(_, before)| before).max(members + 1);
         self.outage = Some((now, members_before));
-        // An isolated node is slow to declare its peers down, and may be back before it has lost half of them.
-        let members = if silence >= ISOLATED_AFTER {
-            1
-        } else {
-            members
-        };
         for absence in self.absent.values_mut() {
             absence.members_during = absence.members_during.min(members);
         }
@@ -71,6 +64,7 @@ impl<I: Identity> Absences<I> {
             rank,
             members_before,
             members_during: members,
+            was_isolated: is_isolated && members_before > 2,
         };
         self.absent.insert(peer.addr().clone(), absence);
     }

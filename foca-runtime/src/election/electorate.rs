@@ -27,6 +27,10 @@ const WITNESSES: usize = 3;
 /// and at the usual pace repairing it takes ten seconds or more.
 const ANTI_ENTROPY_PERIODS: u32 = 2;
 
+/// How long a node that seems to have been in a minority waits to be demoted by the majority. If it is not, the peers that
+/// it lost had crashed.
+const MINORITY_WAIT: Duration = Duration::from_secs(5);
+
 pub(crate) struct Electorate<I: Peer> {
     records: Arc<Records<I>>,
     /// The own record as the node last accepted it.
@@ -37,6 +41,8 @@ pub(crate) struct Electorate<I: Peer> {
     departed_token: u64,
     /// Peers that this node demotes, with their ranks. Each is an active member.
     demotions: BTreeMap<SocketAddr, u64>,
+    /// Demotions that take effect at the given time, unless this node is demoted first.
+    deferred: VecDeque<(Instant, Position)>,
     absences: Absences<I>,
     /// Present once an election has a quorum.
     roll_call: Option<RollCall<I>>,
@@ -87,6 +93,7 @@ impl<I: Peer> Electorate<I> {
             token: Token::new(addr, identity.generation()),
             departed_token: 0,
             demotions: BTreeMap::new(),
+            deferred: VecDeque::new(),
             absences: Absences::new(),
             roll_call: None,
             recent: VecDeque::new(),
@@ -147,15 +154,14 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// A member is not active any more, which leaves `members` active ones. `silence` is the time since this node last
-    /// received anything.
+    /// A member is not active any more, which leaves `members` active ones.
     pub(crate) fn on_departed(
         &mut self,
         now: Instant,
         member: &MemberView<I>,
         why: Why,
         members: usize,
-        silence: Duration,
+        is_isolated: bool,
     ) {
         self.is_dirty = true;
         self.remember(now, member);
@@ -171,7 +177,7 @@ impl<I: Peer> Electorate<I> {
             Why::Down => {
                 let rank = known.map(|peer| peer.rank);
                 self.absences
-                    .on_down(now, &member.id, rank, members, silence);
+                    .on_down(now, &member.id, rank, members, is_isolated);
             }
             Why::Left | Why::Replaced => self.absences.on_left(),
         }
@@ -182,9 +188,12 @@ impl<I: Peer> Electorate<I> {
     /// The peer itself may never learn that: its refutation of an earlier suspicion revives it as well. So those that
     /// stayed tell it.
     fn on_return(&mut self, now: Instant, addr: SocketAddr, absence: &Absence) {
-        if absence.was_in_minority() {
+        if absence.was_isolated || absence.was_in_minority() {
             // The other side has had a leader, and is about to demote us.
             self.restarted_at = now;
+            if let Some(rank) = absence.rank.filter(|_| !absence.was_isolated) {
+                self.deferred.push_back((now + MINORITY_WAIT, (rank, addr)));
+            }
             return;
         }
         let own = self.records.own_position;
@@ -239,6 +248,18 @@ impl<I: Peer> Electorate<I> {
             }
         }
         self.settle(now, stability);
+        while let Some((at, (rank, addr))) = self.deferred.front().copied()
+            && at <= now
+        {
+            self.deferred.pop_front();
+            let peer = self.records.peers.get(&addr);
+            if peer.is_some_and(|peer| peer.rank == rank)
+                && (rank, addr) < self.records.own_position
+            {
+                self.demotions.insert(addr, rank);
+                self.is_dirty = true;
+            }
+        }
         if let Some(roll_call) = &mut self.roll_call {
             let participants = self.records.peers.values().map(|peer| &peer.id);
             roll_call.run(now, node, participants);
@@ -379,6 +400,8 @@ impl<I: Peer> Electorate<I> {
         // What we concluded about others came from the losing side.
         records.own.demotions.clear();
         self.demotions.clear();
+        self.deferred.clear();
+        self.absences.retain(|_| false);
         self.restarted_at = now;
         self.is_newcomer = false;
         self.is_dirty = true;
@@ -452,9 +475,14 @@ impl<I: Peer> Electorate<I> {
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
         let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);
-        [recent, newcomer, self.settles_at]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            recent,
+            newcomer,
+            self.deferred.front().map(|(at, _)| *at),
+            self.settles_at,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 mod absences;
 mod access;
 pub(crate) mod api;
+pub(crate) mod contact;
 pub(crate) mod electorate;
 pub(crate) mod record;
 mod roll_call;

@@ -129,8 +129,10 @@ impl<I: Peer> Follower<I> {
                 true => (State::Left, Why::Left),
                 false => (State::Down, Why::Down),
             };
-            let silence = node.now.duration_since(node.received_at);
-            return self.remove(node.now, addr, end, silence);
+            let is_isolated = node
+                .contact
+                .is_isolated(node.now, node.config().probe_period);
+            return self.remove(node.now, addr, end, is_isolated);
         };
         let shown = tree::get(&self.view.tree, addr).cloned();
         let same = shown.as_deref().filter(|shown| shown.id == *id);
@@ -204,14 +206,14 @@ impl<I: Peer> Follower<I> {
         now: Instant,
         addr: &I::Addr,
         (state, why): (State, Why),
-        silence: Duration,
+        is_isolated: bool,
     ) {
         let Some(shown) = tree::get(&self.view.tree, addr) else {
             return;
         };
         shown.ends(why);
         if let Some(electorate) = &mut self.electorate {
-            electorate.on_departed(now, shown, why, self.view.len() - 1, silence);
+            electorate.on_departed(now, shown, why, self.view.len() - 1, is_isolated);
         }
         // A process that never identified itself is most likely a failed restart of the member at its address.
         let departed = match shown.listed() {

@@ -183,6 +183,17 @@ fn demotion_of_the_youngest_member_ends() {
 }
 
 #[test]
+fn leader_is_demoted_soon_after_most_members_have_crashed() {
+    let mut workers = Workers::start(7);
+    workers.members.truncate(3);
+    workers.run(20 * SECOND);
+    let others = &mut Vec::from_iter(&mut workers.members[1..]);
+    workers.net.run(others, 15 * SECOND);
+    workers.run(15 * SECOND);
+    assert_eq!(workers.leader().0, 1);
+}
+
+#[test]
 fn flaky_follower_does_not_unseat_the_leader() {
     for seconds in (6..30).step_by(4) {
         let mut workers = Workers::start(5);

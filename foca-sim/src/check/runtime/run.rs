@@ -66,6 +66,8 @@ impl<'a> Run<'a> {
                 return;
             }
         }
+        // What is left belongs to processes that another fault has restarted.
+        self.cluster.restarts_pending.clear();
         self.run_drills();
     }
 

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use super::FAULT;
+use crate::check::heals_within;
 use crate::check::processes::Stop;
 use crate::check::runtime::api;
 use crate::check::runtime::invariant::Invariant;
@@ -48,8 +49,8 @@ pub(super) fn send_errors(run: &mut Run<'_>) {
     for other in (0..nodes).filter(|other| *other != host) {
         run.cluster.crash(other);
     }
-    // An isolated member probes one peer every nine seconds.
-    let limit = SECOND * (90 + 10 * u32::from(nodes));
+    // An isolated member probes slowly, and gives a peer that has returned before up to four times as long.
+    let limit = heals_within(&run.cluster.plan.config, nodes) + 10 * SECOND * u32::from(nodes);
     let is_alone = run.advance_until(limit, |cluster| {
         cluster.processes[&host].node.members_count() == 0
     });
