@@ -69,15 +69,9 @@ pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
 /// Applies one of these events, and ignores any other. Active members stay.
 pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     let mut removed = Vec::new();
-    if event.name == FORGET_MEMBERS {
-        let members: Vec<(String, String)> =
-            serde_json::from_slice(&event.payload).unwrap_or_default();
+    if let Some(members) = forgotten_members(&event.name, &event.payload) {
         for (id, name) in members {
-            removed.extend(
-                parse_id(&id)
-                    .into_iter()
-                    .flat_map(|id| handle.forget_member(&name, &id)),
-            );
+            removed.extend(handle.forget_member(&name, &id));
         }
     } else if let Some(id) = forgotten(&event.name, &event.payload)
         && !event.payload.contains(&b'+')
@@ -107,6 +101,18 @@ pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
         std::str::from_utf8(payload)
             .ok()
             .filter(|_| name == FORGET)?,
+    )
+}
+
+/// The identities and names in a [`FORGET_MEMBERS`] event.
+pub(crate) fn forgotten_members(name: &str, payload: &[u8]) -> Option<Vec<(NodeId, String)>> {
+    let payload = (name == FORGET_MEMBERS).then_some(payload)?;
+    let members: Vec<(String, String)> = serde_json::from_slice(payload).ok()?;
+    let members = members.into_iter();
+    Some(
+        members
+            .filter_map(|(id, name)| Some((parse_id(&id)?, name)))
+            .collect(),
     )
 }
 

@@ -14,8 +14,9 @@ use super::options::LogOptions;
 use super::text;
 use super::words::Words;
 use crate::Failure;
-use crate::forgetting::forgotten;
+use crate::forgetting::{forgotten, forgotten_members};
 use crate::names::visible;
+use crate::names::with_name;
 use crate::stdout::put;
 use crate::time::date;
 
@@ -109,9 +110,18 @@ fn describe(entry: &Entry) -> String {
     }
     if let Some(name) = &entry.name {
         let payload = payload(entry);
-        let told = match forgotten(name, &payload) {
-            Some(member) => format!("forgot {}", member.socket_addr()),
-            None => format!("{name} {}", one_line(&payload)),
+        let told = match (forgotten(name, &payload), forgotten_members(name, &payload)) {
+            (Some(member), _) => format!("forgot {}", member.socket_addr()),
+            (_, Some(members)) => {
+                let labels = members
+                    .iter()
+                    .map(|(id, name)| with_name(id.socket_addr(), name));
+                format!(
+                    "forgot {}",
+                    one_line(Vec::from_iter(labels).join(", ").as_bytes())
+                )
+            }
+            (None, None) => format!("{name} {}", one_line(&payload)),
         };
         return format!("{line}  {told}").trim_end().to_owned();
     }

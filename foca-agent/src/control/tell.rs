@@ -135,6 +135,13 @@ fn forget_matching(
     filters: &[String],
     state: Option<Departure>,
 ) -> Result<(Vec<NamedEvent>, usize), Problem> {
+    let view = handle.view();
+    for (key, _) in filters.iter().filter_map(|text| text.split_once("!=")) {
+        // A misspelt key would select every departed member, and hide real crashes.
+        if !view.roster().any(|member| member.tags().contains_key(key)) {
+            return Err(bad("bad_filter", format!("no member has the tag {key:?}")));
+        }
+    }
     let filters: Result<Vec<_>, _> = filters.iter().map(|text| Filter::read(text)).collect();
     let filters = filters.map_err(|problem| bad("bad_filter", problem))?;
     let has_state = |member: State| match state {
@@ -142,8 +149,7 @@ fn forget_matching(
         Some(Departure::Left) => member == State::Left,
         None => !member.is_active(),
     };
-    let members: Vec<_> = handle
-        .view()
+    let members: Vec<_> = view
         .roster()
         .filter(|member| has_state(member.state) && Filter::all_match(&filters, member))
         .collect();

@@ -93,6 +93,7 @@ fn forget_with_a_filter_spares_another_member_at_the_same_address() {
     assert_eq!(said(&at_peer, "members --all web7").0, 0);
 
     assert_eq!(said(&at_lb, "forget role=web --state down").0, 11);
+    assert_eq!(said(&at_lb, "forget rol!=db").0, 1);
     assert_eq!(said(&at_lb, "forget role=web"), (0, String::new()));
     // Events are delivered in order, so this one follows all that `forget` has sent.
     assert_eq!(said(&at_lb, "event done").0, 0);
@@ -102,5 +103,10 @@ fn forget_with_a_filter_spares_another_member_at_the_same_address() {
         });
         assert_eq!(said(agent, "members --all web7").0, 11);
         assert!(said(agent, "members db3").1.contains("  down  "));
+        assert!(
+            said(agent, "log")
+                .1
+                .contains(&format!("forgot {addr} (web7)"))
+        );
     }
 }
