@@ -119,8 +119,10 @@ impl<'a> Run<'a> {
                 continue;
             }
             let agreed = *agreed_since.get_or_insert(now);
+            // Ranks may lag behind the views, so a fault is over only when the election has had its time.
+            let is_over = self.workload.is_reliable || now >= agreed + ELECTS_WITHIN;
             match self.election_problem() {
-                None if now >= *elected_since.get_or_insert(now) + STABLE_FOR => {
+                None if now >= *elected_since.get_or_insert(now) + STABLE_FOR && is_over => {
                     self.workload.is_reliable = true;
                     return true;
                 }
