@@ -9,7 +9,7 @@
 
 extern crate alloc;
 
-mod outside;
+mod rt;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

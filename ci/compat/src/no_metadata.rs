@@ -1,4 +1,4 @@
-//! The same functions as in `facts.rs`, for a released version without metadata, events and secrets.
+//! The same functions as in `metadata.rs`, for a released version without metadata, events and secrets.
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,4 @@
-//! A member of one version. The program has this file twice: with the packages of today, and with those of the released
+//! A member of one version. The program has this file twice: with the packages of current, and with those of the released
 //! version.
 
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use foca_sim::Machine;
 use foca_sim::scenario::{Diary, Id, News, Participant};
 use serde::{Deserialize, Serialize};
 
-use super::facts::configure;
+use super::metadata::configure;
 use super::runtime::{Config, Event, Identity, Instant, Member, Node, NodeConfig, PostcardCodec};
 use crate::mixed::Uses;
 

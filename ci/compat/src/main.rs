@@ -4,12 +4,12 @@
     reason = "members of both versions have the same source"
 )]
 
+mod current;
 #[cfg(feature = "queries")]
 mod election;
 mod mixed;
 mod released;
 mod scenarios;
-mod today;
 mod upgrade;
 
 use std::process::ExitCode;

@@ -1,10 +1,10 @@
 //! Members of the released version.
 
-#[cfg_attr(feature = "metadata", path = "facts.rs")]
-#[cfg_attr(not(feature = "metadata"), path = "no_facts.rs")]
-mod facts;
 #[path = "member.rs"]
 mod member;
+#[cfg_attr(feature = "metadata", path = "metadata.rs")]
+#[cfg_attr(not(feature = "metadata"), path = "no_metadata.rs")]
+mod metadata;
 #[cfg_attr(feature = "queries", path = "queries.rs")]
 #[cfg_attr(not(feature = "queries"), path = "no_queries.rs")]
 mod queries;

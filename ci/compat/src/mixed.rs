@@ -6,7 +6,7 @@ use foca_runtime::Instant;
 use foca_sim::Machine;
 use foca_sim::scenario::{Diary, Id, Participant, number};
 
-use crate::{released, today};
+use crate::{current, released};
 
 /// What members use, where their version has it.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +42,7 @@ pub(crate) struct Outcomes {
 
 pub(crate) enum Mixed {
     Released(Box<released::Host>),
-    Today(Box<today::Host>),
+    Today(Box<current::Host>),
 }
 
 /// Calls the same function of whichever it is.
@@ -78,14 +78,14 @@ impl Mixed {
     pub(crate) const fn has_queries(&self) -> bool {
         match self {
             Self::Released(_) => released::Host::HAS_QUERIES,
-            Self::Today(_) => today::Host::HAS_QUERIES,
+            Self::Today(_) => current::Host::HAS_QUERIES,
         }
     }
 
     pub(crate) const fn has_metadata(&self) -> bool {
         match self {
             Self::Released(_) => released::Host::HAS_METADATA,
-            Self::Today(_) => today::Host::HAS_METADATA,
+            Self::Today(_) => current::Host::HAS_METADATA,
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Members of today's version.
 
-#[path = "facts.rs"]
-mod facts;
 #[path = "member.rs"]
 mod member;
+#[path = "metadata.rs"]
+mod metadata;
 #[path = "queries.rs"]
 mod queries;
 
