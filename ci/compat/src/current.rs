@@ -1,4 +1,4 @@
-//! Members of today's version.
+//! Nodes of the current version.
 
 #[path = "member.rs"]
 mod member;

@@ -1,4 +1,4 @@
-//! One election among drivers of both versions, which hand the lead back and forth while their tags change.
+//! Leader election in a mixed-version cluster, with handovers while tags change.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
-/// Members with even numbers are of the released version.
+/// Even-numbered members run the released version.
 const MEMBERS: u16 = 4;
 
 /// Virtual time between two polls of a driver.
@@ -23,7 +23,7 @@ struct Wire {
 
 struct Socket(SocketAddr, Rc<RefCell<Wire>>);
 
-/// A driver, and the calls that both versions have.
+/// A driver of either version, behind the calls that both support.
 struct Worker {
     driver: Pin<Box<dyn Future<Output = io::Result<()>>>>,
     leading: Box<dyn Fn() -> Option<u64>>,
@@ -96,15 +96,16 @@ macro_rules! version {
 }
 
 version!(start_released, released_runtime);
-version!(start_today, foca_runtime);
+version!(start_current, foca_runtime);
 
-/// Whether the members lead in turn, one at a time. A member stops asking once it has stepped down, until its next turn.
-pub(crate) fn holds() -> bool {
+/// Returns whether the members lead in turn, without overlap. A member that has stepped down is not
+/// polled until its next turn.
+pub(crate) fn passes() -> bool {
     let wire = Rc::<RefCell<Wire>>::default();
     let mut workers: Vec<Worker> = (0..MEMBERS)
         .map(|number| match number % 2 {
             0 => start_released(number, &wire),
-            _ => start_today(number, &wire),
+            _ => start_current(number, &wire),
         })
         .collect();
     let mut leaders: Vec<usize> = Vec::new();
@@ -128,8 +129,8 @@ pub(crate) fn holds() -> bool {
         }
         workers.iter().for_each(|worker| (worker.set_load)(second));
     }
-    let holds = overlaps == 0 && leaders == [0, 1, 2, 3, 0, 1, 2, 3];
-    let verdict = if holds { "holds" } else { "MISSED" };
+    let passes = overlaps == 0 && leaders == [0, 1, 2, 3, 0, 1, 2, 3];
+    let verdict = if passes { "holds" } else { "MISSED" };
     println!("election: leaders {leaders:?}, {overlaps} overlaps: {verdict}");
-    holds
+    passes
 }

@@ -1,4 +1,4 @@
-//! Runs clusters in which half of the members are of a released version, and checks them against fixed limits.
+//! Simulates mixed-version clusters, in which half of the members run a released version.
 #![allow(
     clippy::duplicate_mod,
     reason = "members of both versions have the same source"
@@ -14,17 +14,17 @@ mod upgrade;
 
 use std::process::ExitCode;
 
-use crate::mixed::Uses;
+use crate::mixed::Features;
 
 fn main() -> ExitCode {
-    let mut all_hold = scenarios::hold();
-    all_hold &= upgrade::holds(Uses::Metadata);
+    let mut passed = scenarios::all_pass();
+    passed &= upgrade::passes(Features::Metadata);
     if released::Host::HAS_METADATA {
-        all_hold &= upgrade::holds(Uses::MetadataAndSecret);
+        passed &= upgrade::passes(Features::MetadataAndSecret);
     }
     #[cfg(feature = "queries")]
     {
-        all_hold &= election::holds();
+        passed &= election::passes();
     }
-    ExitCode::from(u8::from(!all_hold))
+    ExitCode::from(u8::from(!passed))
 }

@@ -1,5 +1,5 @@
-//! A member of one version. The program has this file twice: with the packages of current, and with those of the released
-//! version.
+//! A simulated node. This file is compiled twice: against the current crates, and against the
+//! released ones.
 
 use std::net::SocketAddr;
 
@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::metadata::configure;
 use super::runtime::{Config, Event, Identity, Instant, Member, Node, NodeConfig, PostcardCodec};
-use crate::mixed::Uses;
+use crate::mixed::Features;
 
-/// The identity of the simulator in the eyes of this version; the same bytes.
+/// Implements this version's `Identity` for the simulator's identity, with the same encoding.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Name(Id);
+pub(crate) struct VersionedId(Id);
 
-impl Identity for Name {
+impl Identity for VersionedId {
     type Addr = SocketAddr;
 
     fn addr(&self) -> &SocketAddr {
@@ -36,32 +36,38 @@ impl Identity for Name {
 }
 
 pub(crate) struct Host {
-    pub(super) node: Node<Name, PostcardCodec>,
-    uses: Uses,
+    pub(super) node: Node<VersionedId, PostcardCodec>,
+    features: Features,
     seed: u64,
     diary: Diary,
 }
 
-/// The same moment in the type of this version.
-pub(super) const fn moment(now: foca_runtime::Instant) -> Instant {
+/// Converts to this version's `Instant`.
+pub(super) const fn convert_instant(now: foca_runtime::Instant) -> Instant {
     Instant::from_micros(now.as_micros())
 }
 
-fn node(uses: Uses, id: Id, seed: u64, now: Instant, known: &[Id]) -> Node<Name, PostcardCodec> {
-    let config = NodeConfig::new(Name(id), PostcardCodec)
+fn node(
+    features: Features,
+    id: Id,
+    seed: u64,
+    now: Instant,
+    known: &[Id],
+) -> Node<VersionedId, PostcardCodec> {
+    let config = NodeConfig::new(VersionedId(id), PostcardCodec)
         .config(Config::lan())
         .random_seed(seed)
-        .saved(known.iter().map(|id| Member::alive(Name(*id))));
-    Node::new(configure(config, uses), now).expect("a socket address fits any datagram")
+        .saved(known.iter().map(|id| Member::alive(VersionedId(*id))));
+    Node::new(configure(config, features), now).expect("a socket address fits any datagram")
 }
 
 impl Host {
-    /// Datagrams that it could not use.
+    /// Returns the number of rejected datagrams.
     pub(crate) fn rejected(&self) -> u64 {
         self.node.stats().datagrams_rejected.total()
     }
 
-    fn write_down(&mut self, now: foca_runtime::Instant) {
+    fn record_events(&mut self, now: foca_runtime::Instant) {
         while let Some(event) = self.node.poll_event() {
             let news = match event {
                 Event::MemberUp(id) => News::Up(id.0),
@@ -84,34 +90,46 @@ impl Host {
 }
 
 impl Participant for Host {
-    type Recipe = Uses;
+    type Recipe = Features;
 
-    fn start(uses: &Uses, id: Id, seed: u64, now: foca_runtime::Instant, diary: Diary) -> Self {
+    fn start(
+        features: &Features,
+        id: Id,
+        seed: u64,
+        now: foca_runtime::Instant,
+        diary: Diary,
+    ) -> Self {
         Self {
-            node: node(*uses, id, seed, moment(now), &[]),
-            uses: *uses,
+            node: node(*features, id, seed, convert_instant(now), &[]),
+            features: *features,
             seed,
             diary,
         }
     }
 
     fn announce(&mut self, now: foca_runtime::Instant, to: SocketAddr) {
-        // Refused for a member that has left or is its own contact.
-        let _ = self.node.join(moment(now), &to);
+        // Fails if the node has left or is its own seed, which is harmless here.
+        let _ = self.node.join(convert_instant(now), &to);
     }
 
-    /// Known members are an argument of the start, so the member starts again.
-    fn know(&mut self, now: foca_runtime::Instant, everybody: &[Id]) {
+    /// Restarts the node, because saved members can only be passed at startup.
+    fn know(&mut self, now: foca_runtime::Instant, members: &[Id]) {
         let myself = self.identity();
-        let others = everybody.iter().copied().filter(|id| *id != myself);
-        let others: Vec<Id> = others.collect();
-        self.node = node(self.uses, myself, self.seed, moment(now), &others);
-        self.write_down(now);
+        let peers = members.iter().copied().filter(|id| *id != myself);
+        let peers: Vec<Id> = peers.collect();
+        self.node = node(
+            self.features,
+            myself,
+            self.seed,
+            convert_instant(now),
+            &peers,
+        );
+        self.record_events(now);
     }
 
     fn leave(&mut self, now: foca_runtime::Instant) {
-        self.node.leave(moment(now));
-        self.write_down(now);
+        self.node.leave(convert_instant(now));
+        self.record_events(now);
     }
 
     fn identity(&self) -> Id {
@@ -131,14 +149,14 @@ impl Machine for Host {
     type Addr = SocketAddr;
 
     fn handle_datagram(&mut self, now: foca_runtime::Instant, datagram: &[u8]) {
-        // What it rejects it counts.
-        let _ = self.node.handle_datagram(moment(now), datagram);
-        self.write_down(now);
+        // Rejected datagrams are counted.
+        let _ = self.node.handle_datagram(convert_instant(now), datagram);
+        self.record_events(now);
     }
 
     fn handle_timeout(&mut self, now: foca_runtime::Instant) {
-        self.node.handle_timeout(moment(now));
-        self.write_down(now);
+        self.node.handle_timeout(convert_instant(now));
+        self.record_events(now);
     }
 
     fn poll_transmit(
@@ -146,7 +164,7 @@ impl Machine for Host {
         now: foca_runtime::Instant,
         out: &mut [u8],
     ) -> Option<(SocketAddr, usize)> {
-        self.node.poll_transmit(moment(now), out)
+        self.node.poll_transmit(convert_instant(now), out)
     }
 
     fn poll_timeout(&self) -> Option<foca_runtime::Instant> {

@@ -8,9 +8,9 @@ use foca_sim::scenario::{Diary, Id, Participant, number};
 
 use crate::{current, released};
 
-/// What members use, where their version has it.
+/// The features that members enable, if their version supports them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Uses {
+pub(crate) enum Features {
     Membership,
     Metadata,
     MetadataAndSecret,
@@ -19,15 +19,15 @@ pub(crate) enum Uses {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Version {
     Released,
-    Today,
+    Current,
 }
 
 impl Version {
-    /// Members with even numbers are of the released version.
-    pub(crate) const fn of(number: usize) -> Self {
+    /// Even-numbered members run the released version.
+    pub(crate) const fn for_member(number: usize) -> Self {
         match number % 2 {
             0 => Self::Released,
-            _ => Self::Today,
+            _ => Self::Current,
         }
     }
 }
@@ -42,15 +42,15 @@ pub(crate) struct Outcomes {
 
 pub(crate) enum Mixed {
     Released(Box<released::Host>),
-    Today(Box<current::Host>),
+    Current(Box<current::Host>),
 }
 
-/// Calls the same function of whichever it is.
+/// Evaluates the same expression for either version.
 macro_rules! either {
-    ($self:expr, $it:ident => $call:expr) => {
+    ($self:expr, $host:ident => $call:expr) => {
         match $self {
-            Mixed::Released($it) => $call,
-            Mixed::Today($it) => $call,
+            Mixed::Released($host) => $call,
+            Mixed::Current($host) => $call,
         }
     };
 }
@@ -59,67 +59,67 @@ pub(crate) use either;
 impl Mixed {
     pub(crate) fn new(
         version: Version,
-        uses: Uses,
+        features: Features,
         id: Id,
         seed: u64,
         now: Instant,
         diary: Diary,
     ) -> Self {
         match version {
-            Version::Released => {
-                Self::Released(Box::new(Participant::start(&uses, id, seed, now, diary)))
-            }
-            Version::Today => {
-                Self::Today(Box::new(Participant::start(&uses, id, seed, now, diary)))
-            }
+            Version::Released => Self::Released(Box::new(Participant::start(
+                &features, id, seed, now, diary,
+            ))),
+            Version::Current => Self::Current(Box::new(Participant::start(
+                &features, id, seed, now, diary,
+            ))),
         }
     }
 
     pub(crate) const fn has_queries(&self) -> bool {
         match self {
             Self::Released(_) => released::Host::HAS_QUERIES,
-            Self::Today(_) => current::Host::HAS_QUERIES,
+            Self::Current(_) => current::Host::HAS_QUERIES,
         }
     }
 
     pub(crate) const fn has_metadata(&self) -> bool {
         match self {
             Self::Released(_) => released::Host::HAS_METADATA,
-            Self::Today(_) => current::Host::HAS_METADATA,
+            Self::Current(_) => current::Host::HAS_METADATA,
         }
     }
 }
 
 impl Participant for Mixed {
-    type Recipe = Uses;
+    type Recipe = Features;
 
-    fn start(uses: &Uses, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
+    fn start(features: &Features, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
         let number = number(&id.addr).expect("an address of the simulator");
-        Self::new(Version::of(number), *uses, id, seed, now, diary)
+        Self::new(Version::for_member(number), *features, id, seed, now, diary)
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {
-        either!(self, it => it.announce(now, to));
+        either!(self, host => host.announce(now, to));
     }
 
-    fn know(&mut self, now: Instant, everybody: &[Id]) {
-        either!(self, it => it.know(now, everybody));
+    fn know(&mut self, now: Instant, members: &[Id]) {
+        either!(self, host => host.know(now, members));
     }
 
     fn leave(&mut self, now: Instant) {
-        either!(self, it => it.leave(now));
+        either!(self, host => host.leave(now));
     }
 
     fn identity(&self) -> Id {
-        either!(self, it => it.identity())
+        either!(self, host => host.identity())
     }
 
     fn listed(&self) -> Vec<Id> {
-        either!(self, it => it.listed())
+        either!(self, host => host.listed())
     }
 
     fn listed_len(&self) -> usize {
-        either!(self, it => it.listed_len())
+        either!(self, host => host.listed_len())
     }
 }
 
@@ -127,18 +127,18 @@ impl Machine for Mixed {
     type Addr = SocketAddr;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
-        either!(self, it => it.handle_datagram(now, datagram));
+        either!(self, host => host.handle_datagram(now, datagram));
     }
 
     fn handle_timeout(&mut self, now: Instant) {
-        either!(self, it => it.handle_timeout(now));
+        either!(self, host => host.handle_timeout(now));
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
-        either!(self, it => it.poll_transmit(now, out))
+        either!(self, host => host.poll_transmit(now, out))
     }
 
     fn poll_timeout(&self) -> Option<Instant> {
-        either!(self, it => it.poll_timeout())
+        either!(self, host => host.poll_timeout())
     }
 }

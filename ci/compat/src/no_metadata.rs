@@ -1,14 +1,14 @@
-//! The same functions as in `metadata.rs`, for a released version without metadata, events and secrets.
+//! The functions of `metadata.rs` for a released version without metadata, events and encryption.
 
 use std::net::SocketAddr;
 
-use super::member::{Host, Name};
+use super::member::{Host, VersionedId};
 use super::runtime::{NodeConfig, PostcardCodec};
-use crate::mixed::Uses;
+use crate::mixed::Features;
 
-type Configuration = NodeConfig<Name, PostcardCodec>;
+type Builder = NodeConfig<VersionedId, PostcardCodec>;
 
-pub(super) fn configure(config: Configuration, _: Uses) -> Configuration {
+pub(super) fn configure(config: Builder, _: Features) -> Builder {
     config
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::member::{Host, moment};
+use super::member::{Host, convert_instant};
 use super::runtime::AskError;
 use crate::mixed::Outcomes;
 
@@ -14,7 +14,9 @@ impl Host {
         let peers: Vec<_> = self.node.members().map(|member| member.id).collect();
         let timeout = Duration::from_secs(4);
         for peer in peers {
-            let sent = self.node.ask(moment(now), &peer, ("ping", b""), timeout);
+            let sent = self
+                .node
+                .ask(convert_instant(now), &peer, ("ping", b""), timeout);
             sent.expect("an active member");
         }
     }

@@ -1,4 +1,4 @@
-//! Members of the released version.
+//! Nodes of the released version.
 
 #[path = "member.rs"]
 mod member;

@@ -1,4 +1,4 @@
-//! A cluster with metadata, in which members change their version and which newcomers of both versions join.
+//! Upgrades, rollbacks and joins in a mixed-version cluster that uses metadata.
 
 use std::time::Duration;
 
@@ -6,74 +6,74 @@ use foca_runtime::Instant;
 use foca_sim::Network;
 use foca_sim::scenario::{Diary, Id, News, Participant, address};
 
-use crate::mixed::{Mixed, Outcomes, Uses, Version, either};
+use crate::mixed::{Features, Mixed, Outcomes, Version, either};
 
 const RUNS: u64 = 5;
 const MEMBERS: usize = 20;
 const NEWCOMERS: usize = 4;
-/// The most that it may take until everybody lists everybody.
-const JOINING_MAX: Duration = Duration::from_secs(10);
+/// Timeout for every member to list all its peers.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Whether all runs go well.
-pub(crate) fn holds(uses: Uses) -> bool {
-    let problem = (1..=RUNS).find_map(|seed| run(uses, seed).err());
+/// Returns whether every run passes.
+pub(crate) fn passes(features: Features) -> bool {
+    let problem = (1..=RUNS).find_map(|seed| run(features, seed).err());
     let verdict = match &problem {
         None => "holds",
         Some(problem) => &format!("MISSED, {problem}"),
     };
-    println!("upgrade, {uses:?}: {verdict}");
+    println!("upgrade, {features:?}: {verdict}");
     problem.is_none()
 }
 
-fn run(uses: Uses, seed: u64) -> Result<(), String> {
+fn run(features: Features, seed: u64) -> Result<(), String> {
     let mut cluster = Cluster {
         network: Network::new(seed),
-        uses,
+        features,
         started: seed * 1_000,
         diary: Diary::default(),
     };
     for n in 0..MEMBERS {
-        cluster.start(Id::new(n), Version::of(n), 0);
+        cluster.start(Id::new(n), Version::for_member(n), 0);
     }
     cluster.await_complete_views()?;
     cluster.change_tags(30);
     cluster.replace(7, Version::Released);
-    cluster.replace(8, Version::Today);
+    cluster.replace(8, Version::Current);
     cluster.change_tags(30);
     for n in MEMBERS..MEMBERS + NEWCOMERS {
-        // Through a member of the other version.
-        cluster.start(Id::new(n), Version::of(n), n - MEMBERS + 1);
+        // The seed runs the other version.
+        cluster.start(Id::new(n), Version::for_member(n), n - MEMBERS + 1);
     }
     cluster.await_complete_views()?;
     cluster.change_tags(5);
     let last = cluster.change_tags(1);
-    cluster.for_each(|member, n, now| either!(member, it => it.send_event(now, n as u8)));
+    cluster.for_each(|member, n, now| either!(member, host => host.send_event(now, n as u8)));
     cluster.network.run_for(Duration::from_secs(10));
     cluster.check_metadata(&last)?;
     cluster.check_events()?;
-    cluster.check_peace()?;
+    cluster.check_no_errors()?;
     cluster.check_queries()
 }
 
 struct Cluster {
     network: Network<Mixed>,
-    uses: Uses,
-    /// The seed of the last member.
+    features: Features,
+    /// The random seed of the most recently started member.
     started: u64,
     diary: Diary,
 }
 
 impl Cluster {
-    fn start(&mut self, id: Id, version: Version, contact: usize) {
+    fn start(&mut self, id: Id, version: Version, seed: usize) {
         self.started += 1;
         let (now, diary) = (self.network.now(), self.diary.clone());
-        let member = Mixed::new(version, self.uses, id, self.started, now, diary);
+        let member = Mixed::new(version, self.features, id, self.started, now, diary);
         self.network.insert(id.addr, member);
-        let join = |member: &mut Mixed, now| member.announce(now, address(contact));
+        let join = |member: &mut Mixed, now| member.announce(now, address(seed));
         self.network.with(&id.addr, join);
     }
 
-    /// A member says goodbye and returns as another version.
+    /// Restarts a member as another version, after a graceful leave.
     fn replace(&mut self, n: usize, version: Version) {
         let leave = |member: &mut Mixed, now| member.leave(now);
         self.network.with(&address(n), leave);
@@ -84,13 +84,13 @@ impl Cluster {
     }
 
     fn await_complete_views(&mut self) -> Result<(), String> {
-        let limit = self.network.now() + JOINING_MAX;
+        let limit = self.network.now() + JOIN_TIMEOUT;
         let is_complete = self.network.run_until_condition(limit, |network| {
-            let others = network.machines().len() - 1;
+            let peers = network.machines().len() - 1;
             let mut members = network.machines().map(|(_, member)| member);
-            members.all(|member| member.listed_len() == others)
+            members.all(|member| member.listed_len() == peers)
         });
-        let problem = || format!("not everybody lists everybody after {JOINING_MAX:?}");
+        let problem = || format!("the views are incomplete after {JOIN_TIMEOUT:?}");
         is_complete.then_some(()).ok_or_else(problem)
     }
 
@@ -101,25 +101,29 @@ impl Cluster {
         }
     }
 
-    /// Everybody tells the others the time, once a second. Returns the last one.
+    /// Sets a tag on every member to the current time, once a second. Returns the last value.
     fn change_tags(&mut self, seconds: u64) -> String {
         let mut time = String::new();
         for _ in 0..seconds {
             time = self.network.now().as_micros().to_string();
-            self.for_each(|member, _, now| either!(member, it => it.tag(now, "time", &time)));
+            self.for_each(|member, _, now| either!(member, host => host.tag(now, "time", &time)));
             self.network.run_for(Duration::from_secs(1));
         }
         time
     }
 
-    /// Everybody with metadata knows that of all others, in the bytes of today and of the release.
+    /// Checks that every member with metadata support has every peer's value, byte for byte.
     fn check_metadata(&self, time: &str) -> Result<(), String> {
-        // A map with one entry, and two texts with their lengths.
+        // A postcard map with one entry: two length-prefixed strings.
         let bytes = [&[1, 4], &b"time"[..], &[time.len() as u8], time.as_bytes()].concat();
-        let taking_part = || self.network.machines().filter(|(_, it)| it.has_metadata());
-        for (observer, member) in taking_part() {
-            for (addr, _) in taking_part() {
-                let known = either!(member, it => it.metadata_of(addr));
+        let supporting = || {
+            self.network
+                .machines()
+                .filter(|(_, host)| host.has_metadata())
+        };
+        for (observer, member) in supporting() {
+            for (addr, _) in supporting() {
+                let known = either!(member, host => host.metadata_of(addr));
                 if known.as_ref() != Some(&bytes) {
                     return Err(format!(
                         "{observer} knows {known:?} of {addr}, not {bytes:?}"
@@ -130,14 +134,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// Everybody with events has received one of each member with events.
+    /// Checks that every member with event support received one event from each such member.
     fn check_events(&mut self) -> Result<(), String> {
         let mut sent = Vec::new();
         let mut received = Vec::new();
         self.for_each(|member, n, _| {
             if member.has_metadata() {
                 sent.push(vec![n as u8]);
-                received.push((n, either!(member, it => it.received())));
+                received.push((n, either!(member, host => host.received())));
             }
         });
         match received.into_iter().find(|(_, events)| *events != sent) {
@@ -146,7 +150,8 @@ impl Cluster {
         }
     }
 
-    /// Members that support queries answer each other, whatever their version. Other members are not disturbed.
+    /// Checks that members with query support respond to each other, and that queries do not
+    /// disturb the rest.
     fn check_queries(&mut self) -> Result<(), String> {
         let mut supporting = 0;
         self.for_each(|member, _, now| {
@@ -165,14 +170,14 @@ impl Cluster {
         if outcomes != expected {
             return Err(format!("queries: {outcomes:?}, not {expected:?}"));
         }
-        self.check_calm()
+        self.check_no_suspicion()
     }
 
-    /// Nobody has suspected anybody, or received what it cannot use.
-    fn check_peace(&self) -> Result<(), String> {
-        self.check_calm()?;
+    /// Checks that no member was suspected and no datagram was rejected.
+    fn check_no_errors(&self) -> Result<(), String> {
+        self.check_no_suspicion()?;
         for (addr, member) in self.network.machines() {
-            let rejected = either!(member, it => it.rejected() + it.malformed());
+            let rejected = either!(member, host => host.rejected() + host.malformed());
             if rejected > 0 {
                 return Err(format!("{addr} rejected {rejected} datagrams"));
             }
@@ -180,12 +185,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Nobody has suspected anybody.
-    fn check_calm(&self) -> Result<(), String> {
+    /// Checks that no member was suspected.
+    fn check_no_suspicion(&self) -> Result<(), String> {
         let mut reports = Vec::new();
         self.diary.move_to(&mut reports);
-        let is_trouble = |news| !matches!(news, News::Up(_) | News::Left(_) | News::Renamed { .. });
-        if let Some(report) = reports.iter().find(|report| is_trouble(report.news)) {
+        let is_suspicion =
+            |news| !matches!(news, News::Up(_) | News::Left(_) | News::Renamed { .. });
+        if let Some(report) = reports.iter().find(|report| is_suspicion(report.news)) {
             return Err(format!("a member reported {report:?}"));
         }
         Ok(())

@@ -1,8 +1,7 @@
-//! Two members find each other, in a program without the standard library.
+//! A `no_std` binary in which two nodes form a cluster.
 //!
-//! It has an allocator, a panic handler and an entry point of its own. Were any crate in it to use
-//! `std`, the compiler would refuse the second panic handler. It exits with 0 if each member lists
-//! the other, with 1 if they did not find each other in time, and with 101 after a panic.
+//! It defines its own panic handler, so it fails to link if any dependency uses `std`. The exit
+//! code is 0 on success, 1 on timeout and 101 after a panic.
 
 #![no_std]
 #![no_main]
@@ -19,13 +18,13 @@ use foca_codec::{CheckedEnvelope, ClusterTag, PostcardCodec, SealedEnvelope, Sea
 use foca_core::{Config, Envelope, Foca, Identity, Instant, NoBroadcasts, Setup};
 use serde::{Deserialize, Serialize};
 
-/// Time from one look at the members to the next.
+/// Virtual time per step.
 const STEP: Duration = Duration::from_millis(10);
 
-/// Looks before giving up: ten seconds of a clock that only counts.
+/// The timeout in steps: ten seconds.
 const STEPS_MAX: u32 = 1_000;
 
-/// A number on some bus, all that a member needs to be.
+/// A minimal identity: a bus address.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 struct Station(u16);
 
@@ -47,9 +46,9 @@ impl Identity for Station {
 
 type Node = Foca<Station, PostcardCodec>;
 
-/// Whether two members find each other, without a secret and with one.
-fn all_meet() -> bool {
-    meet(|_| Box::new(CheckedEnvelope::default())) && meet(sealed)
+/// Returns whether two nodes join each other, both with and without encryption.
+fn all_join() -> bool {
+    join(|_| Box::new(CheckedEnvelope::default())) && join(sealed)
 }
 
 fn sealed(number: u16) -> Box<dyn Envelope> {
@@ -58,8 +57,8 @@ fn sealed(number: u16) -> Box<dyn Envelope> {
     Box::new(SealedEnvelope::new([key], Instant::ZERO, 0, random).expect("a key"))
 }
 
-/// Whether both members list each other before the time is over.
-fn meet(envelope: fn(u16) -> Box<dyn Envelope>) -> bool {
+/// Returns whether two nodes list each other before the timeout.
+fn join(envelope: fn(u16) -> Box<dyn Envelope>) -> bool {
     let mut nodes = [1, 2].map(|number| node(number, envelope(number)));
     let mut now = Instant::ZERO;
     if nodes[0].announce(now, &Station(2)).is_err() {
@@ -90,14 +89,14 @@ fn node(number: u16, envelope: Box<dyn Envelope>) -> Node {
     Foca::new(setup, Instant::ZERO).expect("an identity that fits")
 }
 
-/// Carries over what both have to say; `false` if that was nothing.
+/// Delivers the pending datagrams of both nodes. Returns `false` if there were none.
 fn exchange([first, second]: &mut [Node; 2], now: Instant) -> bool {
-    let there = carry(first, second, now);
-    let back = carry(second, first, now);
+    let there = deliver(first, second, now);
+    let back = deliver(second, first, now);
     there || back
 }
 
-fn carry(from: &mut Node, to: &mut Node, now: Instant) -> bool {
+fn deliver(from: &mut Node, to: &mut Node, now: Instant) -> bool {
     let mut out = [0; 1_232];
     let mut datagrams: Vec<Vec<u8>> = Vec::new();
     while let Some(transmit) = from.poll_transmit(now, &mut out) {

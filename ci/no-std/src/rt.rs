@@ -1,4 +1,4 @@
-//! What `std` would have brought along: memory, an end after a panic, an entry point.
+//! The allocator, panic handler and entry point that `std` would provide.
 
 use core::alloc::{GlobalAlloc, Layout};
 use core::cell::UnsafeCell;
@@ -6,12 +6,12 @@ use core::ffi::{c_char, c_int};
 use core::panic::PanicInfo;
 use core::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::all_meet;
+use crate::all_join;
 
-/// Bytes to be handed out, once each.
+/// Capacity of the bump allocator.
 const HEAP_BYTES: usize = 16 << 20;
 
-// The C library of the machine, for a program to begin and to end.
+// The C library provides process startup and exit.
 #[link(name = "c")]
 unsafe extern "C" {
     fn _exit(code: c_int) -> !;
@@ -26,15 +26,15 @@ fn panic(_: &PanicInfo<'_>) -> ! {
 // SAFETY: the symbol that the start-up code of the C library calls, with its signature.
 #[unsafe(no_mangle)]
 extern "C" fn main(_count: c_int, _arguments: *const *const c_char) -> c_int {
-    if all_meet() { 0 } else { 1 }
+    if all_join() { 0 } else { 1 }
 }
 
-/// `core` and `alloc` refer to it although nothing unwinds.
-// SAFETY: no other crate of this program defines it: that would be `std`.
+/// Referenced by `core` and `alloc`, although nothing unwinds.
+// SAFETY: only `std` would define this symbol too, and it is not linked.
 #[unsafe(no_mangle)]
 extern "C" fn rust_eh_personality() {}
 
-/// Hands out memory from front to back and takes nothing back.
+/// A bump allocator that never frees.
 struct Heap {
     memory: UnsafeCell<[u8; HEAP_BYTES]>,
     used: AtomicUsize,
@@ -49,7 +49,7 @@ static HEAP: Heap = Heap {
     used: AtomicUsize::new(0),
 };
 
-// SAFETY: what is handed out is aligned, large enough, and nobody else's.
+// SAFETY: each allocation is aligned, large enough and disjoint from all earlier ones.
 unsafe impl GlobalAlloc for Heap {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let start = self.memory.get() as usize;
