@@ -380,3 +380,28 @@ fn folder_is_no_secret() {
     assert_eq!(output.status.code(), Some(8), "{log}");
     assert!(log.contains("directory") && !log.contains("chmod"), "{log}");
 }
+
+#[test]
+fn title_above_a_key_starts_with_a_warning() {
+    let directory = directory("secret-title");
+    let file = directory.join("secret");
+    let path = file.to_str().expect("text");
+    fs::write(&file, format!("production key 2026\n{}\n", "5a".repeat(32))).expect("a file");
+    let agent = Agent::start(&directory, "a", "127.0.0.1:0", &["--secret-file", path]);
+    let stderr = |arguments: [&str; 2], more: &[&str]| {
+        let mut command = command(&arguments);
+        command.args(["--secret-file", path]).args(more);
+        let output = finished(PATIENCE, command);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).expect("text")
+    };
+    let warning = format!("line 1 of the secret file {file:?} is a passphrase beside");
+    for log in [
+        agent.log().join("\n"),
+        stderr(["run", "127.0.0.1:0"], &["--check"]),
+        stderr(["keys", &agent.addr.to_string()], &[]),
+    ] {
+        assert_eq!(log.matches(&warning).count(), 1, "{log}");
+        assert!(!log.contains("production key"), "{log}");
+    }
+}

@@ -8,6 +8,9 @@ const KEY_DIGITS: usize = 64;
 
 /// Why this line cannot have been meant as a passphrase.
 pub(crate) fn mistake(line: &str) -> Option<SecretError> {
+    if let Some(error) = decorated_key(line) {
+        return Some(error);
+    }
     let bare = line.trim_matches(['"', '\'']);
     if is_variable(bare) || is_setting(bare) || is_place(bare) {
         return Some(SecretError::Reference);
@@ -23,6 +26,23 @@ pub(crate) fn mistake(line: &str) -> Option<SecretError> {
         }
         _ => SecretError::Damaged(line.len()),
     })
+}
+
+/// Recognises an intact key in quotes or followed by a comment.
+fn decorated_key(line: &str) -> Option<SecretError> {
+    let unquoted = line.trim_start_matches(['"', '\'', '`', '“', '„', '‘']);
+    let (digits, rest) = unquoted.split_at_checked(KEY_DIGITS)?;
+    if !is_hex(digits) || rest.starts_with(|char: char| char.is_ascii_hexdigit()) {
+        return None;
+    }
+    if unquoted.len() < line.len() {
+        return Some(SecretError::Quoted);
+    }
+    let is_comment = |mark: &&str| rest.trim_start().starts_with(*mark);
+    ["#", ";", "//"]
+        .iter()
+        .any(is_comment)
+        .then_some(SecretError::TrailingComment)
 }
 
 /// Whether lines that follow each other are one key together.
@@ -177,7 +197,6 @@ mod tests {
             format!("{KEY}{KEY}"),
             KEY[1..].to_owned(),
             format!("0x{KEY}"),
-            format!("\"{KEY}\""),
             format!("the key is {KEY}, they say"),
             grouped.join(" "),
             grouped.join(":"),
@@ -207,5 +226,19 @@ mod tests {
         let (one, other) = KEY.split_at(32);
         assert!(!is_wrapped(&format!("{one}\n# the old one\n{other}")));
         assert!(!is_wrapped(&format!("{KEY}\n{KEY}\n{one}")));
+    }
+
+    #[test]
+    fn quotes_and_comments_are_named_as_the_cause() {
+        for (line, expected) in [
+            (format!("\"{KEY}\""), SecretError::Quoted),
+            (format!("'{KEY}' # prod"), SecretError::Quoted),
+            (format!("“{KEY}”"), SecretError::Quoted),
+            (format!("{KEY} # prod"), SecretError::TrailingComment),
+            (format!("{KEY}#prod.key"), SecretError::TrailingComment),
+            (format!("{KEY}\t; prod"), SecretError::TrailingComment),
+        ] {
+            assert_eq!(mistake(&line), Some(expected), "{line}");
+        }
     }
 }

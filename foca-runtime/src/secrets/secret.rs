@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use foca_codec::{ClusterTag, KEYS_MAX, KeysError, SealedEnvelope, SealingKey};
@@ -34,8 +34,14 @@ const ARGON2_PASSES: u32 = 2;
 /// the path or the variable of a secret. It takes up to a tenth of a second and 19 MiB of memory to make a
 /// key of it. An attacker with recorded datagrams can try passphrases.
 ///
+/// A passphrase beside a key logs a warning, because it may be a title that lacks its `#`.
+///
 /// The memory is overwritten when a secret is dropped, and nothing prints it.
-pub struct Secret(Zeroizing<String>);
+pub struct Secret {
+    text: Zeroizing<String>,
+    /// The file that it was read from, for warnings.
+    path: Option<PathBuf>,
+}
 
 impl Secret {
     /// A new secret from the system's random source, as text for a file.
@@ -57,8 +63,14 @@ impl Secret {
     /// message names the file.
     pub fn read(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
-        Self::read_from(path)
-            .map_err(|error| io::Error::new(error.kind(), format!("{path:?}: {error}")))
+        let mut secret = Self::read_from(path)
+            .map_err(|error| io::Error::new(error.kind(), format!("{path:?}: {error}")))?;
+        secret.path = Some(path.to_owned());
+        Ok(secret)
+    }
+
+    const fn new(text: Zeroizing<String>) -> Self {
+        Self { text, path: None }
     }
 
     fn read_from(path: &Path) -> io::Result<Self> {
@@ -91,7 +103,7 @@ impl Secret {
         for char in char::decode_utf16(units) {
             text.push(char.map_err(|_| "it is damaged UTF-16: save it as UTF-8")?);
         }
-        Ok(Self(text))
+        Ok(Self::new(text))
     }
 
     /// The keys for this cluster, in the order of the lines. A passphrase takes up to a tenth of a
@@ -123,25 +135,72 @@ impl Secret {
             text.push_str(&Zeroizing::new(hex(key)));
             text.push('\n');
         }
-        Ok(Self(text))
+        Ok(Self::new(text))
     }
 
     fn master_keys(&self, cluster: ClusterTag) -> Result<Vec<MasterKey>, SecretError> {
-        // Editors mark the beginning of a file, and files are joined.
-        let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
-        let lines = self.0.lines().map(|line| line.trim_matches(is_blank));
-        if has_wrapped_key(lines.clone()) {
+        if has_wrapped_key(self.lines()) {
             return Err(SecretError::Wrapped);
         }
-        lines
-            .filter(|line| !line.is_empty() && !line.starts_with('#'))
-            // One more than there can be, so that a long file is refused quickly.
-            .take(KEYS_MAX + 1)
-            .map(|line| match key_of_hex(line) {
+        let keys = self
+            .entries()
+            .map(|(_, line)| match key_of_hex(line) {
                 Some(key) => Ok(key),
                 None => mistake(line).map_or_else(|| key_of_passphrase(line, cluster), Err),
             })
-            .collect()
+            .collect::<Result<_, _>>()?;
+        for warning in self.title_warnings() {
+            warn!("{warning}");
+        }
+        Ok(keys)
+    }
+
+    /// The trimmed lines, which may end in LF, CR LF or CR.
+    fn lines(&self) -> impl Iterator<Item = &str> {
+        // Concatenating files leaves byte order marks at the start of any line.
+        let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
+        self.text
+            .lines()
+            .flat_map(|line| line.split('\r'))
+            .map(move |line| line.trim_matches(is_blank))
+    }
+
+    /// The keys and passphrases, with their line numbers.
+    fn entries(&self) -> impl Iterator<Item = (usize, &str)> {
+        (1..)
+            .zip(self.lines())
+            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+            // One more than the limit, so that a long file is rejected quickly.
+            .take(KEYS_MAX + 1)
+    }
+
+    /// Only warns, because a rotation from a passphrase to a key looks the same.
+    fn title_warnings(&self) -> Vec<String> {
+        let is_key = |line| key_of_hex(line).is_some();
+        if !self.entries().any(|(_, line)| is_key(line)) {
+            return Vec::new();
+        }
+        let source = match &self.path {
+            Some(path) => format!("the secret file {path:?}"),
+            None => "the secret".to_owned(),
+        };
+        let passphrases = self
+            .entries()
+            .enumerate()
+            .filter(|(_, (_, line))| !is_key(line));
+        passphrases.map(|(index, (number, _))| {
+            // Peers encrypt with the first entry, so dropping it at once would split the cluster.
+            let rollout = match index {
+                0 => " (in a running cluster, first move it below the key on every member)",
+                _ => "",
+            };
+            format!(
+                "INSECURE: line {number} of {source} is a passphrase beside a generated key, and \
+                 anyone who guesses it can join the cluster. If it is a title or a note, start it \
+                 with # to make it a comment{rollout}. If you are rotating secrets, finish the \
+                 rotation"
+            )
+        }).collect()
     }
 }
 
@@ -151,7 +210,7 @@ type MasterKey = Zeroizing<[u8; 32]>;
 /// One secret a line, usually one in all.
 impl From<String> for Secret {
     fn from(text: String) -> Self {
-        Self(Zeroizing::new(text))
+        Self::new(Zeroizing::new(text))
     }
 }
 
@@ -206,6 +265,10 @@ pub enum SecretError {
     Memory,
     /// The protocol configuration does not allow it.
     Config(ConfigError),
+    /// A key is in quotes.
+    Quoted,
+    /// A key is followed by a comment on the same line.
+    TrailingComment,
 }
 
 impl fmt::Display for SecretError {
@@ -214,11 +277,21 @@ impl fmt::Display for SecretError {
             Self::TooShort => write!(
                 f,
                 "a passphrase needs at least {PASSPHRASE_CHARS_MIN} characters; a random key of 64 hexadecimal digits is \
-                 safer"
+                 safer. If the line is a title, start it with #"
+            ),
+            Self::Damaged(len @ ..64) => write!(
+                f,
+                "a key has 64 hexadecimal digits, but this line has only {len} characters: copy \
+                 the whole key again"
             ),
             Self::Damaged(len) => write!(
                 f,
-                "a key has 64 hexadecimal digits, and here is a line of {len} characters: is a line break missing?"
+                "a key has 64 hexadecimal digits, but this line has {len} characters: put each key \
+                 on its own line, without a label, separators or invisible characters"
+            ),
+            Self::Quoted => f.write_str("a key is in quotes: remove them"),
+            Self::TrailingComment => f.write_str(
+                "a key is followed by a comment: move the comment to its own line, starting with #",
             ),
             Self::NoDigit { char, place } => write!(
                 f,
@@ -412,7 +485,7 @@ mod tests {
     fn prepared_secret_has_the_same_keys() {
         let secret = Secret::from(format!("{PASSPHRASE}\n{KEY}"));
         let prepared = secret.prepare(ClusterTag::DEFAULT).expect("two secrets");
-        assert!(prepared.0.lines().all(|line| key_of_hex(line).is_some()));
+        assert!(prepared.text.lines().all(|line| key_of_hex(line).is_some()));
         assert_eq!(ids(prepared, ""), ids(secret, ""));
     }
 
@@ -423,5 +496,21 @@ mod tests {
         assert!(key_of_hex(&one).is_some());
         assert_ne!(one, other.expect("randomness"));
         assert_eq!(format!("{:?}", Secret::from(one)), "Secret(..)");
+    }
+
+    #[test]
+    fn passphrase_beside_a_key_is_reported() {
+        let warnings = |text: String| Secret::from(text).title_warnings().concat();
+        let above = warnings(format!("\r\n{PASSPHRASE}\r\n{KEY}"));
+        assert!(
+            above.contains("line 2 of the secret is a passphrase"),
+            "{above}"
+        );
+        assert!(above.contains("start it with #") && above.contains("move it below"));
+        assert!(!above.contains(PASSPHRASE) && !above.contains(KEY));
+        let below = warnings(format!("{KEY}\n\n{PASSPHRASE}"));
+        assert!(below.contains("line 3 ") && !below.contains("move it below"));
+        assert_eq!(warnings(format!("# {PASSPHRASE}\n{KEY}")), "");
+        assert_eq!(warnings(format!("{PASSPHRASE}\n{PASSPHRASE}s")), "");
     }
 }
