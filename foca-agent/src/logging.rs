@@ -26,9 +26,18 @@ pub fn log_to_stderr() {
 
 /// As [`log_to_stderr`], in this format.
 pub(crate) fn log_as(format: LogFormat) {
+    install(format, "");
+}
+
+/// Logs warnings and errors unless `RUST_LOG` is set, for commands that print their result.
+pub(crate) fn log_warnings() {
+    install(LogFormat::Text, "warn");
+}
+
+fn install(format: LogFormat, default: &str) {
     let asked = std::env::var_os(EnvFilter::DEFAULT_ENV).unwrap_or_default();
     let asked = asked.to_string_lossy();
-    let (filter, problem) = match filter(&asked) {
+    let (filter, problem) = match filter(if asked.is_empty() { default } else { &asked }) {
         Ok(filter) => (filter, None),
         Err(problem) => (EnvFilter::new("info"), Some(problem)),
     };

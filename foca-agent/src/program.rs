@@ -11,7 +11,7 @@ use crate::check::check;
 #[cfg(unix)]
 use crate::client;
 use crate::keys::keys;
-use crate::logging::{log_as, log_if_asked};
+use crate::logging::{log_as, log_if_asked, log_warnings};
 use crate::run::take_part;
 use crate::secret::new_secret;
 use crate::{Failure, demo};
@@ -37,7 +37,7 @@ pub fn program() -> ExitCode {
 fn execute(action: Action) -> Result<(), Failure> {
     match action {
         Action::Run(options) if options.check => {
-            log_if_asked();
+            log_warnings();
             within(Builder::new_current_thread(), check(&options))
         }
         Action::Run(options) => {
@@ -64,7 +64,7 @@ fn execute(action: Action) -> Result<(), Failure> {
         Action::Wait(options) => client::wait(&options),
         Action::Secret(options) => new_secret(options.file.as_deref()),
         Action::Keys(options) => {
-            log_if_asked();
+            log_warnings();
             within(Builder::new_current_thread(), keys(&options))
         }
         Action::Demo(options) => {
