@@ -2,6 +2,7 @@
 
 use base64ct::{Base64, Encoding as _};
 use foca_runtime::NamedEvent;
+use foca_runtime::text::replace_controls;
 use serde::Serialize;
 
 /// What a member told all others, such as a deployment.
@@ -18,9 +19,8 @@ pub(crate) struct Shown {
 
 impl Shown {
     pub(crate) fn new(event: NamedEvent, lamport: u32) -> Self {
-        let is_lost = |char: char| char.is_control() && char != '\t';
         let (payload, payload_base64) = match str::from_utf8(&event.payload) {
-            Ok(text) if !text.contains(is_lost) => (Some(text.to_owned()), None),
+            Ok(text) if replace_controls(text, &['\t']) == text => (Some(text.to_owned()), None),
             _ => (None, Some(Base64::encode_string(&event.payload))),
         };
         Self {

@@ -25,6 +25,7 @@ mod silent;
 mod socket;
 #[cfg(feature = "testing")]
 pub mod testing;
+pub mod text;
 mod views;
 mod watched;
 

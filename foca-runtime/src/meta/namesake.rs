@@ -6,6 +6,7 @@ use foca_core::{Broadcasts, Codec, Instant, Member, Status};
 
 use crate::meta::tags::{NAME, tags};
 use crate::notice::NOTICE_INTERVAL;
+use crate::text::sanitize;
 use crate::{Node, Peer};
 
 /// How long two members can have one name by chance: one that restarts elsewhere is there before the others know that it
@@ -65,8 +66,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             && self.foca.status() == Status::Joined
         {
             tracing::warn!(
-                "{} is called {name} as well: give each member its own name",
-                id.peer_addr()
+                "{} is called {} as well: give each member its own name",
+                id.peer_addr(),
+                sanitize(name)
             );
             pause = NOTICE_INTERVAL;
         }
