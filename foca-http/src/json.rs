@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use foca_runtime::text::{escape_json, replace_controls};
 use serde::Serialize;
 use serde_json::Serializer;
 use serde_json::ser::{CharEscape, Formatter};
@@ -33,13 +34,7 @@ impl Formatter for Visible {
         if fragment.is_ascii() && !fragment.as_bytes().contains(&DELETE) {
             return writer.write_all(fragment.as_bytes());
         }
-        for (n, part) in fragment.split(char::is_control).enumerate() {
-            if n > 0 {
-                writer.write_all(REPLACEMENT)?;
-            }
-            writer.write_all(part.as_bytes())?;
-        }
-        Ok(())
+        writer.write_all(escape_json(&replace_controls(fragment, &[])).as_bytes())
     }
 
     fn write_char_escape<W: ?Sized + Write>(
@@ -70,5 +65,10 @@ mod tests {
         let text = "a\u{1b}[31m\u{9b}\u{7f}\n\r\0\tb \"\\/ ä";
         let expected = "\"a\u{FFFD}[31m\u{FFFD}\u{FFFD}\u{FFFD}\u{FFFD}\u{FFFD}\\tb \\\"\\\\/ ä\"";
         assert_eq!(String::from_utf8_lossy(&to_json(text)), expected);
+    }
+
+    #[test]
+    fn bidi_characters_are_escaped_without_loss() {
+        assert_eq!(to_json("a\u{202e}b"), br#""a\u202eb""#);
     }
 }

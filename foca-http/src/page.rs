@@ -10,7 +10,7 @@ const PAGE: &str = include_str!("page.html");
 /// Nothing runs but the script of the page, and it reaches only this server. The hashes are those of its script and its
 /// style.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; \
-    script-src 'sha256-dCwaE2nbaC542p3hCGl+4HbHL8d+ZfEn/PB8QAaFReQ='; style-src 'sha256-WU2a29VJwOKz/xK9IsynDrz0jjLB28dWNTfBaZ5qYIc='; \
+    script-src 'sha256-FnmR+joS01xHQe1hMAU6xtrrJm74XnrWhE8CdQGEB/I='; style-src 'sha256-WU2a29VJwOKz/xK9IsynDrz0jjLB28dWNTfBaZ5qYIc='; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 pub(crate) fn page() -> Response<Body> {

@@ -103,11 +103,8 @@ impl fmt::Display for AskError {
             Self::Unanswered => "nobody there answers questions of this name",
             Self::Failed { code, text } => {
                 let text = String::from_utf8_lossy(text);
-                let harmless = |char: char| match char.is_control() {
-                    true => char::REPLACEMENT_CHARACTER,
-                    false => char,
-                };
-                let text: String = text.trim_end().chars().map(harmless).collect();
+                // A peer chose the text, so control and bidirectional characters are escaped.
+                let text = text.trim_end().escape_debug();
                 return write!(f, "that member failed with code {code}: {text}");
             }
             Self::Stopped => "this node does not take part any more",

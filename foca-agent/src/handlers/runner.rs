@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use foca_http::Body;
+use foca_runtime_tokio::text::sanitize;
 use foca_runtime_tokio::{Handle, MemberView, NodeId};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -164,6 +165,6 @@ fn one_line(said: &[u8]) -> String {
     let lines: Vec<&str> = lines.collect();
     match lines.is_empty() {
         true => String::new(),
-        false => format!(": {}", lines.join(" / ")).replace(char::is_control, " "),
+        false => sanitize(&format!(": {}", lines.join(" / ")).replace('\t', " ")),
     }
 }

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use crate::meta::metadata::Metadata;
 use crate::meta::tags;
 use crate::meta::types::Types;
+use crate::text::sanitize;
 use crate::watched::lock;
 use crate::{NodeId, Why};
 
@@ -181,12 +182,7 @@ impl<I> MemberView<I> {
 
     /// The name, which nobody can use to steer a terminal or to fill a page.
     pub(crate) fn short_name(&self) -> String {
-        let visible = |char: char| match char.is_control() {
-            true => char::REPLACEMENT_CHARACTER,
-            false => char,
-        };
-        let chars = self.name().chars().take(NAME_CHARS_MAX);
-        chars.map(visible).collect()
+        sanitize(&String::from_iter(self.name().chars().take(NAME_CHARS_MAX)))
     }
 
     /// When this node learned of the present state, by the clock of its host. `==` ignores it.
