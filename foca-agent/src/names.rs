@@ -1,7 +1,9 @@
 //! Names of members, for people.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use foca_runtime_tokio::text::sanitize;
 use foca_runtime_tokio::{MemberView, NodeId};
 
 /// Longest name that is shown. Others choose it.
@@ -14,33 +16,38 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
         return Err("a name needs a letter".to_owned());
     }
     // Filters have `=`, and lists have a column for names.
-    let is_bad = |char: char| char.is_whitespace() || char.is_control() || char == '=';
+    let is_bad = |char: char| char.is_whitespace() || char == '=';
     if name.contains(is_bad) {
         return Err("a name has no spaces and no `=`".to_owned());
+    }
+    if sanitize(name) != name {
+        return Err("a name has no control or invisible characters".to_owned());
     }
     Ok(name.to_owned())
 }
 
-/// The beginning of a text of others, which neither steers a terminal nor adds a line.
+/// Applies the rules of `--name` to the tag `name`, which also names the agent.
+pub(crate) fn check_name_tag(tags: &BTreeMap<String, String>) -> Result<(), String> {
+    let Some(name) = tags.get("name").filter(|name| !name.is_empty()) else {
+        return Ok(());
+    };
+    let problem = match parse_name(name) {
+        Ok(trimmed) if trimmed == *name => return Ok(()),
+        Ok(_) => "a name has no spaces".to_owned(),
+        Err(problem) => problem,
+    };
+    Err(format!(
+        "the tag name={name:?} names this agent, and {problem}; change the value or use another key"
+    ))
+}
+
+/// Truncates and sanitises untrusted text.
 pub(crate) fn printable(text: &str) -> String {
-    text.chars().take(CHARS_MAX).map(harmless).collect()
+    sanitize(&truncated(text))
 }
 
-/// A text of others with its lines, which steers no terminal.
-#[cfg(unix)]
-pub(crate) fn visible(text: &str) -> String {
-    let chars = text.chars().map(|char| match char {
-        '\n' | '\t' => char,
-        char => harmless(char),
-    });
-    chars.collect()
-}
-
-fn harmless(char: char) -> char {
-    match char.is_control() {
-        true => char::REPLACEMENT_CHARACTER,
-        false => char,
-    }
+pub(crate) fn truncated(text: &str) -> String {
+    text.chars().take(CHARS_MAX).collect()
 }
 
 /// Whether people mean this member: by its name, its address, or its address without the port.
@@ -126,11 +133,29 @@ mod tests {
     #[test]
     fn names_are_single_words() {
         assert_eq!(parse_name(" db-1.example "), Ok("db-1.example".to_owned()));
-        for bad in ["", " ", "db 1", "db=1", "db\n1"] {
+        for bad in [
+            "",
+            " ",
+            "db 1",
+            "db=1",
+            "db\n1",
+            "db\u{1b}",
+            "db\u{202e}1",
+            "db\u{200b}",
+        ] {
             assert!(parse_name(bad).is_err(), "{bad:?}");
         }
         assert_eq!(printable("a\u{1b}[2J\n"), "a\u{fffd}[2J\u{fffd}");
-        assert_eq!(visible("a\u{1b}[2J\n"), "a\u{fffd}[2J\n");
+        assert_eq!(printable("a\u{202e}b"), "a\u{fffd}b");
+    }
+
+    #[test]
+    fn name_tag_follows_the_rules_of_names() {
+        let check = |name: &str| check_name_tag(&[("name".to_owned(), name.to_owned())].into());
+        assert_eq!([check("db1"), check("")], [Ok(()), Ok(())]);
+        for bad in ["a b", " a", "a=b", "a\u{202e}"] {
+            assert!(check(bad).is_err(), "{bad:?}");
+        }
     }
 
     #[test]

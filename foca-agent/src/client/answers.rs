@@ -3,12 +3,14 @@
 use std::io::{self, BufRead as _};
 use std::time::Duration;
 
+use foca_runtime_tokio::text::sanitize;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::agent::{Agent, parse};
-use super::members::List;
-use super::words::Words;
+use super::members::{Member, present};
+use super::output::warn;
+use super::words::{Words, reject_split_filter};
 use crate::Failure;
 use crate::names::{called, few, with_name};
 
@@ -61,23 +63,43 @@ pub(super) struct Tally {
 }
 
 impl Question<'_> {
+    /// Checks the filters against the members, and returns the body of the request.
+    fn request(&self, members: &[Member]) -> Result<Value, Failure> {
+        let words = Words::parse(self.words)?;
+        reject_split_filter(self.words, members)?;
+        // The agent checks too, but it may be older than this command.
+        for finding in words.check_filters(members) {
+            if finding.is_error() {
+                return Err(Failure::Running(finding.to_string()));
+            }
+            warn(finding);
+        }
+        Ok(json!({
+            "name": self.name,
+            "payload": self.payload,
+            "tag": words.filter_texts(),
+            "member": words.names,
+            "timeout": self.timeout.as_secs(),
+        }))
+    }
+
+    /// Returns a line of JSON for each target, without sending the query.
+    pub(super) fn dry_run(&self, agent: &Agent) -> Result<String, Failure> {
+        let mut body = self.request(&present(agent)?)?;
+        // An agent that does not know this field rejects the request.
+        body["dry_run"] = true.into();
+        agent.text("POST /v1/query", &body.to_string())
+    }
+
     /// `hear` gets each line, and what it says.
     pub(super) fn ask(
         &self,
         agent: &Agent,
         mut hear: impl FnMut(&str, &Answer) -> Result<(), Failure>,
     ) -> Result<Tally, Failure> {
-        let words = Words::of(self.words);
-        let body = json!({
-            "name": self.name,
-            "payload": self.payload,
-            "tag": words.filters,
-            "member": words.names,
-            "timeout": self.timeout.as_secs(),
-        });
+        let members = present(agent)?;
+        let body = self.request(&members)?;
         let stopped = |error| Failure::NoAgent(format!("the agent stopped in the middle: {error}"));
-        let present = agent.text("GET /v1/members?state=alive,suspect,down", "")?;
-        let List { members } = parse(&present)?;
         let is_shared = |name: &str| members.iter().filter(|it| it.name == name).count() > 1;
         let agent = agent.patient(self.timeout);
         let (mut tally, mut heard) = (Tally::default(), 0);
@@ -91,7 +113,7 @@ impl Question<'_> {
             hear(&line, &answer)?;
             heard += 1;
             tally.of = answer.of;
-            let called = || answer.member.called().to_owned();
+            let called = || sanitize(answer.member.called());
             match answer.code {
                 None => tally.silent.push(called()),
                 Some(0) => {}

@@ -5,9 +5,9 @@ use serde::Deserialize;
 use super::about::about;
 use super::agent::{Agent, parse};
 use super::options::InfoOptions;
+use super::output::{print_json, print_text};
 use super::text::times;
 use crate::Failure;
-use crate::stdout::put;
 use crate::time::{age, now};
 
 #[derive(Deserialize)]
@@ -57,16 +57,16 @@ pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.asked)?;
     if let Some(word) = &options.member {
         let about = about(&agent, word)?;
-        return put(&match options.asked.json {
+        return match options.asked.json {
             // Numbers and text can always be written.
-            true => serde_json::to_string(&about).unwrap_or_default() + "\n",
-            false => about.describe(now()),
-        });
+            true => print_json(&(serde_json::to_string(&about).unwrap_or_default() + "\n")),
+            false => print_text(&about.describe(now())),
+        };
     }
     let text = agent.text("GET /v1/info", "")?;
     match options.asked.json {
-        true => put(&text),
-        false => put(&describe(&parse(&text)?, now())),
+        true => print_json(&text),
+        false => print_text(&describe(&parse(&text)?, now())),
     }
 }
 

@@ -2,22 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::io::{BufRead as _, Write as _, stderr};
+use std::io::BufRead as _;
 use std::time::Duration;
 
 use base64ct::{Base64, Encoding as _};
+use foca_runtime_tokio::text::sanitize_lines;
 use serde::Deserialize;
 
 use super::agent::{Agent, parse};
 use super::answers::Who;
 use super::options::LogOptions;
+use super::output::{note, print_json, print_text};
 use super::text;
 use super::words::Words;
 use crate::Failure;
 use crate::forgetting::{forgotten, forgotten_members};
-use crate::names::visible;
 use crate::names::with_name;
-use crate::stdout::put;
 use crate::time::date;
 
 /// Longer than any agent has run.
@@ -40,7 +40,12 @@ pub(super) struct Entry {
 }
 
 pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
-    let words = Words::of(&options.words);
+    let words = Words::parse(&options.words)?;
+    let print = if options.asked.json {
+        print_json
+    } else {
+        print_text
+    };
     let since = options.since.unwrap_or(EVER).as_secs().to_string();
     let follow = options.follow.to_string();
     let route = words.route("/v1/events", &[("since", &since), ("follow", &follow)]);
@@ -55,7 +60,7 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
             false => format!("{}\n", describe(entry)),
         };
         if options.follow {
-            return put(&line);
+            return print(&line);
         }
         history += &line;
         Ok(())
@@ -64,15 +69,14 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
         return Err(closed());
     }
     // A pager reads when it likes, and the agent would not wait for that.
-    put(&history)?;
+    print(&history)?;
     if history.is_empty() && !options.words.is_empty() {
-        // A name can be misspelt. If stderr is closed, nobody wants to know.
+        // A name can be misspelt.
         let when = options.since.map_or("", |_| " in that time");
-        let _ = writeln!(
-            stderr(),
+        note(format!(
             "nothing happened to {}{when}",
             options.words.join(" ")
-        );
+        ));
     }
     Ok(())
 }
@@ -151,12 +155,12 @@ fn payload(entry: &Entry) -> Vec<u8> {
 
 /// The text of others with all its lines in one.
 fn one_line(text: &[u8]) -> String {
-    visible(&String::from_utf8_lossy(text)).replace('\n', " / ")
+    sanitize_lines(&String::from_utf8_lossy(text)).replace('\n', " / ")
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::BufReader;
+    use std::io::{BufReader, Write as _};
     use std::os::unix::net::UnixListener;
     use std::{env, fs, process, thread};
 

@@ -7,11 +7,11 @@ use serde_json::Value;
 
 use super::agent::{Agent, parse};
 use super::options::MembersOptions;
+use super::output::{print_json, print_text, warn};
 use super::text::tags;
 use super::words::Words;
 use crate::Failure;
 use crate::names::{ALSO_LEFT, NOBODY_CHOSEN, called, nobody, nobody_here};
-use crate::stdout::put;
 use crate::time::{age, now};
 
 #[derive(Deserialize)]
@@ -30,14 +30,30 @@ pub(super) struct Member {
     pub(super) since: f64,
 }
 
+/// The members that have not left.
+pub(super) fn present(agent: &Agent) -> Result<Vec<Member>, Failure> {
+    let List { members } = parse(&agent.text("GET /v1/members?state=alive,suspect,down", "")?)?;
+    Ok(members)
+}
+
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
-    let words = Words::of(&options.words);
+    let words = Words::parse(&options.words)?;
+    let agent = Agent::find(&options.asked)?;
+    if words.filters.iter().any(|filter| filter.accepts(|_| "")) {
+        // Listing does no harm by itself, but a script may act on the result.
+        let List { members } = parse(&agent.text("GET /v1/members", "")?)?;
+        let findings = words.check_filters(&members);
+        findings
+            .iter()
+            .filter(|finding| finding.is_error())
+            .for_each(warn);
+    }
     let states: &[_] = if options.all {
         &[]
     } else {
         &[("state", "alive,suspect,down")]
     };
-    let text = Agent::find(&options.asked)?.text(&words.route("/v1/members", states), "")?;
+    let text = agent.text(&words.route("/v1/members", states), "")?;
     let mut list: List = parse(&text)?;
     let known = list.members.iter().map(|it| (&*it.name, &*it.addr));
     if let Some(word) = words.unknown(known) {
@@ -48,11 +64,11 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         }));
     }
     list.members.retain(|it| words.choose(&it.name, &it.addr));
-    put(&match options.asked.json {
-        true if !words.has_names() => text,
-        true => format!("{}\n", chosen(&text, &words)?),
-        false => table(&list.members, now()),
-    })?;
+    match options.asked.json {
+        true if !words.has_names() => print_json(&text)?,
+        true => print_json(&format!("{}\n", chosen(&text, &words)?))?,
+        false => print_text(&table(&list.members, now()))?,
+    }
     // A misspelt filter must not look like success.
     match list.members.is_empty() && !words.filters.is_empty() {
         true => Err(Failure::WhichMember(match options.all {

@@ -8,6 +8,7 @@ mod info;
 mod log;
 mod members;
 mod options;
+mod output;
 mod ping;
 mod query;
 mod tags;

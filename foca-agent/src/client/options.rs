@@ -97,6 +97,10 @@ pub(crate) struct QueryOptions {
     #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "15s")]
     pub(super) timeout: Duration,
 
+    /// List the members that would receive the query, and send nothing.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+
     #[command(flatten)]
     pub(super) asked: Asked,
 }
@@ -107,7 +111,7 @@ pub(crate) struct EventOptions {
     #[arg(value_name = "NAME")]
     pub(super) name: String,
 
-    /// What else there is to know, up to about 1,000 bytes; - reads it from stdin.
+    /// Data of up to about 1,000 bytes; - reads it from stdin. It is not a filter: every member gets the event.
     #[arg(value_name = "PAYLOAD", default_value = "", hide_default_value = true)]
     pub(super) payload: String,
 

@@ -7,10 +7,10 @@ use serde::Deserialize;
 use super::agent::{Agent, parse};
 use super::answers::{Answer, Question};
 use super::options::PingOptions;
+use super::output::{print_json, print_text};
 use crate::Failure;
 use crate::names::{members, printable};
 use crate::status::{STATUS, Status};
-use crate::stdout::put;
 
 /// How long members may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(3);
@@ -30,10 +30,10 @@ pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
         timeout: PATIENCE,
     };
     let print = |line: &str, answer: &Answer| match options.asked.json {
-        true => put(&format!("{line}\n")),
+        true => print_json(&format!("{line}\n")),
         false => {
             let said = describe(answer, &own.view);
-            put(&format!("{}: {said}\n", answer.member.called()))
+            print_text(&format!("{}: {said}\n", answer.member.called()))
         }
     };
     question.ask(&agent, print)?.check()

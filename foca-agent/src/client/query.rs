@@ -1,10 +1,18 @@
 //! `foca-agent query`: what members answer.
 
-use super::agent::Agent;
-use super::answers::{Answer, Question};
+use serde::Deserialize;
+
+use super::agent::{Agent, parse};
+use super::answers::{Answer, Question, Who};
 use super::options::QueryOptions;
+use super::output::{print_json, print_text};
 use crate::Failure;
-use crate::stdout::put;
+
+/// A line of a dry run.
+#[derive(Deserialize)]
+struct Target {
+    member: Who,
+}
 
 pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
     let question = Question {
@@ -13,11 +21,22 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
         words: &options.words,
         timeout: options.timeout,
     };
+    let agent = Agent::find(&options.asked)?;
+    if options.dry_run {
+        let targets = question.dry_run(&agent)?;
+        if options.asked.json {
+            return print_json(&targets);
+        }
+        return targets.lines().try_for_each(|line| {
+            let Target { member } = parse(line)?;
+            print_text(&format!("{}  {}\n", member.called(), member.addr))
+        });
+    }
     let print = |line: &str, answer: &Answer| match options.asked.json {
-        true => put(&format!("{line}\n")),
-        false => put(&describe(answer)),
+        true => print_json(&format!("{line}\n")),
+        false => print_text(&describe(answer)),
     };
-    question.ask(&Agent::find(&options.asked)?, print)?.check()
+    question.ask(&agent, print)?.check()
 }
 
 /// The name of the member begins each line, so that answers can be told apart.
@@ -43,7 +62,6 @@ fn describe(answer: &Answer) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::agent::parse;
     use super::*;
 
     #[test]

@@ -59,7 +59,7 @@ fn look(options: &WaitOptions) -> Result<Option<String>, Failure> {
             Err(_) => (1, &options.words[..]),
         },
     };
-    let words = Words::of(words);
+    let words = Words::parse(words)?;
     let text = agent.text(&words.route("/v1/members", &[("state", "alive")]), "")?;
     let List { members } = parse(&text)?;
     let alive = members

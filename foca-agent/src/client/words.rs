@@ -2,30 +2,44 @@
 
 use std::collections::BTreeSet;
 
+use foca_http::Filter;
 use form_urlencoded::Serializer;
 
+use super::members::Member;
+use crate::Failure;
+use crate::filter_check::{Finding, check_filters};
 use crate::names::is_name_of;
 
 pub(super) struct Words<'a> {
-    pub(super) filters: Vec<&'a str>,
+    pub(super) filters: Vec<Filter>,
     pub(super) names: BTreeSet<&'a str>,
 }
 
 impl<'a> Words<'a> {
-    pub(super) fn of(words: &'a [String]) -> Self {
+    pub(super) fn parse(words: &'a [String]) -> Result<Self, Failure> {
         let words = words.iter().map(String::as_str);
         let (filters, names): (Vec<&str>, Vec<&str>) = words.partition(|word| word.contains('='));
-        Self {
-            filters,
+        let filters: Result<_, _> = filters.into_iter().map(Filter::read).collect();
+        Ok(Self {
+            filters: filters.map_err(Failure::Running)?,
             names: names.into_iter().collect(),
-        }
+        })
+    }
+
+    /// The filters without stray whitespace, which an agent of version 0.1.0 would take literally.
+    pub(super) fn filter_texts(&self) -> Vec<String> {
+        self.filters.iter().map(Filter::to_string).collect()
+    }
+
+    pub(super) fn check_filters(&self, members: &[Member]) -> Vec<Finding> {
+        check_filters(&self.filters, members.iter().map(|member| &member.tags))
     }
 
     /// The route with the filters and these parameters.
     pub(super) fn route(&self, path: &str, parameters: &[(&str, &str)]) -> String {
         let mut query = Serializer::new(String::new());
         query.extend_pairs(parameters);
-        query.extend_pairs(self.filters.iter().map(|filter| ("tag", filter)));
+        query.extend_pairs(self.filter_texts().iter().map(|filter| ("tag", filter)));
         format!("GET {path}?{}", query.finish())
     }
 
@@ -49,4 +63,21 @@ impl<'a> Words<'a> {
         };
         self.names.iter().copied().find(|word| !is_known(word))
     }
+}
+
+/// Rejects an unquoted `role!= db`, which would select the member `db` instead of excluding it.
+pub(super) fn reject_split_filter(words: &[String], members: &[Member]) -> Result<(), Failure> {
+    for (word, next) in words.iter().zip(words.iter().skip(1)) {
+        if let Some(key) = word.strip_suffix("!=")
+            && members
+                .iter()
+                .any(|member| member.tags.get(key) == Some(next))
+        {
+            return Err(Failure::Running(format!(
+                "`{word} {next}` is ambiguous: write `{word}{next}` to exclude that value, or \
+                 `{next} {word}` to select that member"
+            )));
+        }
+    }
+    Ok(())
 }

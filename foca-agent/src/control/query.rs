@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use foca_http::{Body, Filter, Problem};
+use foca_runtime_tokio::text::{escape_json, replace_controls};
 use foca_runtime_tokio::{
     AskError, Handle, MemberView, NodeId, QUESTION_BYTES_MAX, QUESTION_TIME_MAX, State, View,
 };
@@ -19,7 +20,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::request::{bad, check_name, read, unknown_member};
-use crate::names::{NOBODY_CHOSEN, is_called, name, nobody_here, visible};
+use crate::filter_check::check_filters;
+use crate::names::{NOBODY_CHOSEN, is_called, nobody_here, truncated};
 
 /// Members that one query asks at a time. All queries together stay below `ASKED_MAX`.
 const AT_A_TIME: usize = 1_000;
@@ -35,6 +37,8 @@ struct Query {
     member: Vec<String>,
     /// Seconds.
     timeout: u64,
+    /// Lists the targets and sends nothing.
+    dry_run: bool,
 }
 
 impl Default for Query {
@@ -45,6 +49,7 @@ impl Default for Query {
             tag: Vec::new(),
             member: Vec::new(),
             timeout: 15,
+            dry_run: false,
         }
     }
 }
@@ -65,28 +70,44 @@ pub(super) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let message = format!("the timeout is 1s at least, and {QUESTION_TIME_MAX:?} at most");
         return Err(bad("bad_timeout", message));
     }
-    let members = query.choose(&handle.view())?;
-    let answers = Answers {
-        handle: handle.clone(),
-        query: Arc::new(query),
+    let Targets { members, warnings } = query.choose(&handle.view())?;
+    let common = Common {
         of: members.len(),
-        rest: members.into_iter(),
-        asked: JoinSet::new(),
+        warnings,
     };
-    let mut response = Response::new(Body::stream(answers));
+    let body = if query.dry_run {
+        let lines = members.iter().flat_map(|member| common.line(member, None));
+        Body::from(Vec::from_iter(lines))
+    } else {
+        Body::stream(Answers {
+            handle: handle.clone(),
+            query: Arc::new(query),
+            common: Arc::new(common),
+            rest: members.into_iter(),
+            asked: JoinSet::new(),
+        })
+    };
+    let mut response = Response::new(body);
     let lines = HeaderValue::from_static("application/x-ndjson");
     response.headers_mut().insert(CONTENT_TYPE, lines);
     Ok(response)
 }
 
+struct Targets {
+    members: Vec<Arc<MemberView>>,
+    warnings: Vec<String>,
+}
+
 impl Query {
     /// Members that are there or should be.
-    fn choose(&self, view: &View<NodeId>) -> Result<Vec<Arc<MemberView<NodeId>>>, Problem> {
-        let filters = self.tag.iter().map(|text| Filter::read(text));
-        let filters = filters.collect::<Result<Vec<_>, _>>();
-        let filters = filters.map_err(|problem| bad("bad_filter", problem))?;
+    fn choose(&self, view: &View<NodeId>) -> Result<Targets, Problem> {
+        let filters = parse_filters(&self.tag)?;
         let members = view.roster().filter(|it| it.state != State::Left);
         let members: Vec<_> = members.collect();
+        let findings = check_filters(&filters, members.iter().map(|member| member.tags()));
+        if let Some(finding) = findings.iter().find(|finding| finding.is_error()) {
+            return Err(bad("bad_filter", finding.to_string()));
+        }
         let is_unknown = |word: &&String| !members.iter().any(|it| is_called(word, it));
         if let Some(word) = self.member.iter().find(is_unknown) {
             return Err(unknown_member(nobody_here(word)));
@@ -99,16 +120,26 @@ impl Query {
         match chosen.is_empty() {
             // A misspelt filter must not look like success.
             true => Err(unknown_member(NOBODY_CHOSEN)),
-            false => Ok(chosen),
+            false => Ok(Targets {
+                members: chosen,
+                warnings: findings.iter().map(ToString::to_string).collect(),
+            }),
         }
     }
+}
+
+pub(super) fn parse_filters(texts: &[String]) -> Result<Vec<Filter>, Problem> {
+    texts
+        .iter()
+        .map(|text| Filter::read(text).map_err(|problem| bad("bad_filter", problem)))
+        .collect()
 }
 
 /// The answers as they come.
 struct Answers {
     handle: Handle,
     query: Arc<Query>,
-    of: usize,
+    common: Arc<Common>,
     rest: std::vec::IntoIter<Arc<MemberView<NodeId>>>,
     asked: JoinSet<Vec<u8>>,
 }
@@ -126,27 +157,66 @@ impl http_body::Body for Answers {
             && let Some(member) = this.rest.next()
         {
             let (handle, query) = (this.handle.clone(), Arc::clone(&this.query));
-            this.asked.spawn(ask(handle, query, member, this.of));
+            this.asked
+                .spawn(ask(handle, query, member, Arc::clone(&this.common)));
         }
         let line = ready!(this.asked.poll_join_next(cx)).and_then(Result::ok);
         Poll::Ready(line.map(|line| Ok(Frame::data(line.into()))))
     }
 }
 
+/// The fields that are the same in every line.
 #[derive(Serialize)]
-struct Line {
-    member: Who,
-    /// How many members are asked, so that a reader notices if the agent ends.
+struct Common {
+    /// The number of targets, so that a reader notices if the agent exits.
     of: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+impl Common {
+    fn line(&self, member: &MemberView, reply: Option<Reply>) -> Vec<u8> {
+        let line = Line {
+            member: Who::new(member),
+            common: self,
+            reply,
+        };
+        // Numbers and strings always serialise.
+        let json = serde_json::to_string(&line).unwrap_or_default();
+        format!("{}\n", escape_json(&json)).into_bytes()
+    }
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    member: Who,
+    #[serde(flatten)]
+    common: &'a Common,
+    /// Absent in a dry run.
+    #[serde(flatten)]
+    reply: Option<Reply>,
+}
+
+#[derive(Serialize)]
+struct Reply {
     seconds: f64,
     #[serde(flatten)]
     outcome: Outcome,
 }
 
 #[derive(Serialize)]
-struct Who {
+pub(super) struct Who {
     addr: String,
     name: String,
+}
+
+impl Who {
+    pub(super) fn new(member: &MemberView) -> Self {
+        Self {
+            addr: member.id.socket_addr().to_string(),
+            name: replace_controls(&truncated(member.name()), &[]).into_owned(),
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -166,18 +236,13 @@ async fn ask(
     handle: Handle,
     query: Arc<Query>,
     member: Arc<MemberView<NodeId>>,
-    of: usize,
+    common: Arc<Common>,
 ) -> Vec<u8> {
     let start = Instant::now();
     let within = Duration::from_secs(query.timeout);
     let payload = query.payload.as_bytes();
     let answer = handle.ask(&member.id, &query.name, payload, within).await;
-    let line = Line {
-        member: Who {
-            addr: member.id.socket_addr().to_string(),
-            name: name(&member),
-        },
-        of,
+    let reply = Reply {
         seconds: start.elapsed().as_secs_f64(),
         outcome: match answer {
             Ok(text) => Outcome::answer(0, &text),
@@ -185,15 +250,17 @@ async fn ask(
             Err(why) => Outcome::none(&why, &query, within),
         },
     };
-    // Numbers and text can always be written.
-    let mut text = serde_json::to_vec(&line).unwrap_or_default();
-    text.push(b'\n');
-    text
+    common.line(&member, Some(reply))
 }
 
 impl Outcome {
     fn answer(code: u8, text: &[u8]) -> Self {
-        let answer = visible(&String::from_utf8_lossy(text));
+        // A CR on its own would let the response overwrite the line that names its sender.
+        let text = String::from_utf8_lossy(text);
+        let lines = text
+            .split("\r\n")
+            .map(|line| replace_controls(line, &['\n', '\t']));
+        let answer = Vec::from_iter(lines).join("\r\n");
         Self::Answer { code, answer }
     }
 

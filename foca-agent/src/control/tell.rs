@@ -1,14 +1,17 @@
 //! `POST /v1/event` and `/v1/forget`: what all members are told.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use foca_http::{Body, Filter, Problem, json};
-use foca_runtime_tokio::{EventError, Handle, NamedEvent, NodeId, State};
+use foca_runtime_tokio::{EventError, Handle, MemberView, NamedEvent, NodeId, State};
 use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
+use super::query::{Who, parse_filters};
 use super::request::{bad, check_name, read, unknown_member};
 use crate::answering::OWN;
+use crate::filter_check::check_filters;
 use crate::forgetting::{address_event, forget, member_events};
 use crate::names::{is_called, name, nobody, with_name};
 
@@ -46,6 +49,22 @@ struct Forgot {
     listed: bool,
     /// How many members it had.
     forgotten: usize,
+    members: Vec<Who>,
+}
+
+/// The events to broadcast, and the members of the local roster that they remove.
+struct Removal {
+    events: Vec<NamedEvent>,
+    members: Vec<Who>,
+}
+
+impl Removal {
+    fn new(members: &[Arc<MemberView>]) -> Self {
+        Self {
+            events: member_events(members),
+            members: members.iter().map(|member| Who::new(member)).collect(),
+        }
+    }
 }
 
 /// What to add if a name is unknown.
@@ -67,7 +86,7 @@ pub(super) fn tell_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>,
 
 pub(super) fn tell_to_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
     let request: Forget = read(body)?;
-    let (events, forgotten) = match &request {
+    let Removal { events, members } = match &request {
         Forget {
             member: Some(word),
             tag,
@@ -91,13 +110,13 @@ pub(super) fn tell_to_forget(handle: &Handle, body: &[u8]) -> Result<Response<Bo
         forget(handle, event, &handle.identity());
     }
     Ok(json(&Forgot {
-        listed: forgotten > 0,
-        forgotten,
+        listed: !members.is_empty(),
+        forgotten: members.len(),
+        members,
     }))
 }
 
-/// The events that forget a member, and how many this agent lists.
-fn forget_one(handle: &Handle, word: &str) -> Result<(Vec<NamedEvent>, usize), Problem> {
+fn forget_one(handle: &Handle, word: &str) -> Result<Removal, Problem> {
     let addr = word.parse::<SocketAddr>();
     // An address can be written in several ways.
     let word = addr
@@ -110,14 +129,17 @@ fn forget_one(handle: &Handle, word: &str) -> Result<(Vec<NamedEvent>, usize), P
     let (active, departed): (Vec<_>, Vec<_>) = called.partition(|member| member.state.is_active());
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
     match (&departed[..], addr) {
-        ([_], _) => Ok((member_events(&departed), 1)),
+        ([_], _) => Ok(Removal::new(&departed)),
         ([], _) if !active.is_empty() => {
             let message =
                 format!("{word} is active: only members that are down or left can be forgotten");
             Err(conflict("is_active", message))
         }
         // Peers may still list it: those that were off when it was forgotten.
-        ([], Ok(addr)) => Ok((vec![address_event(&NodeId::starting_now(addr))], 0)),
+        ([], Ok(addr)) => Ok(Removal {
+            events: vec![address_event(&NodeId::starting_now(addr))],
+            members: Vec::new(),
+        }),
         ([], Err(_)) => Err(unknown_member(nobody(&word) + ONLY_OTHERS)),
         (several, _) => {
             let labels = several
@@ -134,29 +156,28 @@ fn forget_matching(
     handle: &Handle,
     filters: &[String],
     state: Option<Departure>,
-) -> Result<(Vec<NamedEvent>, usize), Problem> {
-    let view = handle.view();
-    for (key, _) in filters.iter().filter_map(|text| text.split_once("!=")) {
-        // A misspelt key would select every departed member, and hide real crashes.
-        if !view.roster().any(|member| member.tags().contains_key(key)) {
-            return Err(bad("bad_filter", format!("no member has the tag {key:?}")));
-        }
+) -> Result<Removal, Problem> {
+    let filters = parse_filters(filters)?;
+    let roster: Vec<_> = handle.view().roster().collect();
+    // Stricter than a query, because forgetting every departed member would hide real crashes.
+    if let Some(finding) =
+        check_filters(&filters, roster.iter().map(|member| member.tags())).first()
+    {
+        return Err(bad("bad_filter", finding.to_string()));
     }
-    let filters: Result<Vec<_>, _> = filters.iter().map(|text| Filter::read(text)).collect();
-    let filters = filters.map_err(|problem| bad("bad_filter", problem))?;
     let has_state = |member: State| match state {
         Some(Departure::Down) => member == State::Down,
         Some(Departure::Left) => member == State::Left,
         None => !member.is_active(),
     };
-    let members: Vec<_> = view
-        .roster()
+    let members: Vec<_> = roster
+        .into_iter()
         .filter(|member| has_state(member.state) && Filter::all_match(&filters, member))
         .collect();
     match members.len() {
         // A misspelt filter must not look like success.
         0 => Err(unknown_member("no departed member matches")),
-        count => Ok((member_events(&members), count)),
+        _ => Ok(Removal::new(&members)),
     }
 }
 

@@ -11,8 +11,10 @@ use super::runner::Runner;
 /// Runs the command for each update, up to this agent's own leave. Members with the same event share one run.
 pub(super) async fn follow(runner: &Runner) {
     let mut updates = runner.handle.watch();
+    let mut has_warned = false;
     // No queue: an update has all differences from the one before, however long a run has taken.
     while let Some(update) = updates.next().await {
+        has_warned = has_warned || runner.handler.warn_about_filters(&update.view);
         let events = events(&runner.handler, &update);
         if let Some((_, me)) = events.iter().find(|(_, member)| member.is_me) {
             runner.set_me(me);

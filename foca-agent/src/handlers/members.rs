@@ -48,10 +48,13 @@ pub(super) async fn follow(runner: &Runner) {
     }
     let mut updates = runner.handle.watch();
     let mut failures = 0;
+    let mut has_warned = false;
     loop {
         // The list has these changes.
         let _ = updates.try_next();
-        let list = member_list(&runner.handle.view(), runner.handler.filters.clone());
+        let view = runner.handle.view();
+        has_warned = has_warned || runner.handler.warn_about_filters(&view);
+        let list = member_list(&view, runner.handler.filters.clone());
         failures = match runner.run(&[("FOCA_EVENT", MEMBERS)], list).await {
             true => 0,
             false => failures + 1,

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use foca_http::Filter;
-use foca_runtime_tokio::{MemberView, QUESTION_NAME_BYTES_MAX};
+use foca_runtime_tokio::{MemberView, QUESTION_NAME_BYTES_MAX, View};
 use serde::Deserialize;
 use tracing::warn;
 
 use crate::answering::OWN;
+use crate::filter_check::{Finding, check_filters};
 use crate::time::parse_time;
 
 /// Stands for all events, as in serf.
@@ -128,6 +129,21 @@ impl Handler {
         Filter::all_match(&self.filters, member)
     }
 
+    /// Logs a warning if a filter looks misspelt, and returns whether it did.
+    ///
+    /// The handler keeps running, because the tags of one peer must not be able to disable it.
+    pub(super) fn warn_about_filters(&self, view: &View) -> bool {
+        if self.filters.is_empty() {
+            return false;
+        }
+        let tags: Vec<_> = view.iter().map(MemberView::tags).collect();
+        let findings = check_filters(&self.filters, tags.into_iter());
+        let finding = findings.into_iter().find(Finding::is_error);
+        finding
+            .inspect(|finding| warn!("handler {self}: {finding}"))
+            .is_some()
+    }
+
     /// Whether it gets the list of members, and not events.
     pub(super) fn is_for_list(&self) -> bool {
         self.on == [MEMBERS]
@@ -221,6 +237,8 @@ mod tests {
         let table = r#"{"on":["member-join"],"where":"role=web","run":"a.sh","timeout":"5m"}"#;
         let handler = parse_handler(table).expect("valid");
         assert_eq!(handler.filters, ["role=web".parse().expect("valid")]);
+        let spaced = parse_handler(r#"{"where":["role = web"],"run":"a.sh"}"#).expect("valid");
+        assert_eq!(spaced.filters, handler.filters);
         assert_eq!(handler.time_max, Duration::from_secs(300));
         assert!(handler.is_for("member-join") && !handler.is_for("member-leave"));
         for (text, problem) in [

@@ -1,10 +1,11 @@
-//! Invalid datagrams harm no member and do not fill the disk with log lines.
+//! Hostile input: invalid datagrams, and text that would corrupt a terminal.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::Duration;
 
-use crate::process::{Agent, PATIENCE, directory, within};
+use crate::control::{Site, said};
+use crate::process::{Agent, PATIENCE, command, directory, finished, within};
 
 const DATAGRAMS: usize = 20_000;
 
@@ -79,4 +80,34 @@ fn send_garbage(to: SocketAddr) {
             thread::sleep(Duration::from_millis(1));
         }
     }
+}
+
+#[test]
+fn untrusted_text_is_sanitised_for_terminals_and_exact_in_json() {
+    const TEXT: &str = "a\u{202e}b\u{200b}";
+    let site = Site::new("untrusted");
+    let tag = format!("note={TEXT}");
+    let handler = format!("query:echo=printf '{TEXT}\\r\\n'");
+    let options = ["--tag", &tag, "--plaintext", "send", "--handler", &handler];
+    let (_agent, socket) = site.start("db", &options);
+    assert_eq!(said(&socket, &format!("event deploy {TEXT}")).0, 0);
+    for line in ["members db", "info db", "tags", "log", "query echo"] {
+        let text = within(PATIENCE, line, || {
+            Some(said(&socket, line).1).filter(|text| text.contains("a\u{fffd}b\u{fffd}\n"))
+        });
+        assert!(!text.contains(['\u{202e}', '\u{200b}']), "{line}: {text:?}");
+        let (_, json) = said(&socket, &format!("{line} --json"));
+        assert!(json.contains(r"a\u202eb\u200b"), "{line}: {json:?}");
+    }
+    let (_, json) = said(&socket, "query echo --json");
+    assert!(json.contains(r#"\u200b\r\n""#), "{json}");
+}
+
+#[test]
+fn name_tag_is_checked_like_the_name_option() {
+    let check = command(&["run", "127.0.0.1:0", "--check", "--tag", "name=a b"]);
+    let output = finished(PATIENCE, check);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(9), "{error}");
+    assert!(error.contains("a name has no spaces"), "{error}");
 }

@@ -1,10 +1,12 @@
 //! Members that ask each other through their agents.
 
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::control::{Site, printed, said};
-use crate::process::{Agent, PATIENCE, within};
+use crate::process::{Agent, PATIENCE, directory, within};
 
 #[test]
 fn members_answer_each_other() {
@@ -56,7 +58,13 @@ fn members_answer_each_other() {
         "forgot {} (web2), because {} says that it will not return",
         c.addr, a.addr
     );
-    assert_eq!(said(&at_a, "forget web2"), (0, String::new()));
+    let (code, why) = said(&at_a, "forget web2 --state down");
+    assert!(
+        code == 1 && why.contains("`foca-agent forget web2` alone"),
+        "{why}"
+    );
+    let done = (0, String::new(), format!("forgot {} (web2)\n", c.addr));
+    assert_eq!(printed(&at_a, "forget web2"), done);
     assert_eq!(said(&at_a, "members web2").0, 11);
     b.wait_for_line(&forgot);
     assert_eq!(said(&at_b, "members web2").0, 11);
@@ -158,4 +166,59 @@ fn fifty_members_answer_within_a_second() {
         let is_soon = start.elapsed() < Duration::from_secs(1);
         (code == 0 && answers.lines().count() == 50 && is_soon).then_some(())
     });
+}
+
+/// Posts a query as a program would, without the checks of the CLI.
+fn post_query(agent: &Path, body: &str) -> String {
+    let mut stream = UnixStream::connect(agent).expect("the socket");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    let length = body.len();
+    let request = format!("POST /v1/query HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
+    stream.write_all(request.as_bytes()).expect("it reads");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    response
+}
+
+#[test]
+fn mistyped_filters_reach_no_member() {
+    let site = Site::new("filters");
+    let runs = directory("filters-runs").join("runs");
+    let handler = format!("query:reboot=echo $SERF_SELF_NAME >> {runs:?}");
+    let misspelt = r#"{"on":"member-failed","where":"rol!=db","run":"true"}"#;
+    let common = ["--plaintext", "send", "--handler", &handler, "--tag"];
+    let (db, at_db) = site.start(
+        "db",
+        &[&common[..], &["role=db", "--handler", misspelt]].concat(),
+    );
+    let seed = db.addr.to_string();
+    let (web, _) = site.start("web", &[&common[..], &["role=web", "-a", &seed]].concat());
+    assert_eq!(said(&at_db, "wait 2 role!= --timeout 20s").0, 0);
+    db.wait_for_line("did you mean \"role\"? If not, remove the filter");
+
+    for (line, expected) in [
+        ("query reboot rol!=db", "did you mean \"role\"?"),
+        ("query reboot state!=alive", "the state is not a tag"),
+        ("query reboot role!= db", "write `role!=db`"),
+        ("forget drain\t!=kernel", "no member has the tag \"drain\""),
+    ] {
+        let (code, why) = said(&at_db, line);
+        assert!(code == 1 && why.contains(expected), "{line}: {why}");
+    }
+    let response = post_query(&at_db, r#"{"name":"reboot","tag":["rol!=db"]}"#);
+    assert!(response.contains(r#""code":"bad_filter""#), "{response}");
+    let (code, _, warning) = printed(&at_db, "members rol!=db");
+    assert!(code == 0 && warning.contains("did you mean"), "{warning}");
+    let (code, _, warning) = printed(&at_db, "event reboot role=web");
+    assert!(code == 0 && warning.contains("not a filter"), "{warning}");
+
+    let targets = said(&at_db, "query reboot role!=db drain= --dry-run");
+    assert_eq!(targets, (0, format!("web  {}\n", web.addr)));
+    let body = r#"{"name":"reboot","tag":["drain!=kernel"],"dry_run":true}"#;
+    let response = post_query(&at_db, body);
+    assert!(response.contains(r#""of":2,"warnings":["#), "{response}");
+
+    let (code, _, warning) = printed(&at_db, "query reboot role\t!=\tdb drain!=kernel");
+    assert!(code == 0 && warning.starts_with("warning: "), "{warning}");
+    assert_eq!(std::fs::read_to_string(runs).expect("the file"), "web\n");
 }
