@@ -16,6 +16,8 @@ mod demo;
 mod doors;
 mod failure;
 mod files;
+#[cfg(unix)]
+mod filter_check;
 mod forgetting;
 #[cfg(unix)]
 mod handlers;

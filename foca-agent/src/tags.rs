@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use foca_runtime_tokio::VALUE_BYTES_MAX;
+use foca_runtime_tokio::text::sanitize;
 use tokio::task::spawn_blocking;
 
 use crate::Failure;
+use crate::names::check_name_tag;
 use crate::text_file;
 
 /// The metadata of all agents. Programs that use the same type understand them.
@@ -53,7 +55,7 @@ pub(crate) fn describe(tags: &Tags) -> String {
         .collect();
     match &tags[..] {
         [] => "no tags".to_owned(),
-        tags => format!("tags {}", tags.join(" ")),
+        tags => sanitize(&format!("tags {}", tags.join(" "))),
     }
 }
 
@@ -74,6 +76,7 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
         }
     }
     tags.extend(from_line);
+    check_name_tag(&tags).map_err(Failure::Tags)?;
     let lengths = tags
         .iter()
         .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::agent::{Agent, parse};
 use super::options::TagsOptions;
+use super::output::print_text;
 use crate::Failure;
 use crate::stdout::put;
 
@@ -19,5 +20,5 @@ pub(crate) fn tags(options: &TagsOptions) -> Result<(), Failure> {
         .iter()
         .map(|(key, value)| format!("{key}={value}\n"))
         .collect();
-    put(&lines)
+    print_text(&lines)
 }

@@ -257,7 +257,7 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
     assert_eq!(db3[2], "down");
     a.signal("TERM");
     assert_eq!(a.end(PATIENCE).0, Some(0));
-    assert_eq!(said(&at_b, "forget db3").0, 0);
+    assert_eq!(printed(&at_b, "forget db3").0, 0);
     let mode = fs::metadata(&state).expect("the file").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
 

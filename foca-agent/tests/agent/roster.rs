@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::control::{Site, said};
+use crate::control::{Site, printed, said};
 use crate::process::{Agent, PATIENCE, directory, within};
 
 /// A handler that logs each event with the name of the agent and of the member, and its file.
@@ -94,7 +94,8 @@ fn forget_with_a_filter_spares_another_member_at_the_same_address() {
 
     assert_eq!(said(&at_lb, "forget role=web --state down").0, 11);
     assert_eq!(said(&at_lb, "forget rol!=db").0, 1);
-    assert_eq!(said(&at_lb, "forget role=web"), (0, String::new()));
+    let done = (0, String::new(), format!("forgot {addr} (web7)\n"));
+    assert_eq!(printed(&at_lb, "forget role=web"), done);
     // Events are delivered in order, so this one follows all that `forget` has sent.
     assert_eq!(said(&at_lb, "event done").0, 0);
     for agent in [&at_lb, &at_peer, &at_brief] {
