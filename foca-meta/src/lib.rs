@@ -7,42 +7,26 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod asked;
-mod compare;
+mod config;
 mod error;
-mod events;
 mod flush;
-mod follow;
-#[cfg(test)]
-mod golden;
-mod hashes;
-mod heard;
-mod letters;
+mod gossip;
 mod meta;
-mod mtu;
-mod own;
-mod page;
-mod publish;
-mod pulls;
-mod questions;
-mod receive;
-mod replay;
-mod settings;
+mod outbox;
+mod path_mtu;
+mod query;
 mod stats;
 mod store;
-mod sync_check;
-mod take;
-mod talk;
-mod tell;
+mod user_events;
 mod wire;
 
-pub use error::{AskError, EventError, FlushError, MetaError};
-pub use events::UserEvent;
-pub use heard::{PING_QUERY, UserQuestion};
-pub use meta::Meta;
-pub use settings::{
+pub use config::{
     ANSWER_BYTES_MAX, ASKED_MAX, EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_UNTOLD_MAX,
     FALLBACK_DATAGRAM_BYTES, MetaSettings, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX,
     QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX, VALUE_BYTES_MAX,
 };
+pub use error::{AskError, EventError, FlushError, MetaError};
+pub use meta::Meta;
+pub use query::incoming::{PING_QUERY, UserQuestion};
 pub use stats::MetaStats;
+pub use user_events::UserEvent;

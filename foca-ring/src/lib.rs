@@ -8,8 +8,8 @@ extern crate alloc;
 extern crate std;
 
 mod cost;
-mod place;
+mod node;
 mod ring;
 
-pub use place::Place;
+pub use node::Place;
 pub use ring::Ring;

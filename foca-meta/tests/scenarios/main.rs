@@ -1,11 +1,11 @@
 //! Members with metadata and events in virtual time.
 
-mod bounds;
-mod comparing;
-mod events;
-mod goals;
-mod lives;
-mod long_values;
-mod questions;
+mod anti_entropy;
+mod bandwidth;
+mod fragmentation;
+mod generations;
+mod gossip;
+mod limits;
+mod queries;
 mod support;
-mod telling;
+mod user_events;

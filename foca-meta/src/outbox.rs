@@ -2,7 +2,7 @@
 
 use alloc::collections::VecDeque;
 
-use crate::hashes::Name;
+use crate::store::key::Name;
 use foca_base::range_sums::Range;
 
 /// Lines that can wait. More are dropped, which is counted in `answers_limited`.

@@ -13,10 +13,10 @@ use core::time::Duration;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, State, Status};
 
 use crate::error::FlushError;
-use crate::hashes::{Name, is_event};
-use crate::letters::{Line, Peer};
 use crate::meta::Meta;
-use crate::wire::Version;
+use crate::outbox::{Line, Peer};
+use crate::store::key::{Name, is_event};
+use crate::wire::entry::Version;
 
 /// Requests are paced, so that the responses fit into the receive buffer.
 const DATAGRAMS_PER_BATCH: usize = 64;

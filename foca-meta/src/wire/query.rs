@@ -1,6 +1,6 @@
 //! The bytes of questions between members and of their answers. `docs/PROTOCOL.md` has the tables.
 
-use crate::settings::{ANSWER_BYTES_MAX, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX};
+use crate::config::{ANSWER_BYTES_MAX, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX};
 use foca_base::bytes::{Writer, take, take_u8, take_u32};
 
 /// First byte of a question.

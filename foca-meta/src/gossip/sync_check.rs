@@ -5,9 +5,9 @@
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::letters::{Line, Peer};
 use crate::meta::Meta;
-use crate::wire::Entry;
+use crate::outbox::{Line, Peer};
+use crate::wire::entry::Entry;
 use foca_base::range_sums::Range;
 
 impl<I: Identity> Meta<I> {

@@ -9,10 +9,10 @@ use core::time::Duration;
 use foca_core::{Identity, Instant};
 use siphasher::sip::SipHasher24;
 
+use crate::config::{ASKED_MAX, QUESTION_TIME_MAX};
 use crate::error::AskError;
-use crate::letters::Peer;
-use crate::settings::{ASKED_MAX, QUESTION_TIME_MAX};
-use crate::talk::Ask;
+use crate::outbox::Peer;
+use crate::wire::query::Ask;
 
 /// Questions that leave in one [`TURN`]. Others wait for a later one, so that all answers fit into the buffer of a socket.
 const QUESTIONS_PER_TURN: u32 = 64;

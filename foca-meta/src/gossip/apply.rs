@@ -4,11 +4,11 @@ use alloc::sync::Arc;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::events::{UserEvent, is_since};
-use crate::hashes::Name;
-use crate::letters::Peer;
 use crate::meta::Meta;
-use crate::wire::Part;
+use crate::outbox::Peer;
+use crate::store::key::Name;
+use crate::user_events::{UserEvent, is_since};
+use crate::wire::entry::Part;
 
 /// Items found by comparing that are told on while so many wait to be told. The others are found by comparing, too.
 const COMPARED_TOLD_MAX: usize = 64;

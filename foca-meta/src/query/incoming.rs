@@ -8,10 +8,10 @@ use core::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-use crate::letters::Peer;
-use crate::replay::ReplayFilter;
-use crate::settings::{QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX};
-use crate::talk::{Answer, Ask};
+use crate::config::{QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX};
+use crate::outbox::Peer;
+use crate::query::replay::ReplayFilter;
+use crate::wire::query::{Answer, Ask};
 
 /// How long a response stays cached after the timeout of its query.
 const LATE_MAX: Duration = Duration::from_secs(10);

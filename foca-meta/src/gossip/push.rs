@@ -6,10 +6,10 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
-use crate::hashes::Name;
-use crate::letters::{Line, Peer};
 use crate::meta::Meta;
+use crate::outbox::{Line, Peer};
 use crate::store::Item;
+use crate::store::key::Name;
 
 /// Members told in one round.
 const TOLD_PER_ROUND: usize = 3;

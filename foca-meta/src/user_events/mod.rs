@@ -1,13 +1,15 @@
 //! Events between members: which are known, in which order they were sent, and which are delivered here.
 
+mod publish;
+
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use core::time::Duration;
 
 use foca_core::Instant;
 
-use crate::hashes::Name;
-use crate::settings::EVENTS_MAX;
+use crate::config::EVENTS_MAX;
+use crate::store::key::Name;
 
 /// How far one datagram may move a clock. So a wrong clock does little harm.
 const JUMP_MAX: i64 = 1 << 20;

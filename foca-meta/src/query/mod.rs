@@ -1,18 +1,22 @@
 //! Members ask each other questions, and answer them.
 
+pub(crate) mod incoming;
+pub(crate) mod outgoing;
+mod replay;
+
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
+use crate::config::{ANSWER_BYTES_MAX, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX};
 use crate::error::AskError;
-use crate::heard::UserQuestion;
-use crate::letters::{Line, Peer};
 use crate::meta::Meta;
-use crate::page::fits;
-use crate::settings::{ANSWER_BYTES_MAX, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX};
-use crate::talk::{Answer, Ask};
+use crate::outbox::{Line, Peer};
+use crate::query::incoming::UserQuestion;
+use crate::wire::builder::fits;
+use crate::wire::query::{Answer, Ask};
 
 /// Questions between members.
 impl<I: Identity> Meta<I> {

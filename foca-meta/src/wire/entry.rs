@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use foca_core::{Codec, Identity};
 
-use crate::hashes::Name;
-use crate::settings::{EVENT_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::config::{EVENT_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::store::Item;
-use crate::talk::{ANSWER, Answer, Ask, QUESTION};
+use crate::store::key::Name;
+use crate::wire::query::{ANSWER, Answer, Ask, QUESTION};
 use foca_base::bytes::{Writer, take, take_u8, take_u32, take_u64, take_varint};
 use foca_base::range_sums::Range;
 

@@ -3,10 +3,10 @@
 use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Extension, Foca, Identity, Instant};
 
-use crate::hashes::is_event;
-use crate::letters::{Line, Peer};
 use crate::meta::Meta;
-use crate::wire::{Entry, Version, read};
+use crate::outbox::{Line, Peer};
+use crate::store::key::is_event;
+use crate::wire::entry::{Entry, Version, read};
 
 /// The highest version in our name that we outrank.
 const VERSION_HEARD_MAX: u32 = u32::MAX / 2;

@@ -6,10 +6,10 @@ use alloc::sync::Arc;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::events::{UserEvent, age_at};
-use crate::letters::{Line, Peer};
+use crate::config::EVENTS_UNTOLD_MAX;
 use crate::meta::Meta;
-use crate::settings::EVENTS_UNTOLD_MAX;
+use crate::outbox::{Line, Peer};
+use crate::user_events::{UserEvent, age_at};
 
 /// Only this many events at the end of the backlog are gossiped, so that it leaves room for new events. Anti-entropy
 /// spreads the rest.

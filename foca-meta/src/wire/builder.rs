@@ -5,16 +5,16 @@ use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::asked::Asked;
-use crate::events::age_at;
-use crate::hashes::{Name, is_event, position};
-use crate::heard::Heard;
-use crate::letters::Line;
+use crate::outbox::Line;
+use crate::query::incoming::Heard;
+use crate::query::outgoing::Asked;
 use crate::store::Store;
-use crate::talk::Answer;
-use crate::wire::{
+use crate::store::key::{Name, is_event, position};
+use crate::user_events::age_at;
+use crate::wire::entry::{
     FORMAT, Version, write_event, write_sums, write_value, write_version, write_want, write_whole,
 };
+use crate::wire::query::Answer;
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 

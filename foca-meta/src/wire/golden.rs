@@ -8,14 +8,14 @@ use foca_codec::PostcardCodec;
 use foca_core::Instant;
 use proptest::prelude::*;
 
-use crate::asked::Asked;
-use crate::hashes::{Hashes, is_event};
-use crate::heard::Heard;
-use crate::letters::Line;
-use crate::page::Page;
+use crate::outbox::Line;
+use crate::query::incoming::Heard;
+use crate::query::outgoing::Asked;
+use crate::store::key::{Hashes, is_event};
 use crate::store::{Item, Store};
-use crate::talk::{Answer, Ask};
-use crate::wire::{Entry, Part, Version, read};
+use crate::wire::builder::Page;
+use crate::wire::entry::{Entry, Part, Version, read};
+use crate::wire::query::{Answer, Ask};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 

@@ -1,5 +1,9 @@
 //! Everything that this node can show others: metadata of members, and events.
 
+pub(crate) mod key;
+pub(crate) mod local;
+mod visibility;
+
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -8,7 +12,7 @@ use core::ops::RangeInclusive;
 
 use foca_core::Instant;
 
-use crate::hashes::{Name, position};
+use crate::store::key::{Name, position};
 use foca_base::range_sums::Range;
 
 /// Sums are kept of this many equal parts of all positions.

@@ -8,10 +8,10 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::hashes::Name;
-use crate::letters::{Line, Peer, datagrams_from};
 use crate::meta::Meta;
-use crate::wire::Part;
+use crate::outbox::{Line, Peer, datagrams_from};
+use crate::store::key::Name;
+use crate::wire::entry::Part;
 
 /// Items that can be lacking at one time. More are found by a later comparison.
 const PULLS_MAX: usize = 16_384;

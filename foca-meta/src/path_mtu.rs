@@ -10,9 +10,9 @@ use core::time::Duration;
 use foca_base::range_sums::Range;
 use foca_core::{Identity, Instant};
 
-use crate::hashes::{Name, position};
-use crate::letters::{Letters, Line, Peer};
-use crate::settings::FALLBACK_DATAGRAM_BYTES;
+use crate::config::FALLBACK_DATAGRAM_BYTES;
+use crate::outbox::{Letters, Line, Peer};
+use crate::store::key::{Name, position};
 
 /// Large responses that are remembered. The loss of an older one goes unnoticed.
 const RESPONSES_MAX: usize = 256;

@@ -5,10 +5,10 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
-use crate::hashes::Name;
-use crate::letters::{Line, Peer};
 use crate::meta::Meta;
-use crate::wire::Entry;
+use crate::outbox::{Line, Peer};
+use crate::store::key::Name;
+use crate::wire::entry::Entry;
 use foca_base::range_sums::Range;
 
 /// Pause between two comparisons if the core does not compare views.

@@ -1,0 +1,11 @@
+//! Dissemination of metadata and events.
+//!
+//! A node announces new versions to a few random peers (`push`), which request the items that they
+//! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.
+
+mod anti_entropy;
+mod apply;
+pub(crate) mod pull;
+mod push;
+mod receive;
+mod sync_check;
