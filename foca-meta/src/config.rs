@@ -1,75 +1,87 @@
-//! Settings and bounds.
+//! Settings and fixed limits.
 
 use core::num::NonZeroU32;
 use core::time::Duration;
 
-/// Longest metadata of a member, in bytes.
+/// Maximum size of a member's metadata, in bytes.
 pub const VALUE_BYTES_MAX: usize = u16::MAX as usize;
 
-/// Longest event, in bytes. It must also fit into one datagram.
+/// Maximum size of a user event, in bytes. An event must also fit into one datagram.
 pub const EVENT_BYTES_MAX: usize = 1_024;
 
-/// Events that a member remembers, to pass them on and to recognise them. More replace the earliest.
+/// The number of recent events that a node keeps for relaying and deduplication. The oldest is
+/// evicted first.
 pub const EVENTS_MAX: usize = 512;
 
-/// Events of its own that a member can spread at one time.
-pub const EVENTS_UNTOLD_MAX: usize = 64;
+/// Maximum number of its own events that a node can be gossiping at once.
+pub const EVENTS_PENDING_MAX: usize = 64;
 
-/// Longest question, with its name, in bytes. It must also fit into one datagram.
-pub const QUESTION_BYTES_MAX: usize = 1_024;
+/// Maximum size of a query's name and payload together, in bytes. A query must also fit into one
+/// datagram.
+pub const QUERY_BYTES_MAX: usize = 1_024;
 
-/// Longest name of a question, in bytes.
-pub const QUESTION_NAME_BYTES_MAX: usize = 64;
+/// Maximum length of a query's name, in bytes.
+pub const QUERY_NAME_BYTES_MAX: usize = 64;
 
-/// Longest answer, in bytes. It must also fit into one datagram.
-pub const ANSWER_BYTES_MAX: usize = 1_024;
+/// Maximum size of a query response, in bytes. A response must also fit into one datagram.
+pub const RESPONSE_BYTES_MAX: usize = 1_024;
 
-/// Longest time that a member waits for an answer.
-pub const QUESTION_TIME_MAX: Duration = Duration::from_secs(600);
+/// Maximum timeout of a query.
+pub const QUERY_TIME_MAX: Duration = Duration::from_secs(600);
 
-/// Questions of its own that a member can have at one time.
-pub const ASKED_MAX: usize = 16_384;
+/// Maximum number of outgoing queries that a node can have outstanding.
+pub const OUTGOING_QUERIES_MAX: usize = 16_384;
 
-/// Questions of others that a member remembers, for as long as they wait for the answer and ten seconds more. Others are
-/// told to ask again, which is counted in `questions_refused`.
-pub const QUESTIONS_MAX: usize = 4_096;
+/// Maximum number of incoming queries that a node tracks, each until ten seconds after its timeout.
+///
+/// Senders of further queries are told to retry, which is counted in `questions_refused`.
+pub const INCOMING_QUERIES_MAX: usize = 4_096;
 
-/// Of these, questions of one other member that have no answer yet.
-pub const QUESTIONS_PER_MEMBER_MAX: usize = 32;
+/// Maximum number of incoming queries from one member that can be waiting for a response.
+pub const QUERIES_PER_MEMBER_MAX: usize = 32;
 
-/// Size of this layer's datagrams while the path to a peer drops larger ones, which is counted in `mtu_black_holes`.
+/// Datagram size of this layer while the path to a peer drops larger ones, which is counted in
+/// `mtu_black_holes`.
+///
 /// Events, queries and responses cannot be split and may still exceed it.
 pub const FALLBACK_DATAGRAM_BYTES: usize = 1_024;
 
-/// Settings of metadata and events. Members may have different ones.
+/// Settings for metadata, events and queries. They may differ between members.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct MetaSettings {
-    /// Bytes per second that each member may have to send because metadata changes. 32,768 by default.
+    /// Rate limit on the traffic that metadata changes cause at each member, in bytes per second.
+    /// Defaults to 32,768.
     ///
-    /// Members whose metadata changes more often wait, each for its turn. What they replace meanwhile is counted in
-    /// `changes_coalesced`. After a quiet time a change leaves at once.
+    /// Above this rate, members delay publishing their changes. Values that are replaced while they
+    /// wait are counted in `changes_coalesced`. After an idle period a change is published
+    /// immediately.
     pub spread_bytes_per_second: NonZeroU32,
-    /// Bytes per second in answer to members that lack something or have a question, 262,144 by default. Up to one
-    /// second's worth may be sent at once. What is not sent is counted in `answers_limited`, and asked for again.
-    pub answers_bytes_per_second: NonZeroU32,
-    /// Bytes of all metadata and events that a member keeps, 67,108,864 by default. Beyond that new metadata is refused,
-    /// which is counted in `values_refused`.
-    pub values_bytes_max: usize,
-    /// How long an event waits for others that were sent before it, so that all members receive events in the same
-    /// order. Zero by default: events are delivered when they arrive.
+    /// Rate limit on responses to pulls, anti-entropy and queries, in bytes per second. Defaults to
+    /// 262,144.
     ///
-    /// An event that arrives later than that is delivered out of order, which is counted in `events_late`.
+    /// Bursts of up to one second's worth are allowed. Dropped responses are counted in
+    /// `answers_limited`, and peers request them again.
+    #[doc(alias = "responses_bytes_per_second")]
+    pub answers_bytes_per_second: NonZeroU32,
+    /// Maximum total size of the stored metadata and events, in bytes. Defaults to 67,108,864.
+    ///
+    /// Beyond that, new metadata is rejected and counted in `values_refused`.
+    pub values_bytes_max: usize,
+    /// How long to hold back an event so that earlier ones can arrive, which gives all members the
+    /// same delivery order. Defaults to zero: events are delivered on arrival.
+    ///
+    /// An event that is delayed for longer is delivered out of order and counted in `events_late`.
     pub events_wait: Duration,
 }
 
 impl Default for MetaSettings {
     fn default() -> Self {
         const SPREAD: NonZeroU32 = NonZeroU32::new(32 * 1_024).unwrap();
-        const ANSWERS: NonZeroU32 = NonZeroU32::new(256 * 1_024).unwrap();
+        const RESPONSES: NonZeroU32 = NonZeroU32::new(256 * 1_024).unwrap();
         Self {
             spread_bytes_per_second: SPREAD,
-            answers_bytes_per_second: ANSWERS,
+            answers_bytes_per_second: RESPONSES,
             values_bytes_max: 64 << 20,
             events_wait: Duration::ZERO,
         }

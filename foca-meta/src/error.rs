@@ -1,68 +1,74 @@
-//! Why metadata, an event or a question was refused.
+//! Error types.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Why metadata was refused.
+/// An error from setting the local node's metadata.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum MetaError {
-    /// It is longer than [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX).
+    /// The value exceeds [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX).
     TooLong,
-    /// Its type cannot be encoded: see the documentation of `postcard`.
+    /// `postcard` cannot serialize the value's type.
     Encoding,
-    /// The node sends on `Wire::Foca2`, which has no room for metadata.
+    /// The node uses `Wire::Foca2`, which cannot carry metadata.
     NeedsNative,
-    /// The node does not run any more.
+    /// The node has stopped.
     Stopped,
 }
 
-/// Why an event was refused.
+/// An error from sending a user event.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum EventError {
-    /// It is longer than [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX), or does not fit into a datagram.
+    /// The event exceeds [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX) or does not fit into a
+    /// datagram.
     TooLong,
-    /// So many earlier events of this node are still being spread: [`EVENTS_UNTOLD_MAX`](crate::EVENTS_UNTOLD_MAX).
+    /// The node is still gossiping [`EVENTS_PENDING_MAX`](crate::EVENTS_PENDING_MAX) of its earlier
+    /// events.
     TooMany,
-    /// This node is leaving, has left, or was declared down for good.
+    /// The node is leaving, has left, or was permanently declared down.
     Stopped,
-    /// Its type cannot be encoded: see the documentation of `postcard`.
+    /// `postcard` cannot serialize the event's type.
     Encoding,
-    /// The node sends on `Wire::Foca2`, which has no room for events.
+    /// The node uses `Wire::Foca2`, which cannot carry events.
     NeedsNative,
 }
 
-/// Why a question has no answer.
+/// An error from sending a query or responding to one.
 #[derive(Clone, Eq, PartialEq)]
 #[non_exhaustive]
-pub enum AskError {
-    /// The question or the answer is longer than 1,024 bytes, the name is longer than 64, or a datagram is too short for
-    /// it.
+pub enum QueryError {
+    /// The query or response exceeds 1,024 bytes or does not fit into a datagram, or the name
+    /// exceeds 64 bytes.
     TooLong,
-    /// So many questions of this node wait for an answer: [`ASKED_MAX`](crate::ASKED_MAX).
+    /// The node already has [`OUTGOING_QUERIES_MAX`](crate::OUTGOING_QUERIES_MAX) queries
+    /// outstanding.
     TooMany,
-    /// The member is not active, or was declared down, left or restarted before it answered.
+    /// The peer is not active, or it failed, left or restarted before it responded.
     Down,
-    /// The program of that member takes no part in questions.
+    /// The peer does not support queries, because it uses no metadata, events or queries.
+    #[doc(alias = "Unsupported")]
     TakesNoPart,
-    /// No answer came in time. Perhaps the question was not even heard.
+    /// The query timed out. The peer may or may not have received it.
+    #[doc(alias = "Timeout")]
     NoAnswer,
-    /// Until the time was over, that member had too many other questions.
+    /// The query timed out while the peer was rejecting it because of too many other queries.
     Busy,
-    /// Nobody there answers questions of this name.
+    /// The peer has no handler for queries of this name.
+    #[doc(alias = "NoHandler")]
     Unanswered,
-    /// Who answers there has failed.
+    /// The remote handler failed.
     Failed {
-        /// The exit code of a program, or another number than 0.
+        /// The handler's nonzero status, such as a process exit code.
         code: u8,
-        /// What was said about it.
+        /// The handler's error output.
         text: Vec<u8>,
     },
-    /// This node has left, was declared down for good, or does not run any more.
+    /// The local node has left, has stopped, or was permanently declared down.
     Stopped,
-    /// The node sends on `Wire::Foca2`, which has no room for questions.
+    /// The node uses `Wire::Foca2`, which cannot carry queries.
     NeedsNative,
 }
 
@@ -71,8 +77,8 @@ impl fmt::Display for MetaError {
         f.write_str(match self {
             Self::TooLong => "metadata is limited to 65,535 bytes",
             Self::Encoding => "postcard cannot encode metadata of this type",
-            Self::NeedsNative => "metadata needs Wire::Native",
-            Self::Stopped => "this node does not run any more",
+            Self::NeedsNative => "metadata requires Wire::Native",
+            Self::Stopped => "node has stopped",
         })
     }
 }
@@ -80,61 +86,59 @@ impl fmt::Display for MetaError {
 impl fmt::Display for EventError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::TooLong => "an event is limited to 1,024 bytes, and has to fit a datagram",
-            Self::TooMany => {
-                "64 events of this node are still on their way: send the next one later"
-            }
-            Self::Stopped => "this node does not take part any more",
+            Self::TooLong => "an event is limited to 1,024 bytes and must fit into one datagram",
+            Self::TooMany => "too many pending events (limit 64); retry later",
+            Self::Stopped => "node has left the cluster or stopped",
             Self::Encoding => "postcard cannot encode events of this type",
-            Self::NeedsNative => "events need Wire::Native",
+            Self::NeedsNative => "events require Wire::Native",
         })
     }
 }
 
-impl fmt::Display for AskError {
+impl fmt::Display for QueryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::TooLong => "questions and answers are limited to 1,024 bytes, names to 64",
-            Self::TooMany => "16,384 questions of this node wait for an answer",
-            Self::Down => "that member is not active",
-            Self::TakesNoPart => "the program of that member takes no part in questions",
-            Self::NoAnswer => "no answer in time",
-            Self::Busy => "that member has too many other questions",
-            Self::Unanswered => "nobody there answers questions of this name",
+            Self::TooLong => "queries and responses are limited to 1,024 bytes, names to 64",
+            Self::TooMany => "too many outstanding queries (limit 16,384); retry later",
+            Self::Down => "member is not active",
+            Self::TakesNoPart => "member does not support queries",
+            Self::NoAnswer => "query timed out",
+            Self::Busy => "member is busy with other queries; retry later",
+            Self::Unanswered => "member has no handler for this query",
             Self::Failed { code, text } => {
                 let text = String::from_utf8_lossy(text);
                 // A peer chose the text, so control and bidirectional characters are escaped.
                 let text = text.trim_end().escape_debug();
-                return write!(f, "that member failed with code {code}: {text}");
+                return write!(f, "query handler failed with code {code}: {text}");
             }
-            Self::Stopped => "this node does not take part any more",
-            Self::NeedsNative => "questions need Wire::Native",
+            Self::Stopped => "node has left the cluster or stopped",
+            Self::NeedsNative => "queries require Wire::Native",
         })
     }
 }
 
-/// Prints the same text as `Display`, for programs that return the error from `main`.
+/// Matches `Display`, so that the error is readable when `main` returns it.
 impl fmt::Debug for MetaError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-/// Prints the same text as `Display`, for programs that return the error from `main`.
+/// Matches `Display`, so that the error is readable when `main` returns it.
 impl fmt::Debug for EventError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-/// Prints the same text as `Display`, for programs that return the error from `main`.
-impl fmt::Debug for AskError {
+/// Matches `Display`, so that the error is readable when `main` returns it.
+impl fmt::Debug for QueryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-/// Events or metadata of a leaving node that may not have reached every member.
+/// An error indicating that a leaving node's events or metadata may not have reached every member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct FlushError {
@@ -142,7 +146,8 @@ pub struct FlushError {
     pub events: usize,
     /// Whether the flush included this node's metadata.
     pub metadata: bool,
-    /// Active peers that did not acknowledge all of it. Zero if no peer was reachable.
+    /// The number of active peers that did not acknowledge everything. Zero if no peer was
+    /// reachable.
     pub peers: usize,
 }
 
@@ -163,5 +168,5 @@ impl fmt::Display for FlushError {
 
 impl core::error::Error for FlushError {}
 impl core::error::Error for MetaError {}
-impl core::error::Error for AskError {}
+impl core::error::Error for QueryError {}
 impl core::error::Error for EventError {}

@@ -1,12 +1,14 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 #![warn(clippy::std_instead_of_core, clippy::alloc_instead_of_core)]
 
 extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod compat;
 mod config;
 mod error;
 mod flush;
@@ -20,13 +22,14 @@ mod store;
 mod user_events;
 mod wire;
 
+pub use compat::*;
 pub use config::{
-    ANSWER_BYTES_MAX, ASKED_MAX, EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_UNTOLD_MAX,
-    FALLBACK_DATAGRAM_BYTES, MetaSettings, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX,
-    QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX, VALUE_BYTES_MAX,
+    EVENT_BYTES_MAX, EVENTS_MAX, EVENTS_PENDING_MAX, FALLBACK_DATAGRAM_BYTES, INCOMING_QUERIES_MAX,
+    MetaSettings, OUTGOING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_BYTES_MAX,
+    QUERY_NAME_BYTES_MAX, QUERY_TIME_MAX, RESPONSE_BYTES_MAX, VALUE_BYTES_MAX,
 };
-pub use error::{AskError, EventError, FlushError, MetaError};
+pub use error::{EventError, FlushError, MetaError, QueryError};
 pub use meta::Meta;
-pub use query::incoming::{PING_QUERY, UserQuestion};
+pub use query::incoming::{PING_QUERY, UserQuery};
 pub use stats::MetaStats;
 pub use user_events::UserEvent;

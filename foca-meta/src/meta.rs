@@ -1,84 +1,96 @@
-//! The interface of the layer, and its deadlines.
+//! The [`Meta`] state machine: its state, timers and transmit path.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
+use core::fmt;
 use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Event, Foca, Identity, Instant, Status};
 
-use crate::config::{EVENT_BYTES_MAX, EVENTS_UNTOLD_MAX, VALUE_BYTES_MAX};
+use crate::config::MetaSettings;
+use crate::config::{EVENT_BYTES_MAX, EVENTS_PENDING_MAX, VALUE_BYTES_MAX};
 use crate::error::{EventError, MetaError};
-use crate::flush::{Flush, OwnItems};
+use crate::flush::state::{Flush, LocalItems};
 use crate::gossip::pull::Pulls;
-use crate::outbox::{Letter, Letters, Line, Peer};
-use crate::path_mtu::PathMtu;
-use crate::query::incoming::Heard;
-use crate::query::outgoing::Asked;
+use crate::outbox::{Batch, Message, Outbox, Peer};
+use crate::path_mtu::{PathMtu, ResponseId};
+use crate::query::incoming::IncomingQueries;
+use crate::query::outgoing::OutgoingQueries;
+use crate::stats::MetaStats;
 use crate::store::Store;
-use crate::store::key::{Hashes, Name};
-use crate::store::local::Own;
-use crate::user_events::{Events, UserEvent};
-use crate::wire::builder::{Page, fits};
-use crate::{MetaSettings, MetaStats};
+use crate::store::key::{Hashes, Key};
+use crate::store::local::LocalValue;
+use crate::user_events::{EventLog, UserEvent};
+use crate::wire::builder::{DatagramBuilder, fits};
 use foca_base::random::Random;
 use foca_base::token_bucket::TokenBucket;
 
-/// Metadata, events and questions of a node, as a state machine beside [`Foca`].
+/// A sans-I/O state machine for metadata, user events and queries, driven alongside a [`Foca`].
 ///
-/// # How to drive it
+/// # Driving it
 ///
-/// The node needs [`Settings::extensions`](foca_core::Settings::extensions). Pass the same `foca` to every method.
+/// The node must enable [`Settings::extensions`](foca_core::Settings::extensions). Pass the same
+/// `foca` to every method.
 ///
-/// 1. After each [`Foca::handle_datagram`] that returned `Ok`, call [`handle_extension`](Self::handle_extension).
-/// 2. Show it each event of [`Foca::poll_event`], in their order, with [`handle_event`](Self::handle_event).
-/// 3. Call [`handle_timeout`](Self::handle_timeout) at the time that [`poll_timeout`](Self::poll_timeout) returns.
-/// 4. When [`Foca::poll_transmit`] returns `None`, call [`poll_transmit`](Self::poll_transmit) until it does, too.
-/// 5. After a suspension of the machine, call [`handle_suspension`](Self::handle_suspension).
-/// 6. [`poll_change`](Self::poll_change) and [`poll_user_event`](Self::poll_user_event) tell what is new, and so do
-///    [`poll_question`](Self::poll_question) and [`poll_answer`](Self::poll_answer).
-/// 7. Before [`Foca::leave`], call [`start_flush`](Self::start_flush), or recent events may be lost.
+/// 1. After each successful [`Foca::handle_datagram`], call
+///    [`handle_extension`](Self::handle_extension).
+/// 2. Pass each event from [`Foca::poll_event`], in order, to [`handle_event`](Self::handle_event).
+/// 3. Call [`handle_timeout`](Self::handle_timeout) at the time that
+///    [`poll_timeout`](Self::poll_timeout) returns.
+/// 4. When [`Foca::poll_transmit`] returns `None`, call [`poll_transmit`](Self::poll_transmit)
+///    until it does too.
+/// 5. When the machine resumes from suspension, call
+///    [`handle_suspension`](Self::handle_suspension).
+/// 6. Read the output from [`poll_change`](Self::poll_change),
+///    [`poll_user_event`](Self::poll_user_event), [`poll_query`](Self::poll_query) and
+///    [`poll_response`](Self::poll_response).
+/// 7. Before [`Foca::leave`], call [`start_flush`](Self::start_flush), or recent events may be
+///    lost.
 pub struct Meta<I: Identity> {
     pub(crate) settings: MetaSettings,
     pub(crate) started: Instant,
-    /// How long `now` stood still. The age of events counts that as well.
+    /// Total time that the machine was suspended, which `now` omits but event ages include.
     pub(crate) suspended: Duration,
     pub(crate) random: Random,
     pub(crate) hashes: Hashes,
-    /// Who we were last, and the name of our metadata.
-    pub(crate) me: (I, Name),
-    pub(crate) own: Own,
-    pub(crate) own_items: OwnItems,
+    /// The node's identity as of the last call.
+    pub(crate) local_id: I,
+    /// The key of this node's metadata.
+    pub(crate) local_key: Key,
+    pub(crate) local: LocalValue,
+    pub(crate) local_items: LocalItems,
     pub(crate) flush: Option<Flush<I>>,
     pub(crate) expects_peers: bool,
     pub(crate) store: Store<I>,
-    /// What is told in the next rounds.
-    pub(crate) news: VecDeque<Name>,
-    pub(crate) tell_at: Instant,
-    pub(crate) compare_at: Instant,
-    pub(crate) compare_interval_max: Duration,
-    /// When a peer last showed the same root digest.
+    /// Keys of the items to announce in the next gossip rounds.
+    pub(crate) gossip_queue: VecDeque<Key>,
+    pub(crate) gossip_at: Instant,
+    pub(crate) anti_entropy_at: Instant,
+    pub(crate) anti_entropy_interval_max: Duration,
+    /// When a peer last reported the same root digest as ours.
     pub(crate) last_in_sync: Option<Instant>,
-    /// Items found missing since the last comparison.
-    pub(crate) lacked: usize,
-    /// Comparisons since one that found much.
-    pub(crate) vain: u32,
-    /// How often nobody was found to talk to.
-    pub(crate) lonely: u32,
+    /// The number of items found missing since the last anti-entropy round.
+    pub(crate) missing_items: usize,
+    /// Anti-entropy rounds since the last one that found many items missing. It is the exponent of
+    /// the backoff between rounds.
+    pub(crate) idle_rounds: u32,
+    /// Consecutive anti-entropy attempts that found no peer supporting this layer.
+    pub(crate) peerless_attempts: u32,
     pub(crate) pulls: Pulls<I>,
-    /// How many bytes there were when metadata was refused last.
+    /// The store's size in bytes when a value was last rejected for lack of space.
     pub(crate) full_at: usize,
-    pub(crate) letters: Letters<I>,
+    pub(crate) outbox: Outbox<I>,
     pub(crate) mtu: PathMtu<I>,
-    pub(crate) answers: TokenBucket,
-    pub(crate) events: Events<I>,
-    pub(crate) asked: Asked<I>,
-    pub(crate) heard: Heard<I>,
+    pub(crate) response_limiter: TokenBucket,
+    pub(crate) events: EventLog<I>,
+    pub(crate) outgoing: OutgoingQueries<I>,
+    pub(crate) incoming: IncomingQueries<I>,
     pub(crate) changes: BTreeSet<I::Addr>,
     pub(crate) stats: MetaStats,
 }
 
 impl<I: Identity> Meta<I> {
-    /// The metadata of a node that has none yet. `seed` determines its random choices.
+    /// Creates the state machine, without local metadata. `seed` determines its random choices.
     pub fn new<C: Codec<I>, B: Broadcasts<I>>(
         settings: MetaSettings,
         seed: u64,
@@ -86,48 +98,50 @@ impl<I: Identity> Meta<I> {
         foca: &Foca<I, C, B>,
     ) -> Self {
         let hashes = Hashes::new(foca.config().reconciliation_key);
-        let me = foca.identity().clone();
-        let name = hashes.of_member::<I, C>(foca.codec(), me.addr());
+        let local_id = foca.identity().clone();
+        let local_key = hashes.member_key::<I, C>(foca.codec(), local_id.addr());
         let mut meta = Self {
             started: now,
             suspended: Duration::ZERO,
             random: Random::new(seed),
             hashes,
-            me: (me, name),
-            own: Own::new(),
-            own_items: OwnItems::new(),
+            local_id,
+            local_key,
+            local: LocalValue::new(),
+            local_items: LocalItems::new(),
             flush: None,
             expects_peers: false,
             store: Store::new(),
-            news: VecDeque::new(),
-            tell_at: Instant::MAX,
-            compare_at: Instant::MAX,
-            compare_interval_max: Duration::MAX,
+            gossip_queue: VecDeque::new(),
+            gossip_at: Instant::MAX,
+            anti_entropy_at: Instant::MAX,
+            anti_entropy_interval_max: Duration::MAX,
             last_in_sync: None,
-            lacked: 0,
-            vain: 0,
-            lonely: 0,
+            missing_items: 0,
+            idle_rounds: 0,
+            peerless_attempts: 0,
             pulls: Pulls::new(),
             full_at: usize::MAX,
-            letters: Letters::new(),
+            outbox: Outbox::new(),
             mtu: PathMtu::new(),
-            answers: TokenBucket::new(Some(settings.answers_bytes_per_second)),
-            events: Events::new(),
-            asked: Asked::new(seed, foca.identity().generation(), now),
-            heard: Heard::new(),
+            response_limiter: TokenBucket::new(Some(settings.answers_bytes_per_second)),
+            events: EventLog::new(),
+            outgoing: OutgoingQueries::new(seed, foca.identity().generation(), now),
+            incoming: IncomingQueries::new(),
             changes: BTreeSet::new(),
             stats: MetaStats::default(),
             settings,
         };
-        meta.look_again(now, foca);
+        meta.refresh_all_members(now, foca);
         meta
     }
 
-    /// Sets this node's metadata. All members learn the latest; earlier ones may be skipped.
+    /// Sets this node's metadata. All members learn the latest value, but may skip earlier ones.
     ///
     /// # Errors
     ///
-    /// [`MetaError::TooLong`]. Then nothing has changed.
+    /// Returns [`MetaError::TooLong`] and keeps the current value if `bytes` exceeds
+    /// [`VALUE_BYTES_MAX`].
     pub fn set<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -137,90 +151,91 @@ impl<I: Identity> Meta<I> {
         if bytes.len() > VALUE_BYTES_MAX {
             return Err(MetaError::TooLong);
         }
-        self.follow_identity(now, foca);
-        if self.own().is_some_and(|own| **own == *bytes) {
+        self.refresh_identity(now, foca);
+        if self.local().is_some_and(|local| **local == *bytes) {
             return Ok(());
         }
-        let replaced = self.own.draft.replace(bytes.into());
+        let replaced = self.local.draft.replace(bytes.into());
         self.stats.changes_coalesced += u64::from(replaced.is_some());
-        self.changes.insert(self.me.0.addr().clone());
-        self.publish_own(now, foca);
+        self.changes.insert(self.local_id.addr().clone());
+        self.publish_value(now, foca);
         Ok(())
     }
 
-    /// The metadata of an active member, or of this node. `None` if it has none, or if it has not arrived yet.
+    /// Returns the metadata of this node or of an active member, or `None` if it has none or the
+    /// value has not arrived yet.
     pub fn get<C: Codec<I>, B: Broadcasts<I>>(
         &self,
         addr: &I::Addr,
         foca: &Foca<I, C, B>,
     ) -> Option<&Arc<[u8]>> {
-        if addr == self.me.0.addr() {
-            return self.own();
+        if addr == self.local_id.addr() {
+            return self.local();
         }
-        let name = self.hashes.of_member::<I, C>(foca.codec(), addr);
-        self.store.get(name).map(|item| &item.bytes)
+        let key = self.hashes.member_key::<I, C>(foca.codec(), addr);
+        self.store.get(key).map(|item| &item.bytes)
     }
 
-    /// This node's metadata, whether or not it spreads already.
-    fn own(&self) -> Option<&Arc<[u8]>> {
-        let published = || self.store.any(self.me.1).map(|item| &item.bytes);
-        self.own.draft.as_ref().or_else(published)
+    /// Returns this node's latest metadata, published or not.
+    fn local(&self) -> Option<&Arc<[u8]>> {
+        let published = || self.store.any(self.local_key).map(|item| &item.bytes);
+        self.local.draft.as_ref().or_else(published)
     }
 
-    /// Sends an event to all members that are present, this node included.
+    /// Broadcasts an event to all current members, including this node.
     ///
     /// # Errors
     ///
-    /// See [`EventError`]. Then nothing is sent.
+    /// See [`EventError`]. Nothing is sent on error.
     pub fn send_event<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         bytes: &[u8],
         foca: &Foca<I, C, B>,
     ) -> Result<(), EventError> {
-        self.follow_identity(now, foca);
+        self.refresh_identity(now, foca);
         if matches!(foca.status(), Status::Left | Status::Defunct) || self.flush.is_some() {
             return Err(EventError::Stopped);
         }
-        if bytes.len() > EVENT_BYTES_MAX || !fits(bytes.len(), &[&self.me.0; 3], foca) {
+        if bytes.len() > EVENT_BYTES_MAX || !fits(bytes.len(), &[&self.local_id; 3], foca) {
             return Err(EventError::TooLong);
         }
-        let names = self.events.names().filter_map(|name| self.store.get(name));
-        let untold = names.filter(|item| item.tells > 0 && item.owner == self.me.0);
-        if untold.count() + self.events.drafts.len() >= EVENTS_UNTOLD_MAX {
+        let events = self.events.keys().filter_map(|key| self.store.get(key));
+        let pending = events.filter(|item| item.rounds_left > 0 && item.owner == self.local_id);
+        if pending.count() + self.events.drafts.len() >= EVENTS_PENDING_MAX {
             return Err(EventError::TooMany);
         }
         self.events.drafts.push_back(bytes.into());
         self.publish_events(now, foca);
         if !self.events.drafts.is_empty() {
             // The next anti-entropy round fetches the clock.
-            self.compare_soon(now);
+            self.expedite_anti_entropy(now);
         }
         Ok(())
     }
 
-    /// Takes note of an event of the core.
+    /// Handles a membership event from [`Foca::poll_event`].
     pub fn handle_event<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         event: &Event<I>,
         foca: &Foca<I, C, B>,
     ) {
-        self.follow_identity(now, foca);
+        self.refresh_identity(now, foca);
         match event {
             Event::MemberUp(id)
             | Event::MemberDown(id)
             | Event::MemberLeft(id)
             | Event::Renamed { to: id, .. } => {
-                self.asked.hasten(now, id.addr());
+                self.outgoing.wake(now, id.addr());
                 if let Some(flush) = &mut self.flush {
                     flush.release(now, id.addr());
                 }
-                self.follow(now, id.addr(), foca);
+                self.refresh_member(now, id.addr(), foca);
             }
             Event::Joined => {
-                self.lonely = 0;
-                self.compare_soon(now);
+                self.peerless_attempts = 0;
+                self.expedite_anti_entropy(now);
             }
             Event::MemberSuspect(_)
             | Event::MemberRefuted(_)
@@ -229,69 +244,70 @@ impl<I: Identity> Meta<I> {
             | Event::Renewed(_)
             | Event::Defunct
             | Event::Left => {}
-            // Or an event that this version does not know.
-            Event::Lost(_) | _ => self.look_again(now, foca),
+            // Events were lost or the variant is unknown, so any member may have changed.
+            Event::Lost(_) | _ => self.refresh_all_members(now, foca),
         }
     }
 
-    /// Takes note that the machine was suspended for this time, if `now` does not count it. Otherwise events would seem
-    /// younger than they are.
+    /// Records time that the machine spent suspended and that `now` does not count, so that event
+    /// ages stay correct.
     pub fn handle_suspension(&mut self, suspended: Duration) {
         self.suspended = self.suspended.saturating_add(suspended);
     }
 
-    /// Does what is due at `now`.
+    /// Processes the timers that have expired at `now`.
     pub fn handle_timeout<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        self.follow_identity(now, foca);
+        self.refresh_identity(now, foca);
         if matches!(foca.status(), Status::Left | Status::Defunct) {
             self.stop();
         }
-        self.publish_own(now, foca);
+        self.publish_value(now, foca);
         self.publish_events(now, foca);
         self.events.handle_timeout(now);
-        if self.tell_at <= now {
-            self.tell(now, foca);
+        if self.gossip_at <= now {
+            self.gossip(now, foca);
         }
-        if self.compare_at <= now {
-            self.compare(now, foca);
+        if self.anti_entropy_at <= now {
+            self.run_anti_entropy(now, foca);
         }
         if self.pulls.due() <= now && self.pulls.handle_timeout(now) {
-            self.vain = 0;
-            self.compare_soon(now);
+            self.idle_rounds = 0;
+            self.expedite_anti_entropy(now);
         }
         if self.flush.as_ref().is_some_and(|flush| flush.due <= now) {
             self.continue_flush(now, foca);
         }
         let probe_interval = foca.config().probe_rtt / 2;
         self.mtu
-            .handle_timeout(now, probe_interval, &mut self.letters);
-        self.ask_due(now, foca);
-        self.pull(now, foca);
+            .handle_timeout(now, probe_interval, &mut self.outbox);
+        self.send_due_queries(now, foca);
+        self.send_pulls(now, foca);
     }
 
-    /// When to call [`handle_timeout`](Self::handle_timeout) next.
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout) next.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let own = self.own.due(self.settings.spread_bytes_per_second);
+        let local = self.local.due(self.settings.spread_bytes_per_second);
         let next = [
-            self.tell_at,
-            self.compare_at,
+            self.gossip_at,
+            self.anti_entropy_at,
             self.pulls.due(),
             self.events.due(),
-            self.asked.due(),
+            self.outgoing.due(),
             self.mtu.due,
             self.flush.as_ref().map_or(Instant::MAX, |flush| flush.due),
-            own,
+            local,
         ];
         next.into_iter().min().filter(|next| *next != Instant::MAX)
     }
 
-    /// Writes the next datagram to `out`, which should have at least `datagram_bytes_max` bytes. Returns its receiver and
-    /// its length.
+    /// Writes the next datagram to `out`, and returns its destination and length.
+    ///
+    /// `out` should hold at least `datagram_bytes_max` bytes.
     #[must_use]
     pub fn poll_transmit<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
@@ -299,117 +315,130 @@ impl<I: Identity> Meta<I> {
         foca: &mut Foca<I, C, B>,
         out: &mut [u8],
     ) -> Option<(I::Addr, usize)> {
-        while let Some(mut letter) = self.letters.pop() {
-            let is_answer = letter.is_answer();
-            if is_answer && self.answers.available(now.as_micros()) == 0 {
-                self.stats.answers_limited += letter.lines.len() as u64;
+        while let Some(mut batch) = self.outbox.pop() {
+            let is_response = batch.is_response();
+            if is_response && self.response_limiter.available(now.as_micros()) == 0 {
+                self.stats.answers_limited += batch.messages.len() as u64;
                 continue;
             }
             let withheld = foca.stats().datagrams_withheld;
-            let Some(sent) = self.write_datagram(now, &mut letter, foca, out) else {
-                // If `bytes_per_second_max` is reached, what we have to say can wait. Anything else would never leave.
+            let Some((to, len)) = self.write_datagram(now, &mut batch, foca, out) else {
+                // A batch held back by `bytes_per_second_max` can be retried later. Any other
+                // failure is permanent.
                 let is_withheld = foca.stats().datagrams_withheld > withheld;
-                if is_withheld && !is_answer && foca.status() == Status::Joined {
-                    self.letters.put_back(letter);
+                if is_withheld && !is_response && foca.status() == Status::Joined {
+                    self.outbox.push_front(batch);
                     return None;
                 }
-                self.stats.answers_limited += letter.lines.len() as u64;
+                self.stats.answers_limited += batch.messages.len() as u64;
                 continue;
             };
-            if is_answer {
-                self.answers.charge(now.as_micros(), sent.1);
+            if is_response {
+                self.response_limiter.charge(now.as_micros(), len);
             }
-            if letter.to.is_limited() {
-                letter.to.room = letter.to.room.saturating_sub(sent.1);
+            if batch.to.is_unverified() {
+                batch.to.room = batch.to.room.saturating_sub(len);
             }
-            if !letter.lines.is_empty() {
-                self.letters.put_back(letter);
+            if !batch.messages.is_empty() {
+                self.outbox.push_front(batch);
             }
             self.stats.datagrams_sent += 1;
-            self.stats.bytes_sent += sent.1 as u64;
-            return Some(sent);
+            self.stats.bytes_sent += len as u64;
+            return Some((to, len));
         }
         None
     }
 
-    /// Writes as many lines of a letter as fit into one datagram, and removes them.
+    /// Encodes as many messages as fit into one datagram, and removes them from the batch.
     fn write_datagram<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
-        letter: &mut Letter<I>,
+        batch: &mut Batch<I>,
         foca: &mut Foca<I, C, B>,
         out: &mut [u8],
     ) -> Option<(I::Addr, usize)> {
-        let Peer { id, echo, room } = &letter.to;
+        let Peer { id, echo, room } = &batch.to;
         let room = out.len().min(*room).min(foca.config().datagram_bytes_max);
         let excess = self.mtu.excess(room);
-        let first = letter.lines.front().copied();
+        let first = batch.messages.front().copied();
         let sent = foca.send_extension(now, id, *echo, &mut out[..room], |codec, out| {
-            let page = Page {
+            let builder = DatagramBuilder {
                 now: now + self.suspended,
                 clock: self.events.clock(),
                 store: &self.store,
                 codec,
                 to: id.addr(),
-                asked: &self.asked,
-                heard: &self.heard,
+                outgoing: &self.outgoing,
+                incoming: &self.incoming,
             };
-            page.write_short(&mut letter.lines, out, excess)
+            builder.write_short(&mut batch.messages, out, excess)
         })?;
-        if let Some(Line::Send { name, offset, .. }) = first
-            && let Some(item) = self.store.get(name)
+        if let Some(Message::Send { key, offset, .. }) = first
+            && let Some(item) = self.store.get(key)
         {
             self.mtu
-                .on_response(sent.to, (item.digest, offset), sent.len);
-        } else if let Some(Line::Have(_) | Line::Show(_)) = first {
+                .on_response(sent.to, ResponseId::new(item.digest, offset), sent.len);
+        } else if let Some(Message::Have(_) | Message::Describe(_)) = first {
             self.mtu.on_listing_sent(sent.to, sent.len);
         }
         Some((sent.to.clone(), sent.len))
     }
 
-    /// A peer whose path was found to drop datagrams of `datagram_bytes_max`, at most one in ten minutes. Metadata still
-    /// arrives, but membership messages of that size do not, so warn the operator.
+    /// Returns a peer whose path was found to drop datagrams of `datagram_bytes_max`, at most once
+    /// in ten minutes.
+    ///
+    /// Metadata still arrives, but membership messages of that size do not, so warn the operator.
     #[must_use]
     pub fn poll_mtu_black_hole(&mut self) -> Option<I::Addr> {
         self.mtu.unreported.take()
     }
 
-    /// The address of a member whose metadata is another one now, or of this node. Ask [`get`](Self::get) for it.
+    /// Returns the address of a member whose metadata has changed, which may be this node. Read the
+    /// new value with [`get`](Self::get).
     #[must_use]
     pub fn poll_change(&mut self) -> Option<I::Addr> {
         self.changes.pop_first()
     }
 
-    /// The next event that a member sent, or `None`.
+    /// Returns the next user event to deliver to the application.
     #[must_use]
     pub fn poll_user_event(&mut self) -> Option<UserEvent<I>> {
         self.events.pop()
     }
 
-    /// Counters since the start.
+    /// Returns a snapshot of the counters.
     #[must_use]
     pub const fn stats(&self) -> MetaStats {
         let mut stats = self.stats;
         stats.pulls_repeated = self.pulls.repeated;
         stats.pulls_dropped = self.pulls.dropped;
-        stats.answers_limited += self.letters.dropped;
+        stats.answers_limited += self.outbox.dropped;
         stats.events_late = self.events.late;
         stats.events_missed += self.events.unread;
-        stats.questions_repeated = self.asked.repeated;
-        stats.questions_refused = self.heard.refused;
+        stats.questions_repeated = self.outgoing.repeated;
+        stats.questions_refused = self.incoming.rejected;
         stats.mtu_black_holes = self.mtu.black_holes;
-        stats.queries_stale = self.heard.stale;
-        stats.query_windows_evicted = self.heard.expired.evicted;
+        stats.queries_stale = self.incoming.stale;
+        stats.query_windows_evicted = self.incoming.expired.evicted;
         stats
     }
 
-    /// This node does not take part any more.
+    /// Cancels gossip, pulls and queries after the node has left or become defunct.
     fn stop(&mut self) {
-        self.tell_at = Instant::MAX;
-        self.compare_at = Instant::MAX;
+        self.gossip_at = Instant::MAX;
+        self.anti_entropy_at = Instant::MAX;
         self.pulls.clear();
-        self.letters.clear();
+        self.outbox.clear();
         self.mtu.reset();
-        self.asked.end_all();
+        self.outgoing.fail_all();
+    }
+}
+
+impl<I: Identity> fmt::Debug for Meta<I> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Meta")
+            .field("settings", &self.settings)
+            .field("stats", &self.stats())
+            .finish_non_exhaustive()
     }
 }

@@ -1,48 +1,53 @@
-//! What waits to be sent to single members. It becomes bytes when it leaves, so that the latest version is sent.
+//! The queue of outgoing messages.
+//!
+//! Messages refer to items by key and are encoded only when they are sent, so they carry the latest
+//! version.
 
 use alloc::collections::VecDeque;
 
-use crate::store::key::Name;
+use crate::store::key::Key;
 use foca_base::range_sums::Range;
 
-/// Lines that can wait. More are dropped, which is counted in `answers_limited`.
-const LINES_MAX: usize = 65_536;
+/// Maximum number of queued messages. Further ones are dropped and counted in `answers_limited`.
+const MESSAGES_MAX: usize = 65_536;
 
-/// One thing to say.
+/// An outgoing message that has not been encoded yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Line {
-    /// The sum of everything, to begin a comparison.
-    Sum,
-    /// A wrong sum of everything, so that the peer responds even if it has the same items.
+pub(crate) enum Message {
+    /// The digest of the whole store, which starts an anti-entropy round.
+    RootDigest,
+    /// A deliberately wrong root digest, so that the peer responds even if it has the same items.
     SyncCheck,
-    /// What there is in this range: sums of its parts, or the versions in it.
-    Show(Range),
-    /// A request to list what the peer holds at the position of this item. It always gets a response.
-    Check(Name),
-    /// The same in a datagram of its own, padded to the full size.
-    PaddedCheck(Name),
-    /// We have learnt this.
-    Tell(Name),
-    /// We have this.
-    Have(Name),
-    /// Please send this.
-    Want { name: Name, offset: usize },
-    /// So many more datagrams of this, from `offset` on.
+    /// The contents of a range: a list of item versions, or the digests of its subranges.
+    Describe(Range),
+    /// A request to list what the peer holds at the position of this item. It always gets a
+    /// response.
+    Check(Key),
+    /// A `Check` in a datagram of its own, padded to the full size to probe the path MTU.
+    PaddedCheck(Key),
+    /// Gossip that announces a recently learned version of an item.
+    Announce(Key),
+    /// The stored version of an item, sent during anti-entropy.
+    Have(Key),
+    /// A request for an item, starting at byte `offset`.
+    Want { key: Key, offset: usize },
+    /// The bytes of an item from `offset` on, in at most `datagrams` datagrams.
     Send {
-        name: Name,
+        key: Key,
         offset: usize,
         datagrams: u8,
     },
-    /// This question of ours, and how many milliseconds we still wait.
-    Question(u32, u32),
-    /// What has become of this question of theirs.
-    Answer(u32),
+    /// An outgoing query, with the milliseconds left until it times out.
+    Query { number: u32, millis: u32 },
+    /// The response to the peer's query with this number.
+    Response(u32),
 }
 
-/// Datagrams of a long item that are sent for one request, after the first.
+/// Datagrams sent per request for a fragmented item, after the first fragment.
 pub(crate) const DATAGRAMS_PER_WANT: u8 = 8;
 
-/// Datagrams that answer a request for an item from `offset` on. The first shows how long it is.
+/// Returns how many datagrams a request starting at `offset` may receive. The first request gets
+/// one, which reveals the item's length.
 pub(crate) const fn datagrams_from(offset: usize) -> u8 {
     match offset {
         0 => 1,
@@ -50,48 +55,49 @@ pub(crate) const fn datagrams_from(offset: usize) -> u8 {
     }
 }
 
-impl Line {
-    /// Sends an item, or a part of it.
-    pub(crate) const fn send(name: Name, offset: usize) -> Self {
+impl Message {
+    /// Creates the response to a request for an item from `offset` on.
+    pub(crate) const fn send(key: Key, offset: usize) -> Self {
         Self::Send {
-            name,
+            key,
             offset,
             datagrams: datagrams_from(offset),
         }
     }
 
-    /// Whether it is said because another member asked.
-    pub(crate) const fn is_answer(self) -> bool {
+    /// Returns whether the message responds to a peer's request, and is therefore rate limited.
+    pub(crate) const fn is_response(self) -> bool {
         matches!(
             self,
-            Self::Show(_) | Self::Have(_) | Self::Send { .. } | Self::Answer(_)
+            Self::Describe(_) | Self::Have(_) | Self::Send { .. } | Self::Response(_)
         )
     }
 
-    /// Whether early 0.1.0 members would reject the whole datagram for it.
-    const fn is_later(self) -> bool {
-        matches!(self, Self::Question(..) | Self::Answer(_))
+    /// Returns whether the message is a query or a query response. Early 0.1.0 builds reject any
+    /// datagram that contains one.
+    const fn is_query_traffic(self) -> bool {
+        matches!(self, Self::Query { .. } | Self::Response(_))
     }
 }
 
-/// A member to talk to.
+/// The destination of a message, with its anti-amplification state.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Peer<I> {
     pub(crate) id: I,
-    /// The nonce of its datagram that we answer, or 0.
+    /// The address validation token to echo from the peer's datagram, or 0.
     pub(crate) echo: u32,
-    /// The most bytes that it may get.
+    /// The number of bytes that may still be sent to the peer; `usize::MAX` for no limit.
     pub(crate) room: usize,
 }
 
 impl<I> Peer<I> {
-    /// Whether it has not proved its address.
-    pub(crate) const fn is_limited(&self) -> bool {
+    /// Returns whether the peer's address is unverified, which limits the bytes sent to it.
+    pub(crate) const fn is_unverified(&self) -> bool {
         self.room != usize::MAX
     }
 
-    /// A member that has not asked.
-    pub(crate) const fn unasked(id: I) -> Self {
+    /// Creates the destination of an unsolicited message, which has no token and no byte limit.
+    pub(crate) const fn unsolicited(id: I) -> Self {
         Self {
             id,
             echo: 0,
@@ -100,80 +106,85 @@ impl<I> Peer<I> {
     }
 }
 
-pub(crate) struct Letter<I> {
+pub(crate) struct Batch<I> {
     pub(crate) to: Peer<I>,
-    pub(crate) lines: VecDeque<Line>,
+    pub(crate) messages: VecDeque<Message>,
 }
 
-impl<I> Letter<I> {
-    pub(crate) fn is_answer(&self) -> bool {
-        self.lines.front().is_some_and(|line| line.is_answer())
+impl<I> Batch<I> {
+    pub(crate) fn is_response(&self) -> bool {
+        self.messages
+            .front()
+            .is_some_and(|message| message.is_response())
     }
 
-    /// Whether this line can be said in the same datagrams.
-    fn suits(&self, line: Line) -> bool {
-        let is_alike = |other: &Line| {
-            (other.is_answer(), other.is_later()) == (line.is_answer(), line.is_later())
+    /// Returns whether `message` may share datagrams with the messages in this batch.
+    fn accepts(&self, message: Message) -> bool {
+        let is_alike = |other: &Message| {
+            (other.is_response(), other.is_query_traffic())
+                == (message.is_response(), message.is_query_traffic())
         };
-        self.to.is_limited() || self.lines.front().is_some_and(is_alike)
+        self.to.is_unverified() || self.messages.front().is_some_and(is_alike)
     }
 }
 
-/// All letters that wait, in the order in which they leave.
-pub(crate) struct Letters<I> {
-    queue: VecDeque<Letter<I>>,
-    lines: usize,
-    /// Lines that did not fit.
+/// A FIFO queue of outgoing messages, batched by destination.
+pub(crate) struct Outbox<I> {
+    queue: VecDeque<Batch<I>>,
+    messages: usize,
+    /// The number of messages dropped because the queue was full.
     pub(crate) dropped: u64,
 }
 
-impl<I: Clone + PartialEq> Letters<I> {
+impl<I: Clone + PartialEq> Outbox<I> {
     pub(crate) const fn new() -> Self {
         Self {
             queue: VecDeque::new(),
-            lines: 0,
+            messages: 0,
             dropped: 0,
         }
     }
 
-    /// Adds a line to the last letter if that is for the same member, or begins another one. Answers have letters of
-    /// their own, because they are limited, unless the member may get few bytes in all.
-    pub(crate) fn push(&mut self, to: &Peer<I>, line: Line) {
-        if self.lines >= LINES_MAX {
+    /// Appends a message to the last batch if that has the same destination, or starts a new batch.
+    ///
+    /// Responses are batched separately because they are rate limited. An unverified peer gets a
+    /// single batch, so that one byte limit covers all its messages.
+    pub(crate) fn push(&mut self, to: &Peer<I>, message: Message) {
+        if self.messages >= MESSAGES_MAX {
             self.dropped += 1;
             return;
         }
-        self.lines += 1;
+        self.messages += 1;
         if let Some(last) = self.queue.back_mut()
             && last.to == *to
-            && last.suits(line)
+            && last.accepts(message)
         {
-            // If not everything can be said, answers come last.
-            let has_answer = last.lines.back().is_some_and(|it| it.is_answer());
-            return match has_answer && !line.is_answer() {
-                true => last.lines.push_front(line),
-                false => last.lines.push_back(line),
+            // Responses go last, so that they are dropped first when the byte limit is reached.
+            let has_response = last.messages.back().is_some_and(|last| last.is_response());
+            return match has_response && !message.is_response() {
+                true => last.messages.push_front(message),
+                false => last.messages.push_back(message),
             };
         }
-        self.queue.push_back(Letter {
+        self.queue.push_back(Batch {
             to: to.clone(),
-            lines: VecDeque::from([line]),
+            messages: VecDeque::from([message]),
         });
     }
 
-    pub(crate) fn pop(&mut self) -> Option<Letter<I>> {
-        let letter = self.queue.pop_front()?;
-        self.lines -= letter.lines.len();
+    pub(crate) fn pop(&mut self) -> Option<Batch<I>> {
+        let batch = self.queue.pop_front()?;
+        self.messages -= batch.messages.len();
         if self.queue.is_empty() {
             self.queue = VecDeque::new();
         }
-        Some(letter)
+        Some(batch)
     }
 
-    /// Puts back what did not fit into one datagram.
-    pub(crate) fn put_back(&mut self, letter: Letter<I>) {
-        self.lines += letter.lines.len();
-        self.queue.push_front(letter);
+    /// Returns the unsent rest of a batch to the front of the queue.
+    pub(crate) fn push_front(&mut self, batch: Batch<I>) {
+        self.messages += batch.messages.len();
+        self.queue.push_front(batch);
     }
 
     pub(crate) fn clear(&mut self) {

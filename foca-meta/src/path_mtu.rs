@@ -1,8 +1,8 @@
 //! Detection of a path that silently drops large datagrams (an MTU black hole).
 //!
-//! A request cannot name a size, so the responder adapts. When a peer repeats a request that we answered with a large
-//! datagram, we fall back to small ones and probe that peer with datagrams of both sizes. The probes tell a black hole
-//! from random loss, after which the fallback ends at once.
+//! A request cannot specify a size, so the responder adapts. When a peer repeats a request that got
+//! a large response, we fall back to small datagrams and probe that peer with both sizes. The
+//! probes distinguish a black hole from random loss, in which case the fallback ends immediately.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -11,26 +11,39 @@ use foca_base::range_sums::Range;
 use foca_core::{Identity, Instant};
 
 use crate::config::FALLBACK_DATAGRAM_BYTES;
-use crate::outbox::{Letters, Line, Peer};
-use crate::store::key::{Name, position};
+use crate::outbox::{Message, Outbox, Peer};
+use crate::store::key::{Key, position};
 
-/// Large responses that are remembered. The loss of an older one goes unnoticed.
+/// The number of large responses that are tracked. The loss of an older one goes unnoticed.
 const RESPONSES_MAX: usize = 256;
 
-/// Pairs of probes. It is a black hole if no large one is answered, and at least half of the small ones are.
+/// Pairs of MTU probes to send. A black hole is confirmed if no large probe gets a response and at
+/// least half of the small ones do.
 const PROBES: u8 = 12;
 
 /// How long the fallback lasts once a black hole is confirmed.
 const FALLBACK_TIME: Duration = Duration::from_secs(600);
 
-/// A probe is a [`Line::Check`], whose response names the position. These two tell the sizes apart.
-const SMALL_PROBE: Name = 0xFFFF_FFFC << 32;
-const LARGE_PROBE: Name = 0xFFFF_FFFE << 32;
+/// A probe is a [`Message::Check`], whose response includes the key's position. These two keys tell
+/// the probe sizes apart.
+const SMALL_PROBE: Key = 0xFFFF_FFFC << 32;
+const LARGE_PROBE: Key = 0xFFFF_FFFE << 32;
 
-/// The digest of an item, and an offset in it.
-pub(crate) type Piece = (u32, usize);
+/// The content of a response, used to recognize a repeated request for it.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) struct ResponseId {
+    digest: u32,
+    offset: usize,
+}
 
-/// Stands for the offset in a [`Piece`] that is the listing for a peer with this root digest.
+impl ResponseId {
+    pub(crate) const fn new(digest: u32, offset: usize) -> Self {
+        Self { digest, offset }
+    }
+}
+
+/// The offset that marks a [`ResponseId`] as an anti-entropy listing. Its digest is then the peer's
+/// root digest.
 const LISTING: usize = usize::MAX;
 
 enum State<I> {
@@ -45,13 +58,13 @@ enum State<I> {
 
 pub(crate) struct PathMtu<I: Identity> {
     state: State<I>,
-    /// When the next probes leave, or the fallback ends.
+    /// When to send the next probes or to end the fallback.
     pub(crate) due: Instant,
-    /// The receiver and the first piece of recent large responses.
-    responses: VecDeque<(I::Addr, Piece)>,
+    /// The destination and first content of recent large responses.
+    responses: VecDeque<(I::Addr, ResponseId)>,
     /// The peer that started the last anti-entropy round, and its root digest.
     last_round: Option<(I::Addr, u32)>,
-    /// A black hole that the application has not been told of.
+    /// A peer behind a black hole that has not been reported to the application yet.
     pub(crate) unreported: Option<I::Addr>,
     pub(crate) black_holes: u64,
 }
@@ -68,7 +81,8 @@ impl<I: Identity> PathMtu<I> {
         }
     }
 
-    /// By how many bytes a datagram that could have `room` bytes has to be shortened.
+    /// Returns how many bytes to cut from a datagram of `room` bytes to stay within the fallback
+    /// size.
     pub(crate) const fn excess(&self, room: usize) -> usize {
         match self.state {
             State::Normal => 0,
@@ -78,37 +92,38 @@ impl<I: Identity> PathMtu<I> {
         }
     }
 
-    pub(crate) fn on_response(&mut self, to: &I::Addr, piece: Piece, len: usize) {
+    pub(crate) fn on_response(&mut self, to: &I::Addr, response: ResponseId, len: usize) {
         if len <= FALLBACK_DATAGRAM_BYTES {
             return;
         }
         if self.responses.len() == RESPONSES_MAX {
             self.responses.pop_front();
         }
-        self.responses.push_back((to.clone(), piece));
+        self.responses.push_back((to.clone(), response));
     }
 
-    /// A peer starts an anti-entropy round. If its digest is unchanged, our last listing has taught it nothing.
+    /// Handles the start of a peer's anti-entropy round. An unchanged root digest suggests that our
+    /// last listing was lost.
     pub(crate) fn on_round(&mut self, now: Instant, from: &Peer<I>, root_digest: u32) {
-        self.on_request(now, from, (root_digest, LISTING));
+        self.on_request(now, from, ResponseId::new(root_digest, LISTING));
         self.last_round = Some((from.id.addr().clone(), root_digest));
     }
 
-    /// We have listed items that a peer lacks.
+    /// Records a listing of items sent to a peer, so that its loss can be detected.
     pub(crate) fn on_listing_sent(&mut self, to: &I::Addr, len: usize) {
         let is_large = len > FALLBACK_DATAGRAM_BYTES;
         if let Some((_, digest)) = self.last_round.take_if(|(peer, _)| is_large && peer == to) {
-            self.on_response(to, (digest, LISTING), len);
+            self.on_response(to, ResponseId::new(digest, LISTING), len);
         }
     }
 
-    pub(crate) fn on_request(&mut self, now: Instant, from: &Peer<I>, piece: Piece) {
+    pub(crate) fn on_request(&mut self, now: Instant, from: &Peer<I>, response: ResponseId) {
         // Probes would exceed the amplification limit of an unverified peer.
-        if !matches!(self.state, State::Normal) || from.is_limited() {
+        if !matches!(self.state, State::Normal) || from.is_unverified() {
             return;
         }
         let mut responses = self.responses.iter();
-        if responses.any(|(to, sent)| *sent == piece && to == from.id.addr()) {
+        if responses.any(|(to, sent)| *sent == response && to == from.id.addr()) {
             self.state = State::Probing {
                 peer: from.clone(),
                 sent: 0,
@@ -118,7 +133,7 @@ impl<I: Identity> PathMtu<I> {
         }
     }
 
-    /// A peer has listed a range, perhaps in response to a probe.
+    /// Handles a peer's listing of a range, which may be the response to an MTU probe.
     pub(crate) fn on_listing(&mut self, from: &I, range: Range) {
         let State::Probing {
             peer,
@@ -142,7 +157,7 @@ impl<I: Identity> PathMtu<I> {
         &mut self,
         now: Instant,
         interval: Duration,
-        letters: &mut Letters<I>,
+        outbox: &mut Outbox<I>,
     ) {
         if now < self.due {
             return;
@@ -150,8 +165,8 @@ impl<I: Identity> PathMtu<I> {
         match &mut self.state {
             State::Probing { peer, sent, .. } if *sent < PROBES => {
                 *sent += 1;
-                letters.push(peer, Line::Check(SMALL_PROBE));
-                letters.push(peer, Line::PaddedCheck(LARGE_PROBE));
+                outbox.push(peer, Message::Check(SMALL_PROBE));
+                outbox.push(peer, Message::PaddedCheck(LARGE_PROBE));
                 self.due = now + interval;
             }
             State::Probing {

@@ -1,49 +1,53 @@
 //! Counters.
 
 foca_core::counters! {
-    /// Counters since the start, which are never reset.
+    /// Counters for metadata, events and queries. They are never reset.
     #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
     #[non_exhaustive]
     pub struct MetaStats {
         /// Datagrams sent.
         pub datagrams_sent: u64,
-        /// Bytes of the datagrams sent, without headers of lower layers.
+        /// Bytes sent, excluding the headers of lower layers.
         pub bytes_sent: u64,
-        /// Datagrams that could not be read. Nothing in them was used.
+        /// Datagrams dropped because they could not be decoded.
         pub datagrams_malformed: u64,
-        /// Versions of metadata learnt from other members.
+        /// Metadata versions received from peers.
         pub values_learnt: u64,
-        /// Metadata refused because `values_bytes_max` was reached.
+        /// Metadata values rejected because `values_bytes_max` was reached.
         pub values_refused: u64,
-        /// Versions of this node's own metadata that were replaced before it was their turn to spread.
+        /// Local metadata values that were replaced while the rate limit delayed their publication.
         pub changes_coalesced: u64,
-        /// Comparisons started by this node.
+        /// Anti-entropy rounds started by this node.
         pub comparisons: u64,
-        /// Requests for metadata or events that were repeated because nothing came.
+        /// Requests for metadata or events that were retried after a timeout.
         pub pulls_repeated: u64,
-        /// Requests for metadata or events given up after the last attempt, or not sent because 16,384 others waited.
+        /// Requests for metadata or events abandoned after the last retry, or dropped because
+        /// 16,384 were already pending.
         pub pulls_dropped: u64,
-        /// Answers not sent because of `answers_bytes_per_second` or `bytes_per_second_max`, because 65,536 others waited,
-        /// or because the asking member has not proved its address.
+        /// Responses dropped because of `answers_bytes_per_second`, `bytes_per_second_max`, a full
+        /// queue of 65,536 messages, or an unverified requester.
         pub answers_limited: u64,
-        /// Events learnt, those of this node included.
+        /// User events received or sent by this node.
         pub events_learnt: u64,
-        /// Events that arrived when 512 later ones were known, or that 512 later ones replaced before the application took
-        /// them.
+        /// User events lost because 512 later ones had arrived before them, or before the
+        /// application read them.
         pub events_missed: u64,
-        /// Events delivered after later ones, because they took longer than `events_wait`.
+        /// User events delivered out of order because they were delayed for longer than
+        /// `events_wait`.
         pub events_late: u64,
-        /// Questions to other members that were sent again because no answer came.
+        /// Retransmissions of outgoing queries.
         pub questions_repeated: u64,
-        /// Questions of other members not heard because 4,096 were remembered, or because 32 of that member had no answer.
+        /// Incoming queries rejected because 4,096 were being tracked, or because 32 from the same
+        /// member were awaiting a response.
         pub questions_refused: u64,
-        /// Queries dropped as late duplicates, or because they were overtaken by too many later ones of their sender.
+        /// Queries dropped as late duplicates, or because they were overtaken by too many later
+        /// ones of their sender.
         pub queries_stale: u64,
-        /// Records of past queries evicted because more than 16,384 addresses, or more than 8 processes at one address,
-        /// sent queries.
+        /// Replay-protection records evicted because more than 16,384 addresses, or more than 8
+        /// processes at one address, sent queries.
         pub query_windows_evicted: u64,
-        /// Times that the path to a peer was found to drop full-size datagrams. Each limits metadata to datagrams of 1,024
-        /// bytes for ten minutes.
+        /// Times that the path to a peer was found to drop full-size datagrams. Each limits
+        /// metadata to datagrams of 1,024 bytes for ten minutes.
         pub mtu_black_holes: u64,
     }
 }

@@ -1,10 +1,12 @@
-//! Delivery of our own events and metadata before a graceful leave.
+//! Acknowledged delivery of local events and metadata before a graceful leave.
 //!
-//! Every peer has to acknowledge every recent item. A quorum would not do, because the peers in it may be leaving too and
-//! would then relay nothing.
+//! Every peer has to acknowledge every recent item. A quorum is not enough, because its members may
+//! be leaving too and would then relay nothing.
 //!
-//! The acknowledgement is ordinary anti-entropy, so released versions send it as well: [`Line::Check`] makes a peer list
-//! what it holds at the position of an item.
+//! Acknowledgements use ordinary anti-entropy messages, so peers of all versions send them:
+//! [`Message::Check`] makes a peer list what it holds at an item's position.
+
+pub(crate) mod state;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -13,62 +15,39 @@ use core::time::Duration;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, State, Status};
 
 use crate::error::FlushError;
+use crate::flush::state::Flush;
 use crate::meta::Meta;
-use crate::outbox::{Line, Peer};
-use crate::store::key::{Name, is_event};
+use crate::outbox::{Message, Peer};
+use crate::store::key::{Key, is_event};
 use crate::wire::entry::Version;
 
 /// Requests are paced, so that the responses fit into the receive buffer.
 const DATAGRAMS_PER_BATCH: usize = 64;
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A conservative estimate of the items that one datagram checks.
+/// A conservative estimate of how many items can be checked in one datagram.
 const ITEMS_PER_DATAGRAM: usize = 32;
 
 /// Retransmissions within one `probe_rtt`.
 const RETRIES_PER_RTT: u32 = 10;
 
-/// Probe periods after which an item that some peer holds is left to gossip and anti-entropy. Metadata settles sooner,
-/// because it is hidden after the leave anyway.
+/// Probe periods after which an item that some peer holds no longer needs flushing, because gossip
+/// and anti-entropy will spread it. The limit for metadata is lower, because peers hide it after
+/// the leave anyway.
 const EVENT_SETTLE_PERIODS: u32 = 30;
 const VALUE_SETTLE_PERIODS: u32 = 2;
 
-/// Our own items in the store, and when a peer was first seen to hold each.
-pub(crate) type OwnItems = BTreeMap<Name, Option<Instant>>;
-
-/// A flush in progress.
-pub(crate) struct Flush<I: Identity> {
-    deadline: Instant,
-    /// [`Instant::MAX`] once it has succeeded or timed out.
-    pub(crate) due: Instant,
-    /// The digests that each peer has acknowledged, by address and generation.
-    acks: BTreeMap<(I::Addr, u64), BTreeSet<u32>>,
-    /// Peers that lacked an item when this pass began, and still do.
-    waiting: BTreeSet<I::Addr>,
-    /// Peers that this pass has yet to contact.
-    queue: Vec<I>,
-}
-
-impl<I: Identity> Flush<I> {
-    /// A peer has acknowledged everything or has departed. After the last one there is no need to wait for the timer.
-    pub(crate) fn release(&mut self, now: Instant, addr: &I::Addr) {
-        if self.waiting.remove(addr) && self.waiting.is_empty() && self.due != Instant::MAX {
-            self.queue.clear();
-            self.due = now;
-        }
-    }
-}
-
 /// Flushing before a graceful leave.
 impl<I: Identity> Meta<I> {
-    /// Starts to deliver this node's recent events and metadata to every active member, until `deadline` at the latest.
+    /// Starts delivering this node's recent events and metadata to every active member, until
+    /// `deadline` at the latest.
     ///
-    /// Drive the node while [`is_flushing`](Self::is_flushing), then call [`finish_flush`](Self::finish_flush) and
-    /// [`Foca::leave`]. Until then new events are refused and new metadata is held back. A second call can only bring the
-    /// deadline forward.
+    /// Drive the node while [`is_flushing`](Self::is_flushing), then call
+    /// [`finish_flush`](Self::finish_flush) and [`Foca::leave`]. Until then new events are rejected
+    /// and new metadata is held back. A second call can only bring the deadline forward.
     ///
-    /// A node that knows no active member keeps its events until the deadline if it holds members down, or if
-    /// [`expect_peers`](Self::expect_peers) was called.
+    /// A node without active peers keeps trying to deliver its events until the deadline if it
+    /// considers some members down, or if [`expect_peers`](Self::expect_peers) was called.
     pub fn start_flush<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -82,13 +61,13 @@ impl<I: Identity> Meta<I> {
             }
             return;
         }
-        self.follow_identity(now, foca);
-        self.own.hasten();
-        self.publish_own(now, foca);
+        self.refresh_identity(now, foca);
+        self.local.reset_delay();
+        self.publish_value(now, foca);
         self.publish_events(now, foca);
         let period = foca.config().probe_period;
-        self.own_items.retain(|name, seen| {
-            let periods = match is_event(*name) {
+        self.local_items.retain(|key, seen| {
+            let periods = match is_event(*key) {
                 true => EVENT_SETTLE_PERIODS,
                 false => VALUE_SETTLE_PERIODS,
             };
@@ -104,12 +83,13 @@ impl<I: Identity> Meta<I> {
         self.continue_flush(now, foca);
     }
 
-    /// Declares that this node is meant to join a cluster, so a flush of events fails if it never meets a peer.
+    /// Declares that this node is meant to join a cluster, so a flush of events fails if it never
+    /// meets a peer.
     pub const fn expect_peers(&mut self) {
         self.expects_peers = true;
     }
 
-    /// Whether a flush has started and has neither succeeded nor timed out.
+    /// Returns whether a flush has started and has neither succeeded nor timed out.
     #[must_use]
     pub fn is_flushing(&self) -> bool {
         self.flush
@@ -117,11 +97,11 @@ impl<I: Identity> Meta<I> {
             .is_some_and(|flush| flush.due != Instant::MAX)
     }
 
-    /// Ends the flush, finished or not, and accepts events and metadata again.
+    /// Ends the flush, complete or not, and accepts events and metadata again.
     ///
     /// # Errors
     ///
-    /// If an event or the metadata may not have reached every member.
+    /// Fails if an event or the metadata may not have reached every member.
     pub fn finish_flush<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         foca: &Foca<I, C, B>,
@@ -129,15 +109,16 @@ impl<I: Identity> Meta<I> {
         if self.flush.is_none() {
             return Ok(());
         }
-        let (peers, is_stranded) = (self.lagging_peers(foca).len(), self.is_stranded(foca));
+        let peers = self.lagging_peers(foca).len();
+        let is_stranded = self.is_stranded(foca);
         self.flush = None;
-        self.own.is_frozen = false;
+        self.local.is_frozen = false;
         if peers == 0 && !is_stranded {
             return Ok(());
         }
         Err(FlushError {
             events: self.unflushed_events(),
-            metadata: self.own_items.contains_key(&self.me.1),
+            metadata: self.local_items.contains_key(&self.local_key),
             peers,
         })
     }
@@ -148,8 +129,8 @@ impl<I: Identity> Meta<I> {
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        // Otherwise a value that changes all the time would never be flushed.
-        self.own.is_frozen = true;
+        // Otherwise a constantly changing value would never finish flushing.
+        self.local.is_frozen = true;
         let starts_pass = self
             .flush
             .as_ref()
@@ -170,7 +151,7 @@ impl<I: Identity> Meta<I> {
             flush.waiting = lagging.iter().map(|id| id.addr().clone()).collect();
             flush.queue = lagging;
         }
-        let datagrams_per_peer = 1 + self.own_items.len() / ITEMS_PER_DATAGRAM;
+        let datagrams_per_peer = 1 + self.local_items.len() / ITEMS_PER_DATAGRAM;
         let batch = DATAGRAMS_PER_BATCH.div_ceil(datagrams_per_peer);
         let batch = flush
             .queue
@@ -185,7 +166,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Offers a peer the items that it has not acknowledged, and asks whether it has them.
+    /// Announces the items that a peer has not acknowledged, and requests an acknowledgement of
+    /// each.
     fn request_acks<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -197,21 +179,21 @@ impl<I: Identity> Meta<I> {
             Some(false) => return,
             None => return foca.greet(now, &id),
         }
-        let missing: Vec<Name> = self.unacknowledged(&id).collect();
-        let to = Peer::unasked(id);
-        for name in missing {
-            self.letters.push(&to, Line::Tell(name));
-            self.letters.push(&to, Line::Check(name));
+        let missing: Vec<Key> = self.unacknowledged(&id).collect();
+        let to = Peer::unsolicited(id);
+        for key in missing {
+            self.outbox.push(&to, Message::Announce(key));
+            self.outbox.push(&to, Message::Check(key));
         }
         self.request_clock(&to);
     }
 
-    /// A peer has shown that it holds this version of an item.
+    /// Records that a peer holds this version of an item, if the item is one of ours.
     pub(crate) fn note_holder(&mut self, now: Instant, from: &I, version: Version) {
-        let Some(seen) = self.own_items.get_mut(&version.name) else {
+        let Some(seen) = self.local_items.get_mut(&version.key) else {
             return;
         };
-        let item = self.store.any(version.name);
+        let item = self.store.any(version.key);
         if item.is_none_or(|item| item.digest != version.digest) {
             return;
         }
@@ -228,19 +210,19 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// A peer has shown that it holds everything that we hold.
+    /// Records that a peer holds all local items, because its root digest equals ours.
     pub(crate) fn note_equal_store(&mut self, now: Instant) {
-        for seen in self.own_items.values_mut() {
+        for seen in self.local_items.values_mut() {
             seen.get_or_insert(now);
         }
     }
 
-    fn unacknowledged(&self, id: &I) -> impl Iterator<Item = Name> {
+    fn unacknowledged(&self, id: &I) -> impl Iterator<Item = Key> {
         let peer = (id.addr().clone(), id.generation());
         let acks = self.flush.as_ref().and_then(|flush| flush.acks.get(&peer));
-        self.own_items.keys().copied().filter(move |name| {
+        self.local_items.keys().copied().filter(move |key| {
             self.store
-                .any(*name)
+                .any(*key)
                 .is_some_and(|item| acks.is_none_or(|acks| !acks.contains(&item.digest)))
         })
     }
@@ -254,11 +236,12 @@ impl<I: Identity> Meta<I> {
     }
 
     fn unflushed_events(&self) -> usize {
-        let published = self.own_items.keys().filter(|name| is_event(**name));
+        let published = self.local_items.keys().filter(|key| is_event(**key));
         published.count() + self.events.unpublished()
     }
 
-    /// Whether there are events and no peer to take them, although the cluster may have other members.
+    /// Returns whether there are events to flush but no active peer, although the cluster may have
+    /// other members.
     fn is_stranded<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
         if self.unflushed_events() == 0 || peers(foca).next().is_some() {
             return false;
@@ -267,7 +250,8 @@ impl<I: Identity> Meta<I> {
         never_joined || foca.all_members().any(|member| member.state == State::Down)
     }
 
-    /// Whether we joined so recently that events could miss members that we have not heard of yet.
+    /// Returns whether the member list may still be incomplete after a recent join, so that events
+    /// could miss some members.
     fn may_miss_peers<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
         self.unflushed_events() > 0
             && foca.status() == Status::Joined
@@ -276,7 +260,7 @@ impl<I: Identity> Meta<I> {
     }
 }
 
-/// Active members that support this layer or have not shown yet whether they do.
+/// Returns the active peers, except those known not to support this layer.
 fn peers<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
     foca: &Foca<I, C, B>,
 ) -> impl Iterator<Item = &I> {

@@ -1,4 +1,4 @@
-//! Random pairs of members compare what they have.
+//! Anti-entropy: periodic comparison of range digests with a random peer.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -6,80 +6,87 @@ use core::time::Duration;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::meta::Meta;
-use crate::outbox::{Line, Peer};
-use crate::store::key::Name;
+use crate::outbox::{Message, Peer};
+use crate::store::key::Key;
 use crate::wire::entry::Entry;
 use foca_base::range_sums::Range;
 
-/// Pause between two comparisons if the core does not compare views.
-const PAUSE_DEFAULT: Duration = Duration::from_secs(10);
+/// Interval between anti-entropy rounds if the core has its own anti-entropy disabled.
+const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 
-/// First pause between two attempts to find a member to talk to.
+/// Initial backoff while no peer is known to support this layer.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 
-/// A comparison has found much if it is more than this part of what there is.
-const LACKED_PARTS: usize = 16;
+/// A round that finds more than one in this many items missing resets the backoff between rounds.
+const MISSING_RATIO: usize = 16;
 
-/// Items that are looked at because of one datagram: as many as its sender can ask for at one time.
-const LOOKED_AT_MAX: usize = 16_384;
+/// Maximum number of items scanned for one datagram. It equals the capacity of the sender's pull
+/// queue.
+const SCANNED_MAX: usize = 16_384;
 
 impl<I: Identity> Meta<I> {
-    /// Runs anti-entropy at least this often on average, for metadata whose lost updates must be repaired quickly.
+    /// Limits the average interval between anti-entropy rounds, so that lost updates are repaired
+    /// sooner.
     pub fn limit_anti_entropy_interval(&mut self, interval: Duration) {
-        self.compare_interval_max = interval.max(RETRY_MIN);
+        self.anti_entropy_interval_max = interval.max(RETRY_MIN);
     }
 
-    /// There is probably something to find.
-    pub(crate) fn compare_soon(&mut self, now: Instant) {
-        self.compare_at = self.compare_at.min(now + RETRY_MIN);
+    /// Brings the next anti-entropy round forward, because the store is probably out of date.
+    pub(crate) fn expedite_anti_entropy(&mut self, now: Instant) {
+        self.anti_entropy_at = self.anti_entropy_at.min(now + RETRY_MIN);
     }
 
-    /// Shows a random member the sum of everything. What differs follows from the answers.
-    pub(crate) fn compare<C: Codec<I>, B: Broadcasts<I>>(
+    /// Sends the root digest to a random peer and schedules the next round.
+    pub(crate) fn run_anti_entropy<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        self.compare_at = Instant::MAX;
+        self.anti_entropy_at = Instant::MAX;
         if foca.status() != Status::Joined {
             return;
         }
-        self.store.forget_hidden(|id| {
+        self.store.prune_hidden(|id| {
             let member = foca.member(id.addr());
             member.is_some_and(|member| member.id == *id)
         });
-        let usual = foca.pace().reconciliation.unwrap_or(PAUSE_DEFAULT);
-        let usual = usual.min(self.compare_interval_max);
+        let interval = foca
+            .pace()
+            .reconciliation
+            .unwrap_or(INTERVAL_DEFAULT)
+            .min(self.anti_entropy_interval_max);
         let Some(id) = foca.draw_extended() else {
-            let pause = RETRY_MIN.saturating_mul(1 << self.lonely.min(20));
-            self.lonely += 1;
-            self.compare_at = now + self.random.around(pause.min(usual));
-            self.stop_telling_events(foca);
+            let delay = RETRY_MIN.saturating_mul(1 << self.peerless_attempts.min(20));
+            self.peerless_attempts += 1;
+            self.anti_entropy_at = now + self.random.around(delay.min(interval));
+            self.stop_gossiping_events(foca);
             return;
         };
-        self.lonely = 0;
-        self.tell_soon(now, foca);
+        self.peerless_attempts = 0;
+        self.schedule_gossip(now, foca);
         self.stats.comparisons += 1;
-        let peer = Peer::unasked(id);
-        self.letters.push(&peer, Line::Sum);
+        let peer = Peer::unsolicited(id);
+        self.outbox.push(&peer, Message::RootDigest);
         self.request_clock(&peer);
-        if core::mem::take(&mut self.lacked) * LACKED_PARTS > self.store.shown() {
-            self.vain = 0;
+        if core::mem::take(&mut self.missing_items) * MISSING_RATIO > self.store.visible() {
+            self.idle_rounds = 0;
         }
-        let soon = foca.config().probe_period / 4;
-        // We may lack the metadata of somebody. Or somebody has none.
-        let values = self.store.shown().saturating_sub(self.events.len());
+        let min_delay = foca.config().probe_period / 4;
+        // With fewer values than members, either some are missing or some members publish none.
+        // Retry early, with backoff.
+        let values = self.store.visible().saturating_sub(self.events.len());
         let is_incomplete = values <= foca.members().len();
-        let pause = match is_incomplete {
-            true => usual.min(soon.saturating_mul(1 << self.vain.min(20))),
-            false => usual,
+        let delay = match is_incomplete {
+            true => interval.min(min_delay.saturating_mul(1 << self.idle_rounds.min(20))),
+            false => interval,
         };
-        self.vain += 1;
-        self.compare_at = now + self.random.around(pause);
+        self.idle_rounds += 1;
+        self.anti_entropy_at = now + self.random.around(delay);
     }
 
-    /// Shows the sender what we have where its sums are not ours.
-    pub(crate) fn compare_sums(
+    /// Compares a peer's range digests with ours, and describes each range that differs to that
+    /// peer.
+    pub(crate) fn handle_digests(
         &mut self,
         now: Instant,
         from: &Peer<I>,
@@ -89,33 +96,35 @@ impl<I: Identity> Meta<I> {
         for (number, sum) in sums.iter().enumerate() {
             let part = range.part(number, sums.len());
             if self.store.sum(part) != *sum {
-                self.letters.push(from, Line::Show(part));
+                self.outbox.push(from, Message::Describe(part));
             } else if part == Range::ALL {
                 self.note_equal_store(now);
             }
         }
     }
 
-    /// Tells the sender what it lacks in the ranges of which it has named everything.
-    pub(crate) fn complete(&mut self, from: &Peer<I>, entries: &[Entry<'_, I>]) {
-        // In their order, to be found quickly.
-        let named = entries.iter().filter_map(|entry| {
-            let Entry::Have(version) = entry else {
-                return None;
-            };
-            Some(version.name)
-        });
-        let mut named: Vec<Name> = named.collect();
-        named.sort_unstable();
-        let mut left = LOOKED_AT_MAX;
+    /// Tells the peer about the items that are missing from the ranges that it listed in full.
+    pub(crate) fn report_unlisted(&mut self, from: &Peer<I>, entries: &[Entry<'_, I>]) {
+        // Sorted for binary search.
+        let mut listed: Vec<Key> = entries
+            .iter()
+            .filter_map(|entry| {
+                let Entry::Have(version) = entry else {
+                    return None;
+                };
+                Some(version.key)
+            })
+            .collect();
+        listed.sort_unstable();
+        let mut budget = SCANNED_MAX;
         for entry in entries {
             let Entry::Whole(range) = entry else {
                 continue;
             };
-            for (name, _) in self.store.list(*range).take(left) {
-                left -= 1;
-                if named.binary_search(&name).is_err() {
-                    self.letters.push(from, Line::Have(name));
+            for (key, _) in self.store.list(*range).take(budget) {
+                budget -= 1;
+                if listed.binary_search(&key).is_err() {
+                    self.outbox.push(from, Message::Have(key));
                 }
             }
         }

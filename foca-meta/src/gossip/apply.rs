@@ -1,4 +1,4 @@
-//! Metadata and events of other members arrive.
+//! Validation and storage of metadata and events received from peers.
 
 use alloc::sync::Arc;
 
@@ -6,71 +6,76 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::meta::Meta;
 use crate::outbox::Peer;
-use crate::store::key::Name;
-use crate::user_events::{UserEvent, is_since};
-use crate::wire::entry::Part;
+use crate::store::key::Key;
+use crate::user_events::{Age, Remembered, UserEvent, is_sent_since};
+use crate::wire::entry::Fragment;
 
-/// Items found by comparing that are told on while so many wait to be told. The others are found by comparing, too.
-const COMPARED_TOLD_MAX: usize = 64;
+/// Items learned through anti-entropy are gossiped only while the gossip queue is at most this
+/// long. Anti-entropy spreads the rest.
+const REPAIR_GOSSIP_QUEUE_MAX: usize = 64;
 
 impl<I: Identity> Meta<I> {
-    pub(crate) fn take_value<C: Codec<I>, B: Broadcasts<I>>(
+    pub(crate) fn apply_value<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         from: &Peer<I>,
-        part: Part<'_, I>,
+        fragment: Fragment<'_, I>,
         foca: &mut Foca<I, C, B>,
     ) {
-        let name = self
+        let key = self
             .hashes
-            .of_member::<I, C>(foca.codec(), part.owner.addr());
-        if name == self.me.1 {
-            // Only the versions that others have of it matter to us (META-8).
-            self.pulls.end(name);
+            .member_key::<I, C>(foca.codec(), fragment.owner.addr());
+        if key == self.local_key {
+            // We never adopt a peer's copy of our own metadata; only its version matters (META-8).
+            self.pulls.remove(key);
             return;
         }
-        let standing = standing(&part.owner, foca);
-        let known = self.store.any(name);
-        let known = known.filter(|item| item.owner.generation() >= part.owner.generation());
-        let is_late =
-            known.is_some_and(|item| item.owner != part.owner || item.version > part.version);
-        if standing == Standing::Gone || is_late {
-            self.pulls.end(name);
+        let owner_status = owner_status(&fragment.owner, foca);
+        let known = self
+            .store
+            .any(key)
+            .filter(|item| item.owner.generation() >= fragment.owner.generation());
+        let is_stale = known
+            .is_some_and(|item| item.owner != fragment.owner || item.version > fragment.version);
+        if owner_status == OwnerStatus::Departed || is_stale {
+            self.pulls.remove(key);
             return;
         }
-        if !self.has_room(name, part.total) {
-            self.pulls.end(name);
+        if !self.has_room(key, fragment.total) {
+            self.pulls.remove(key);
             self.stats.values_refused += 1;
             return;
         }
-        foca.note_extended(&part.owner);
-        let (owner, version) = (part.owner.clone(), part.version);
-        let Some(bytes) = self.pulls.assemble(name, from, part) else {
+        foca.note_extended(&fragment.owner);
+        let owner = fragment.owner.clone();
+        let version = fragment.version;
+        let Some(bytes) = self.pulls.assemble(key, from, fragment) else {
             return;
         };
-        let is_news = self.pulls.end(name).is_none_or(|pull| pull.is_news);
-        let mut item = self.item(name, owner.clone(), version, bytes, None);
-        let known = self.store.any(name).filter(|known| known.owner == owner);
-        if known.is_some_and(|it| (it.version, it.digest) >= (version, item.digest)) {
+        let is_gossip = self.pulls.remove(key).is_none_or(|pull| pull.is_gossip);
+        let mut item = self.item(key, owner.clone(), version, bytes, None);
+        let known = self.store.any(key).filter(|known| known.owner == owner);
+        if known.is_some_and(|known| (known.version, known.digest) >= (version, item.digest)) {
             return;
         }
         let is_change = known.is_some();
-        if !is_news && self.news.len() > COMPARED_TOLD_MAX {
-            item.tells = 0;
+        if !is_gossip && self.gossip_queue.len() > REPAIR_GOSSIP_QUEUE_MAX {
+            item.rounds_left = 0;
         }
         self.stats.values_learnt += 1;
         if is_change {
-            self.own.on_change(item.bytes.len());
+            self.local.on_change(item.bytes.len());
         }
-        self.store.insert(name, item);
-        if standing == Standing::Active {
+        self.store.insert(key, item);
+        if owner_status == OwnerStatus::Active {
             self.changes.insert(owner.addr().clone());
-            self.show(now, name, foca);
+            self.show_and_gossip(now, key, foca);
         }
     }
 
-    /// Remembers an event, delivers it if it was sent since this node started, and tells others.
-    pub(crate) fn take_event<C: Codec<I>, B: Broadcasts<I>>(
+    /// Stores a received event and queues it for gossip. Delivers it to the application unless it
+    /// predates this node's start.
+    pub(crate) fn apply_event<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         from: I,
@@ -79,86 +84,88 @@ impl<I: Identity> Meta<I> {
         bytes: Arc<[u8]>,
         foca: &Foca<I, C, B>,
     ) {
-        let name = self.hashes.of_event(foca.codec(), &from, time, &bytes);
-        self.pulls.end(name);
-        if !self.events.is_credible(time) || self.store.any(name).is_some() {
+        let key = self.hashes.event_key(foca.codec(), &from, time, &bytes);
+        self.pulls.remove(key);
+        if !self.events.is_plausible(time) || self.store.any(key).is_some() {
             return;
         }
-        if !self.remember_event(time, name) {
+        if !self.remember_event(time, key) {
             self.stats.events_missed += 1;
             return;
         }
         self.stats.events_learnt += 1;
         let since = now + self.suspended;
-        if is_since(age, self.started, since) {
+        if is_sent_since(age, self.started, since) {
             let event = UserEvent {
                 from: from.clone(),
                 time,
                 bytes: Arc::clone(&bytes),
             };
-            self.deliver_event(now, name, event);
+            self.deliver_event(now, key, event);
         }
-        let mut item = self.item(name, from, time, bytes, Some((age, since)));
+        let mut item = self.item(key, from, time, bytes, Some(Age::new(age, since)));
         if self.is_alone(foca) {
-            item.tells = 0;
+            item.rounds_left = 0;
         }
-        self.store.insert(name, item);
-        self.show(now, name, foca);
+        self.store.insert(key, item);
+        self.show_and_gossip(now, key, foca);
     }
 
-    /// Adds an event to the latest ones and evicts the oldest. Returns `false` if it is too old itself.
-    pub(crate) fn remember_event(&mut self, time: u32, name: Name) -> bool {
-        let (is_new, evicted) = self.events.remember(time, name);
+    /// Records an event for deduplication, and removes the one that it evicts from the store.
+    /// Returns `false` if the event is too old.
+    pub(crate) fn remember_event(&mut self, time: u32, key: Key) -> bool {
+        let Remembered { is_new, evicted } = self.events.remember(time, key);
         if let Some(evicted) = evicted {
             self.store.remove(evicted);
-            self.own_items.remove(&evicted);
+            self.local_items.remove(&evicted);
         }
         is_new
     }
 
     /// Queues an event for the application.
-    pub(crate) fn deliver_event(&mut self, now: Instant, name: Name, event: UserEvent<I>) {
+    pub(crate) fn deliver_event(&mut self, now: Instant, key: Key, event: UserEvent<I>) {
         let due = now + self.settings.events_wait;
-        self.events.arrive(name, due, event);
+        self.events.enqueue(key, due, event);
         self.events.handle_timeout(now);
     }
 
-    /// Whether an item can have so many bytes. Metadata of members that are gone makes room.
-    fn has_room(&mut self, name: Name, len: usize) -> bool {
-        let most = self.settings.values_bytes_max;
-        if self.store.bytes_with(name, len) > most {
-            self.store.forget_hidden(|_| false);
+    /// Returns whether a value of `len` bytes fits into the store, evicting hidden metadata if
+    /// necessary.
+    fn has_room(&mut self, key: Key, len: usize) -> bool {
+        let limit = self.settings.values_bytes_max;
+        if self.store.bytes_with(key, len) > limit {
+            self.store.prune_hidden(|_| false);
         }
-        let has_room = self.store.bytes_with(name, len) <= most;
+        let has_room = self.store.bytes_with(key, len) <= limit;
         if !has_room {
             self.full_at = self.store.bytes();
         }
         has_room
     }
 
-    /// Whether new metadata was refused, and nothing has made room since.
+    /// Returns whether a value was rejected for lack of space and none has been freed since.
     pub(crate) fn is_full(&self) -> bool {
         self.store.bytes() >= self.full_at && !self.store.has_hidden()
     }
 }
 
-/// What the owner of metadata is to us.
+/// The membership status of the owner of received metadata.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Standing {
+enum OwnerStatus {
     Active,
-    /// Metadata is often faster than the news that its member has joined.
+    /// Not known as a member yet. Metadata often arrives before the owner's join does.
     Unknown,
-    /// It is down, has left, or has been replaced.
-    Gone,
+    /// Failed, left, or replaced by a later generation.
+    Departed,
 }
 
-fn standing<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+fn owner_status<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
     owner: &I,
     foca: &Foca<I, C, B>,
-) -> Standing {
+) -> OwnerStatus {
     match foca.member(owner.addr()) {
-        Some(member) if member.id == *owner && member.state.is_active() => Standing::Active,
-        Some(member) if member.id.generation() >= owner.generation() => Standing::Gone,
-        _ => Standing::Unknown,
+        Some(member) if member.id == *owner && member.state.is_active() => OwnerStatus::Active,
+        Some(member) if member.id.generation() >= owner.generation() => OwnerStatus::Departed,
+        _ => OwnerStatus::Unknown,
     }
 }

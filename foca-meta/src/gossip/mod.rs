@@ -8,4 +8,5 @@ mod apply;
 pub(crate) mod pull;
 mod push;
 mod receive;
+mod request;
 mod sync_check;

@@ -1,4 +1,4 @@
-//! Items that this node lacks, and the members that it asks for them.
+//! The queue of missing items: request scheduling, retries and reassembly of fragments.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
@@ -6,83 +6,83 @@ use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
+use foca_core::Instant;
 
-use crate::meta::Meta;
-use crate::outbox::{Line, Peer, datagrams_from};
-use crate::store::key::Name;
-use crate::wire::entry::Part;
+use crate::outbox::{Peer, datagrams_from};
+use crate::store::key::Key;
+use crate::wire::entry::Fragment;
 
-/// Items that can be lacking at one time. More are found by a later comparison.
+/// Maximum number of missing items that are tracked. A later anti-entropy round finds the rest.
 const PULLS_MAX: usize = 16_384;
 
-/// Datagrams that may come in answer to all open requests: as many as a socket buffer of usual size holds.
+/// Maximum number of response datagrams in flight, chosen to fit a typical socket receive buffer.
 const EXPECTED_MAX: usize = 64;
 
-/// While fewer items than this have begun, a first part counts although it comes after its time, as over slow links.
-const LATE_MAX: usize = EXPECTED_MAX / 2;
+/// A first fragment that arrives after its request timed out, as on slow links, is accepted only
+/// while fewer items than this are being reassembled.
+const LATE_PARTIALS_MAX: usize = EXPECTED_MAX / 2;
 
-/// Missing items that are asked for one by one. Where many members start together, hardly anybody has what they lack, and
-/// comparing takes fewer datagrams.
-const MISSED_MAX: usize = 2;
+/// An unannounced item is requested only while fewer pulls than this are pending. When many members
+/// start together, few peers have the missing items, and anti-entropy takes fewer datagrams.
+const UNANNOUNCED_MAX: usize = 2;
 
-/// How often an item is asked for.
+/// Maximum number of consecutive requests for an item without progress.
 const ATTEMPTS_MAX: u8 = 8;
 
-/// Where a pull stands.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Stage {
-    /// Its turn comes at `due`, if the item has not arrived by then.
-    Later,
-    /// It is in the queue.
-    Waiting,
-    /// The answer should come before `due`.
-    Asked,
+    /// The pull is queued at `due`, unless the item has arrived by then.
+    Delayed,
+    /// The pull is waiting in the request queue.
+    Queued,
+    /// A request was sent, and times out at `due`.
+    InFlight,
 }
 
-/// An item that we lack.
+/// The state of fetching one missing item.
 pub(crate) struct Pull<I> {
     stage: Stage,
     due: Instant,
-    /// Since something arrived last.
+    /// Requests sent since the last fragment arrived.
     attempts: u8,
-    /// Who has it. `None`: perhaps any member.
+    /// A peer that has the item, or `None` to try a random one.
     from: Option<Peer<I>>,
-    /// Whether it was told as news.
-    pub(crate) is_news: bool,
-    /// The beginning of it, if it takes more than one datagram.
-    begun: Option<Begun<I>>,
-    /// Datagrams that may come in answer to the open request. What has begun can be replaced before they come.
+    /// Whether the item was announced by gossip rather than found by anti-entropy.
+    pub(crate) is_gossip: bool,
+    /// The fragments received so far, if the item spans several datagrams.
+    partial: Option<Partial<I>>,
+    /// Response datagrams expected for the request in flight. Kept outside `partial`, which may be
+    /// replaced before they arrive.
     expected: usize,
 }
 
-/// The beginning of a long item.
-struct Begun<I> {
+/// A partly received value.
+struct Partial<I> {
     owner: I,
     version: u32,
     total: usize,
     bytes: Vec<u8>,
-    /// How much there was when we asked last.
-    asked_from: usize,
+    /// The offset of the latest request.
+    requested_offset: usize,
 }
 
-/// Asks for an item.
+/// A request for a missing item, ready to be sent.
 pub(crate) struct Request<I> {
-    name: Name,
-    /// The first byte that is lacking.
-    offset: usize,
-    /// `None`: any member.
-    to: Option<Peer<I>>,
+    pub(super) key: Key,
+    /// The offset of the first missing byte.
+    pub(super) offset: usize,
+    /// The peer to send the request to, or `None` for a random one.
+    pub(super) to: Option<Peer<I>>,
 }
 
 pub(crate) struct Pulls<I> {
-    all: BTreeMap<Name, Pull<I>>,
-    waiting: VecDeque<Name>,
-    /// Datagrams that may come in answer to all open requests.
+    all: BTreeMap<Key, Pull<I>>,
+    queue: VecDeque<Key>,
+    /// Response datagrams expected for all requests in flight.
     expected: usize,
-    /// Items of which only a part is here.
-    begun: usize,
-    /// Not later than the first `due`.
+    /// The number of items being reassembled.
+    partial: usize,
+    /// A lower bound on the earliest `due` of all pulls.
     next: Instant,
     pub(crate) repeated: u64,
     pub(crate) dropped: u64,
@@ -92,9 +92,9 @@ impl<I: Clone + PartialEq> Pulls<I> {
     pub(crate) const fn new() -> Self {
         Self {
             all: BTreeMap::new(),
-            waiting: VecDeque::new(),
+            queue: VecDeque::new(),
             expected: 0,
-            begun: 0,
+            partial: 0,
             next: Instant::MAX,
             repeated: 0,
             dropped: 0,
@@ -105,96 +105,99 @@ impl<I: Clone + PartialEq> Pulls<I> {
         self.next
     }
 
-    /// A member has an item that we lack.
-    pub(crate) fn hear(&mut self, name: Name, from: &Peer<I>, is_news: bool) {
-        let Some(pull) = self.all.get_mut(&name) else {
-            self.add(name, Some(from.clone()), Instant::MAX, is_news);
-            return self.wait(name);
+    /// Queues a pull for a missing item that the peer `from` has.
+    pub(crate) fn add_announced(&mut self, key: Key, from: &Peer<I>, is_gossip: bool) {
+        let Some(pull) = self.all.get_mut(&key) else {
+            self.add(key, Some(from.clone()), Instant::MAX, is_gossip);
+            return self.enqueue(key);
         };
         if pull.from.is_none() {
             pull.from = Some(from.clone());
-            // Better than asking any member, which may not even know us.
-            if pull.stage != Stage::Waiting {
-                pull.is_news = is_news;
-                self.wait(name);
+            // Prefer this peer to a random one, which may not even know us.
+            if pull.stage != Stage::Queued {
+                pull.is_gossip = is_gossip;
+                self.enqueue(key);
             }
         }
     }
 
-    /// Nobody has told us of an item that there should be. We ask somebody at `due`. Returns `false` if so many are
-    /// missing that comparing is cheaper.
-    pub(crate) fn miss(&mut self, name: Name, due: Instant) -> bool {
-        if self.all.contains_key(&name) {
+    /// Schedules a pull from a random peer at `due`, for an item that should exist but was never
+    /// announced. Returns `false` if so many are missing that anti-entropy is cheaper.
+    pub(crate) fn add_unannounced(&mut self, key: Key, due: Instant) -> bool {
+        if self.all.contains_key(&key) {
             return true;
         }
-        if self.all.len() >= MISSED_MAX {
+        if self.all.len() >= UNANNOUNCED_MAX {
             return false;
         }
-        self.add(name, None, due, true);
+        self.add(key, None, due, true);
         true
     }
 
-    fn add(&mut self, name: Name, from: Option<Peer<I>>, due: Instant, is_news: bool) {
+    fn add(&mut self, key: Key, from: Option<Peer<I>>, due: Instant, is_gossip: bool) {
         if self.all.len() >= PULLS_MAX {
             self.dropped += 1;
             return;
         }
         let pull = Pull {
-            stage: Stage::Later,
+            stage: Stage::Delayed,
             due,
             attempts: 0,
             from,
-            is_news,
-            begun: None,
+            is_gossip,
+            partial: None,
             expected: 0,
         };
-        self.all.insert(name, pull);
+        self.all.insert(key, pull);
         self.next = self.next.min(due);
     }
 
-    /// Puts an item into the queue.
-    fn wait(&mut self, name: Name) {
-        let pull = self.all.get_mut(&name);
-        let Some(pull) = pull.filter(|pull| pull.stage != Stage::Waiting) else {
+    /// Adds a pull to the request queue.
+    fn enqueue(&mut self, key: Key) {
+        let pull = self.all.get_mut(&key);
+        let Some(pull) = pull.filter(|pull| pull.stage != Stage::Queued) else {
             return;
         };
-        pull.stage = Stage::Waiting;
+        pull.stage = Stage::Queued;
         self.expected -= take(&mut pull.expected);
-        // What has begun comes first, so that few items are begun at one time.
-        match pull.begun {
-            Some(_) => self.waiting.push_front(name),
-            None => self.waiting.push_back(name),
+        // Partly received items go first, so that few are being reassembled at once.
+        match pull.partial {
+            Some(_) => self.queue.push_front(key),
+            None => self.queue.push_back(key),
         }
-        // Items that arrived while they waited are still there.
-        if self.waiting.len() > 2 * PULLS_MAX {
-            let (all, mut kept) = (&self.all, BTreeSet::new());
-            let is_waiting = |pull: &Pull<I>| pull.stage == Stage::Waiting;
-            self.waiting
-                .retain(|name| all.get(name).is_some_and(is_waiting) && kept.insert(*name));
+        // Purge the stale keys of items that arrived while they were queued.
+        if self.queue.len() > 2 * PULLS_MAX {
+            let all = &self.all;
+            let mut kept = BTreeSet::new();
+            let is_queued = |pull: &Pull<I>| pull.stage == Stage::Queued;
+            self.queue
+                .retain(|key| all.get(key).is_some_and(is_queued) && kept.insert(*key));
         }
     }
 
-    /// The next request, if not too many are open. Its answer should come within `answer`.
-    pub(crate) fn ask(&mut self, now: Instant, answer: Duration) -> Option<Request<I>> {
+    /// Returns the next request, which times out after `timeout`, unless too many responses are in
+    /// flight.
+    pub(crate) fn next_request(&mut self, now: Instant, timeout: Duration) -> Option<Request<I>> {
         while self.expected < EXPECTED_MAX {
-            let name = self.waiting.pop_front()?;
-            let Some(pull) = self.all.get_mut(&name) else {
+            let key = self.queue.pop_front()?;
+            let Some(pull) = self.all.get_mut(&key) else {
                 continue;
             };
-            if pull.stage != Stage::Waiting {
+            if pull.stage != Stage::Queued {
                 continue;
             }
             pull.attempts += 1;
-            (pull.stage, pull.due) = (Stage::Asked, now + answer);
+            pull.stage = Stage::InFlight;
+            pull.due = now + timeout;
             self.next = self.next.min(pull.due);
-            let offset = pull.begun.as_mut().map_or(0, |begun| {
-                begun.asked_from = begun.bytes.len();
-                begun.asked_from
+            let offset = pull.partial.as_mut().map_or(0, |partial| {
+                partial.requested_offset = partial.bytes.len();
+                partial.requested_offset
             });
             pull.expected = datagrams_from(offset).into();
             self.expected += pull.expected;
             return Some(Request {
-                name,
+                key,
                 offset,
                 to: pull.from.clone(),
             });
@@ -202,111 +205,120 @@ impl<I: Clone + PartialEq> Pulls<I> {
         None
     }
 
-    /// An item is here, or nobody needs it.
-    pub(crate) fn end(&mut self, name: Name) -> Option<Pull<I>> {
-        let mut pull = self.all.remove(&name)?;
+    /// Removes the pull of an item that has arrived or is no longer needed.
+    pub(crate) fn remove(&mut self, key: Key) -> Option<Pull<I>> {
+        let mut pull = self.all.remove(&key)?;
         self.expected -= take(&mut pull.expected);
-        self.begun -= usize::from(pull.begun.is_some());
+        self.partial -= usize::from(pull.partial.is_some());
         if self.all.is_empty() {
-            self.waiting = VecDeque::new();
+            self.queue = VecDeque::new();
             self.next = Instant::MAX;
         }
         Some(pull)
     }
 
-    /// There is nobody to ask now. We try again at `due`.
-    pub(crate) fn postpone(&mut self, name: Name, due: Instant) {
-        let Some(pull) = self.all.get_mut(&name) else {
+    /// Retries a pull at `due`, because no peer is available now.
+    pub(crate) fn postpone(&mut self, key: Key, due: Instant) {
+        let Some(pull) = self.all.get_mut(&key) else {
             return;
         };
         if pull.attempts >= ATTEMPTS_MAX {
             self.dropped += 1;
-            self.end(name);
+            self.remove(key);
             return;
         }
         self.expected -= take(&mut pull.expected);
-        (pull.stage, pull.due) = (Stage::Later, due);
+        pull.stage = Stage::Delayed;
+        pull.due = due;
         self.next = self.next.min(due);
     }
 
-    /// Adds a part to what there is. Returns the whole once it is complete.
+    /// Adds a fragment, and returns the value once it is complete.
     pub(crate) fn assemble(
         &mut self,
-        name: Name,
+        key: Key,
         from: &Peer<I>,
-        part: Part<'_, I>,
+        fragment: Fragment<'_, I>,
     ) -> Option<Arc<[u8]>> {
-        if part.bytes.len() == part.total {
-            return Some(part.bytes.into());
+        if fragment.bytes.len() == fragment.total {
+            return Some(fragment.bytes.into());
         }
-        let pull = self.all.get_mut(&name)?;
-        if pull.begun.is_none() {
-            let is_late = pull.stage != Stage::Asked;
-            if is_late && (pull.attempts == 0 || self.begun >= LATE_MAX) {
+        let pull = self.all.get_mut(&key)?;
+        if pull.partial.is_none() {
+            let is_late = pull.stage != Stage::InFlight;
+            if is_late && (pull.attempts == 0 || self.partial >= LATE_PARTIALS_MAX) {
                 return None;
             }
-            self.begun += 1;
-            if pull.stage == Stage::Waiting {
-                // As in `wait`. Its other place in the queue is passed over.
-                self.waiting.push_front(name);
+            self.partial += 1;
+            if pull.stage == Stage::Queued {
+                // Prioritize it as `enqueue` does. Its other entry in the queue will be skipped.
+                self.queue.push_front(key);
             }
         }
-        let is_same = |begun: &&mut Begun<I>| {
-            begun.owner == part.owner && (begun.version, begun.total) == (part.version, part.total)
+        let is_same = |partial: &&mut Partial<I>| {
+            partial.owner == fragment.owner
+                && (partial.version, partial.total) == (fragment.version, fragment.total)
         };
-        let is_other = pull.begun.as_mut().filter(is_same).is_none();
+        let is_other = pull.partial.as_mut().filter(is_same).is_none();
         if is_other {
-            pull.begun = Some(Begun {
-                owner: part.owner.clone(),
-                version: part.version,
-                total: part.total,
+            pull.partial = Some(Partial {
+                owner: fragment.owner.clone(),
+                version: fragment.version,
+                total: fragment.total,
                 bytes: Vec::new(),
-                asked_from: 0,
+                requested_offset: 0,
             });
         }
-        let begun = pull.begun.as_mut()?;
-        if part.offset == begun.bytes.len() {
-            begun.bytes.extend_from_slice(part.bytes);
+        let partial = pull.partial.as_mut()?;
+        if fragment.offset == partial.bytes.len() {
+            partial.bytes.extend_from_slice(fragment.bytes);
             pull.attempts = 0;
         }
-        if begun.bytes.len() == begun.total {
-            return Some(take(&mut begun.bytes).into());
+        if partial.bytes.len() == partial.total {
+            return Some(take(&mut partial.bytes).into());
         }
-        // The last datagram of an answer, whether or not all before it arrived. Or the first of another version.
-        let end = part.offset + part.bytes.len();
-        let expected = usize::from(datagrams_from(begun.asked_from));
-        let asked = begun.asked_from + part.bytes.len() * expected;
-        let is_last = part.offset >= begun.asked_from && end >= asked.min(begun.total);
-        if is_last && part.offset < asked || is_other && part.offset > 0 {
-            (pull.from, pull.attempts) = (Some(from.clone()), 0);
-            self.wait(name);
+        // Request more after the last datagram of a response, even if earlier ones were lost, or
+        // after a fragment of another version.
+        let end = fragment.offset + fragment.bytes.len();
+        let expected = usize::from(datagrams_from(partial.requested_offset));
+        let requested_end = partial.requested_offset + fragment.bytes.len() * expected;
+        let is_last =
+            fragment.offset >= partial.requested_offset && end >= requested_end.min(partial.total);
+        if is_last && fragment.offset < requested_end || is_other && fragment.offset > 0 {
+            pull.from = Some(from.clone());
+            pull.attempts = 0;
+            self.enqueue(key);
         }
         None
     }
 
-    /// Asks others for what did not come. Returns whether something was given up.
+    /// Requeues the pulls that are due or have timed out. Returns whether any was abandoned.
     pub(crate) fn handle_timeout(&mut self, now: Instant) -> bool {
         let dropped = self.dropped;
-        let due = self.all.iter().filter(|(_, pull)| pull.due <= now);
-        let due: Vec<Name> = due.map(|(name, _)| *name).collect();
-        for name in due {
-            let Some(pull) = self.all.get_mut(&name) else {
+        let due: Vec<Key> = self
+            .all
+            .iter()
+            .filter(|(_, pull)| pull.due <= now)
+            .map(|(key, _)| *key)
+            .collect();
+        for key in due {
+            let Some(pull) = self.all.get_mut(&key) else {
                 continue;
             };
             pull.due = Instant::MAX;
-            if pull.stage == Stage::Asked {
+            if pull.stage == Stage::InFlight {
                 if pull.attempts >= ATTEMPTS_MAX {
                     self.dropped += 1;
-                    self.end(name);
+                    self.remove(key);
                     continue;
                 }
                 self.repeated += 1;
-                // The same member once more, then any other. One that has not proved its address gets no more.
-                if pull.attempts > 1 || pull.from.as_ref().is_some_and(Peer::is_limited) {
+                // Retry the same peer once, then a random one. An unverified peer gets no retry.
+                if pull.attempts > 1 || pull.from.as_ref().is_some_and(Peer::is_unverified) {
                     pull.from = None;
                 }
             }
-            self.wait(name);
+            self.enqueue(key);
         }
         let due = self.all.values().map(|pull| pull.due);
         self.next = due.min().unwrap_or(Instant::MAX);
@@ -322,35 +334,18 @@ impl<I: Clone + PartialEq> Pulls<I> {
     }
 }
 
-impl<I: Identity> Meta<I> {
-    /// Asks for what is lacking, as far as answers can be received.
-    pub(crate) fn pull<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        foca: &mut Foca<I, C, B>,
-    ) {
-        // Most answers come much sooner than a probe may take.
-        let answer = foca.config().probe_rtt / 4;
-        while let Some(Request { name, offset, to }) = self.pulls.ask(now, answer) {
-            match to.or_else(|| foca.draw_extended().map(Peer::unasked)) {
-                Some(to) => self.letters.push(&to, Line::Want { name, offset }),
-                None => self.pulls.postpone(name, now + answer),
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const ANSWER: Duration = Duration::from_millis(100);
+    const TIMEOUT: Duration = Duration::from_millis(100);
 
     /// Rule: META-11
     #[test]
-    fn few_values_arrive_in_parts_at_one_time() {
-        let (mut pulls, from) = (Pulls::new(), Peer::unasked(1));
-        let part = Part {
+    fn concurrent_reassemblies_are_limited() {
+        let mut pulls = Pulls::new();
+        let from = Peer::unsolicited(1);
+        let fragment = Fragment {
             owner: 1,
             version: 1,
             total: 3,
@@ -359,65 +354,74 @@ mod tests {
         };
         let mut now = Instant::ZERO;
         for round in 0..100 {
-            for name in 0..1_000 {
-                pulls.hear(name, &from, true);
-                // First nobody answers, and then there is a part of everything.
+            for key in 0..1_000 {
+                pulls.add_announced(key, &from, true);
+                // No responses at first, then one fragment of every item.
                 if round > 30 {
-                    assert_eq!(pulls.assemble(name, &from, part.clone()), None);
+                    assert_eq!(pulls.assemble(key, &from, fragment.clone()), None);
                 }
             }
-            let begun = pulls.all.values().filter(|pull| pull.begun.is_some());
-            assert!(begun.count() <= EXPECTED_MAX + LATE_MAX, "{round}");
-            now = now + ANSWER;
+            let partial = pulls.all.values().filter(|pull| pull.partial.is_some());
+            assert!(
+                partial.count() <= EXPECTED_MAX + LATE_PARTIALS_MAX,
+                "{round}"
+            );
+            now = now + TIMEOUT;
             pulls.handle_timeout(now);
-            while pulls.ask(now, ANSWER).is_some() {}
+            while pulls.next_request(now, TIMEOUT).is_some() {}
         }
     }
 
     #[test]
-    fn late_part_of_what_was_asked_for_counts() {
-        let (mut pulls, from) = (Pulls::new(), Peer::unasked(1));
-        pulls.hear(7, &from, true);
-        let part = |offset, bytes| Part {
+    fn late_fragment_of_a_requested_item_is_accepted() {
+        let mut pulls = Pulls::new();
+        let from = Peer::unsolicited(1);
+        pulls.add_announced(7, &from, true);
+        let fragment = |offset, bytes| Fragment {
             owner: 1,
             version: 1,
             total: 2,
             offset,
             bytes,
         };
-        assert_eq!(pulls.assemble(7, &from, part(0, b"a")), None);
+        assert_eq!(pulls.assemble(7, &from, fragment(0, b"a")), None);
         assert_eq!(
-            pulls.assemble(7, &from, part(1, b"b")),
+            pulls.assemble(7, &from, fragment(1, b"b")),
             None,
-            "not asked for"
+            "not requested"
         );
-        assert!(pulls.ask(Instant::ZERO, ANSWER).is_some());
-        pulls.hear(8, &from, true);
-        pulls.handle_timeout(Instant::ZERO + ANSWER);
-        assert_eq!(pulls.assemble(7, &from, part(0, b"a")), None);
-        let next = pulls.ask(Instant::ZERO + ANSWER, ANSWER);
-        assert_eq!(next.map(|it| it.name), Some(7), "it has begun");
-        let whole = pulls.assemble(7, &from, part(1, b"b"));
+        assert!(pulls.next_request(Instant::ZERO, TIMEOUT).is_some());
+        pulls.add_announced(8, &from, true);
+        pulls.handle_timeout(Instant::ZERO + TIMEOUT);
+        assert_eq!(pulls.assemble(7, &from, fragment(0, b"a")), None);
+        let next = pulls.next_request(Instant::ZERO + TIMEOUT, TIMEOUT);
+        assert_eq!(
+            next.map(|request| request.key),
+            Some(7),
+            "partly received items go first"
+        );
+        let whole = pulls.assemble(7, &from, fragment(1, b"b"));
         assert_eq!(whole.as_deref(), Some(&b"ab"[..]));
     }
 
     /// Rule: META-11
     #[test]
-    fn queue_is_not_longer_than_what_is_lacking() {
-        let (mut pulls, from) = (Pulls::new(), Peer::unasked(1));
-        for name in 0..200 {
-            pulls.hear(name, &from, true);
+    fn stale_keys_are_purged_from_the_queue() {
+        let mut pulls = Pulls::new();
+        let from = Peer::unsolicited(1);
+        for key in 0..200 {
+            pulls.add_announced(key, &from, true);
         }
-        while pulls.ask(Instant::ZERO, ANSWER).is_some() {}
+        while pulls.next_request(Instant::ZERO, TIMEOUT).is_some() {}
         for _ in 0..3 * PULLS_MAX {
-            pulls.hear(999, &from, true);
-            pulls.end(999);
+            pulls.add_announced(999, &from, true);
+            pulls.remove(999);
         }
-        assert!(pulls.waiting.len() <= 2 * PULLS_MAX);
-        for name in 0..EXPECTED_MAX as Name {
-            pulls.end(name);
+        assert!(pulls.queue.len() <= 2 * PULLS_MAX);
+        for key in 0..EXPECTED_MAX as Key {
+            pulls.remove(key);
         }
-        let asked = core::iter::from_fn(|| pulls.ask(Instant::ZERO, ANSWER));
-        assert!(asked.map(|it| it.name).eq(64..128));
+        let requests = core::iter::from_fn(|| pulls.next_request(Instant::ZERO, TIMEOUT));
+        assert!(requests.map(|request| request.key).eq(64..128));
     }
 }

@@ -1,4 +1,4 @@
-//! Own changes, and rounds in which news are told to random members.
+//! Gossip rounds, which announce new item versions to random peers.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -7,51 +7,57 @@ use core::time::Duration;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::meta::Meta;
-use crate::outbox::{Line, Peer};
+use crate::outbox::{Message, Peer};
 use crate::store::Item;
-use crate::store::key::Name;
+use crate::store::key::Key;
+use crate::user_events::Age;
 
-/// Members told in one round.
-const TOLD_PER_ROUND: usize = 3;
+/// Peers contacted per gossip round.
+const FANOUT: usize = 3;
 
-/// Rounds in which an item is told. One member in some thousands hears of it in none, and finds it by comparing.
+/// Gossip rounds in which an item is announced. About one member in a few thousand misses all of
+/// them and learns the item through anti-entropy.
 const ROUNDS: u8 = 3;
 
-/// Items told in one round.
-const NEWS_PER_ROUND: usize = 100;
+/// Maximum number of items announced per gossip round.
+const ITEMS_PER_ROUND: usize = 100;
 
-/// So often nobody is found to talk to, for five seconds, until events count as sent to nobody else.
-const LONELY_MAX: u32 = 8;
+/// Failed attempts to find a peer that supports this layer (about five seconds) after which the
+/// node considers itself alone.
+const PEERLESS_ATTEMPTS_MAX: u32 = 8;
 
-/// Time between two rounds if the core does not gossip.
-const ROUND_DEFAULT: Duration = Duration::from_millis(200);
+/// Interval between gossip rounds if the core has its own gossip disabled.
+const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
 
 impl<I: Identity> Meta<I> {
-    /// Our metadata has changed, and it is our turn.
-    pub(crate) fn publish_own<C: Codec<I>, B: Broadcasts<I>>(
+    /// Publishes the pending local metadata, if the rate limit allows it.
+    pub(crate) fn publish_value<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &Foca<I, C, B>,
     ) {
-        if self.own.due(self.settings.spread_bytes_per_second) > now {
+        if self.local.due(self.settings.spread_bytes_per_second) > now {
             return;
         }
-        if let Some(bytes) = self.own.publish(now, &mut self.random) {
-            let (id, name) = self.me.clone();
-            let item = self.item(name, id, self.own.version, bytes, None);
-            self.store.insert(name, item);
-            self.own_items.insert(name, None);
-            self.show(now, name, foca);
+        if let Some(bytes) = self.local.publish(now, &mut self.random) {
+            let id = self.local_id.clone();
+            let key = self.local_key;
+            let item = self.item(key, id, self.local.version, bytes, None);
+            self.store.insert(key, item);
+            self.local_items.insert(key, None);
+            self.show_and_gossip(now, key, foca);
         }
     }
 
-    /// Whether no other member takes part, as far as we know.
+    /// Returns whether the node has not joined, or has repeatedly found no peer that supports this
+    /// layer.
     pub(crate) fn is_alone<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
-        foca.status() != Status::Joined || self.lonely >= LONELY_MAX
+        foca.status() != Status::Joined || self.peerless_attempts >= PEERLESS_ATTEMPTS_MAX
     }
 
-    /// If we are alone, everybody who is present has received our events.
-    pub(crate) fn stop_telling_events<C: Codec<I>, B: Broadcasts<I>>(
+    /// Removes events from the gossip queue if the node is alone, because they have no other
+    /// recipient.
+    pub(crate) fn stop_gossiping_events<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         foca: &Foca<I, C, B>,
     ) {
@@ -59,113 +65,111 @@ impl<I: Identity> Meta<I> {
             return;
         }
         let store = &mut self.store;
-        self.news.retain(|name| match store.get_mut(*name) {
+        self.gossip_queue.retain(|key| match store.get_mut(*key) {
             Some(item) if item.age.is_some() => {
-                item.tells = 0;
+                item.rounds_left = 0;
                 false
             }
             item => item.is_some(),
         });
     }
 
-    /// An item that has not been told yet.
+    /// Creates an item with all its gossip rounds ahead of it.
     pub(crate) fn item(
         &self,
-        name: Name,
+        key: Key,
         owner: I,
         version: u32,
         bytes: Arc<[u8]>,
-        age: Option<(u32, Instant)>,
+        age: Option<Age>,
     ) -> Item<I> {
         Item {
-            digest: self
-                .hashes
-                .digest(name, owner.generation(), version, &bytes),
+            digest: self.hashes.digest(key, owner.generation(), version, &bytes),
             owner,
             version,
             bytes,
-            tells: ROUNDS,
+            rounds_left: ROUNDS,
             age,
         }
     }
 
-    /// Shows an item, and tells others of it in the next rounds unless that is done. Returns whether it was hidden.
-    pub(crate) fn show<C: Codec<I>, B: Broadcasts<I>>(
+    /// Makes an item visible and queues it for gossip if it has rounds left. Returns whether it was
+    /// hidden.
+    pub(crate) fn show_and_gossip<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
-        name: Name,
+        key: Key,
         foca: &Foca<I, C, B>,
     ) -> bool {
-        let is_new = self.store.show(name, true);
-        if is_new && self.store.get(name).is_some_and(|item| item.tells > 0) {
-            // Events can be forgotten faster than they are told.
-            if self.news.len() >= 2 * self.store.shown() {
+        let is_new = self.store.set_visible(key, true);
+        if is_new && self.store.get(key).is_some_and(|item| item.rounds_left > 0) {
+            // Purge stale keys, because events can be evicted faster than they are gossiped.
+            if self.gossip_queue.len() >= 2 * self.store.visible() {
                 let store = &self.store;
-                self.news.retain(|name| store.get(*name).is_some());
+                self.gossip_queue.retain(|key| store.get(*key).is_some());
             }
-            if !self.news.contains(&name) {
-                self.news.push_back(name);
+            if !self.gossip_queue.contains(&key) {
+                self.gossip_queue.push_back(key);
             }
-            self.tell_soon(now, foca);
+            self.schedule_gossip(now, foca);
         }
         is_new
     }
 
-    /// The next round begins at a random moment, so that members do not talk at once.
-    pub(crate) fn tell_soon<C: Codec<I>, B: Broadcasts<I>>(
+    /// Schedules a gossip round if one is needed, with jitter so that members do not send in
+    /// lockstep.
+    pub(crate) fn schedule_gossip<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &Foca<I, C, B>,
     ) {
-        if self.tell_at == Instant::MAX && !self.news.is_empty() {
-            let round = round(foca);
-            self.tell_at = now + self.random.within(round);
+        if self.gossip_at == Instant::MAX && !self.gossip_queue.is_empty() {
+            self.gossip_at = now + self.random.within(gossip_interval(foca));
         }
     }
 
-    /// Tells a few random members what is new.
-    pub(crate) fn tell<C: Codec<I>, B: Broadcasts<I>>(
+    /// Runs one gossip round: announces the queued items to a few random peers.
+    pub(crate) fn gossip<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        self.tell_at = Instant::MAX;
-        let mut told: Vec<I> = Vec::new();
-        for _ in 0..TOLD_PER_ROUND {
-            told.extend(foca.draw_extended().filter(|id| !told.contains(id)));
+        self.gossip_at = Instant::MAX;
+        let mut targets: Vec<I> = Vec::new();
+        for _ in 0..FANOUT {
+            targets.extend(foca.draw_extended().filter(|id| !targets.contains(id)));
         }
-        if told.is_empty() {
-            // Until we have met somebody.
-            return self.stop_telling_events(foca);
+        if targets.is_empty() {
+            // Gossip resumes when a peer is found.
+            return self.stop_gossiping_events(foca);
         }
-        let mut names = Vec::new();
-        for _ in 0..self.news.len().min(NEWS_PER_ROUND) {
-            let Some(name) = self.news.pop_front() else {
+        let mut keys = Vec::new();
+        for _ in 0..self.gossip_queue.len().min(ITEMS_PER_ROUND) {
+            let Some(key) = self.gossip_queue.pop_front() else {
                 break;
             };
-            let item = self.store.get_mut(name);
-            let Some(item) = item.filter(|item| item.tells > 0) else {
+            let item = self.store.get_mut(key);
+            let Some(item) = item.filter(|item| item.rounds_left > 0) else {
                 continue;
             };
-            names.push(name);
-            item.tells -= 1;
-            if item.tells > 0 {
-                self.news.push_back(name);
+            keys.push(key);
+            item.rounds_left -= 1;
+            if item.rounds_left > 0 {
+                self.gossip_queue.push_back(key);
             }
         }
-        for id in told {
-            let to = Peer::unasked(id);
-            names
-                .iter()
-                .for_each(|name| self.letters.push(&to, Line::Tell(*name)));
+        for id in targets {
+            let to = Peer::unsolicited(id);
+            keys.iter()
+                .for_each(|key| self.outbox.push(&to, Message::Announce(*key)));
         }
-        if !self.news.is_empty() {
-            self.tell_at = now + round(foca);
+        if !self.gossip_queue.is_empty() {
+            self.gossip_at = now + gossip_interval(foca);
         }
     }
 }
 
-/// Time between two rounds.
-fn round<I: Identity, C: Codec<I>, B: Broadcasts<I>>(foca: &Foca<I, C, B>) -> Duration {
-    foca.pace().gossip.unwrap_or(ROUND_DEFAULT)
+/// Returns the interval between gossip rounds.
+fn gossip_interval<I: Identity, C: Codec<I>, B: Broadcasts<I>>(foca: &Foca<I, C, B>) -> Duration {
+    foca.pace().gossip.unwrap_or(INTERVAL_DEFAULT)
 }

@@ -1,29 +1,31 @@
-//! What other members say.
+//! Decoding and dispatch of incoming datagrams.
 
 use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Extension, Foca, Identity, Instant};
 
 use crate::meta::Meta;
-use crate::outbox::{Line, Peer};
+use crate::outbox::{Message, Peer};
+use crate::path_mtu::ResponseId;
 use crate::store::key::is_event;
 use crate::wire::entry::{Entry, Version, read};
 
-/// The highest version in our name that we outrank.
-const VERSION_HEARD_MAX: u32 = u32::MAX / 2;
+/// The highest version of our own metadata, as reported by a peer, that we supersede with a higher
+/// one.
+const REPORTED_VERSION_MAX: u32 = u32::MAX / 2;
 
 impl<I: Identity> Meta<I> {
-    /// Handles the datagram that `foca` has accepted, if it is one of this layer.
+    /// Processes the datagram that `foca` has just accepted, if it belongs to this layer.
     pub fn handle_extension<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
         let extension = foca.take_extension();
-        self.meet(now, foca);
+        self.send_held_queries(now, foca);
         let Some(extension) = extension else {
             return;
         };
-        self.follow_identity(now, foca);
+        self.refresh_identity(now, foca);
         let Extension {
             from,
             nonce,
@@ -35,21 +37,21 @@ impl<I: Identity> Meta<I> {
             self.stats.datagrams_malformed += 1;
             return;
         };
-        self.events.hear(clock);
+        self.events.observe_clock(clock);
         let from = Peer {
             id: from,
             echo: nonce,
             room,
         };
         self.note_sync(now, &entries);
-        self.complete(&from, &entries);
+        self.report_unlisted(&from, &entries);
         for entry in entries {
             self.handle_entry(now, &from, entry, foca);
         }
-        self.publish_own(now, foca);
+        self.publish_value(now, foca);
         self.publish_events(now, foca);
-        self.tell_soon(now, foca);
-        self.pull(now, foca);
+        self.schedule_gossip(now, foca);
+        self.send_pulls(now, foca);
     }
 
     fn handle_entry<C: Codec<I>, B: Broadcasts<I>>(
@@ -64,51 +66,53 @@ impl<I: Identity> Meta<I> {
                 if let (Range::ALL, &[root_digest]) = (range, &sums[..]) {
                     self.mtu.on_round(now, from, root_digest);
                 }
-                self.compare_sums(now, from, range, &sums);
+                self.handle_digests(now, from, range, &sums);
             }
-            // See also `complete`.
+            // `report_unlisted` has already compared the listing with our store.
             Entry::Whole(range) => self.mtu.on_listing(&from.id, range),
-            Entry::News(version) => self.hear(now, from, version, true),
-            Entry::Have(version) => self.hear(now, from, version, false),
-            Entry::Want { name, offset } => {
-                if let Some(item) = self.store.get(name) {
-                    self.mtu.on_request(now, from, (item.digest, offset));
+            Entry::News(version) => self.handle_version(now, from, version, true),
+            Entry::Have(version) => self.handle_version(now, from, version, false),
+            Entry::Want { key, offset } => {
+                if let Some(item) = self.store.get(key) {
+                    self.mtu
+                        .on_request(now, from, ResponseId::new(item.digest, offset));
                 }
-                self.letters.push(from, Line::send(name, offset));
+                self.outbox.push(from, Message::send(key, offset));
             }
-            Entry::Value(part) => self.take_value(now, from, part, foca),
-            Entry::Question(ask) => self.hear_question(now, from, ask),
-            Entry::Answer(number, answer) => self.hear_answer(now, from, number, &answer),
+            Entry::Value(fragment) => self.apply_value(now, from, fragment, foca),
+            Entry::Query(query) => self.handle_query(now, from, query),
+            Entry::Response(number, response) => self.handle_response(now, from, number, &response),
             Entry::Event {
                 from,
                 time,
                 age,
                 bytes,
             } => {
-                self.take_event(now, from, time, age, bytes.into(), foca);
+                self.apply_event(now, from, time, age, bytes.into(), foca);
             }
         }
     }
 
-    /// The sender has this version of an item.
-    fn hear(&mut self, now: Instant, from: &Peer<I>, version: Version, is_news: bool) {
+    /// Handles a peer's report that it holds this version of an item, and pulls the item if ours is
+    /// missing or older.
+    fn handle_version(&mut self, now: Instant, from: &Peer<I>, version: Version, is_gossip: bool) {
         self.note_holder(now, &from.id, version);
-        let name = version.name;
-        if name == self.me.1 {
-            return self.hear_of_us(version);
+        let key = version.key;
+        if key == self.local_key {
+            return self.handle_local_version(version);
         }
-        if let Some(item) = self.store.any(name) {
-            let ours = Version::of(name, item);
+        if let Some(item) = self.store.any(key) {
+            let ours = Version::new(key, item);
             if ours.digest == version.digest {
                 return;
             }
-            if ours.rank() > version.rank() && self.store.get(name).is_some() {
-                if !is_news {
-                    self.letters.push(from, Line::Have(name));
+            if ours.rank() > version.rank() && self.store.get(key).is_some() {
+                if !is_gossip {
+                    self.outbox.push(from, Message::Have(key));
                 }
                 return;
             }
-        } else if is_event(name) {
+        } else if is_event(key) {
             if !self.events.is_wanted(version.version) {
                 return;
             }
@@ -116,27 +120,28 @@ impl<I: Identity> Meta<I> {
             self.stats.values_refused += 1;
             return;
         }
-        self.lacked += usize::from(!is_news);
-        self.pulls.hear(name, from, is_news);
+        self.missing_items += usize::from(!is_gossip);
+        self.pulls.add_announced(key, from, is_gossip);
     }
 
-    /// Somebody has metadata of ours, perhaps from before a restart. We outrank it.
-    fn hear_of_us(&mut self, version: Version) {
-        // Only forgers use higher ones. If we followed them, none would be left for our next change, not even in our next
-        // generation.
-        if version.version > VERSION_HEARD_MAX {
+    /// Supersedes a conflicting version of our own metadata that a peer holds, for example from
+    /// before a restart.
+    fn handle_local_version(&mut self, version: Version) {
+        // Higher versions can only be forged. Adopting one could exhaust the version space, even
+        // for our next generation.
+        if version.version > REPORTED_VERSION_MAX {
             return;
         }
-        let Some(item) = self.store.any(self.me.1) else {
-            // Our first one will.
-            self.own.version = self.own.version.max(version.version);
+        let Some(item) = self.store.any(self.local_key) else {
+            // Our first value will supersede it.
+            self.local.version = self.local.version.max(version.version);
             return;
         };
         if version.version >= item.version && version.digest != item.digest {
-            self.own.version = version.version;
+            self.local.version = version.version;
             let bytes = item.bytes.clone();
-            self.own.draft.get_or_insert(bytes);
-            self.own.is_frozen = false;
+            self.local.draft.get_or_insert(bytes);
+            self.local.is_frozen = false;
         }
     }
 }

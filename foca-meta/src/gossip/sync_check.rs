@@ -1,41 +1,48 @@
 //! Positive confirmation that a peer has the same metadata and events.
 //!
-//! A peer with an equal root digest does not respond in anti-entropy, which looks the same as a lost datagram. A sync check
-//! sends a wrong digest on purpose, so that peers of every version respond with theirs.
+//! A peer with an equal root digest does not respond in anti-entropy, which looks the same as a
+//! lost datagram. A sync check sends a wrong digest on purpose, so that peers of every version
+//! respond with theirs.
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
 use crate::meta::Meta;
-use crate::outbox::{Line, Peer};
+use crate::outbox::{Message, Peer};
 use crate::wire::entry::Entry;
 use foca_base::range_sums::Range;
 
 impl<I: Identity> Meta<I> {
-    /// Asks a random peer for its digests. Differences are repaired as in any anti-entropy round, and a match updates
-    /// [`last_in_sync`](Self::last_in_sync). Returns `false` if no peer is known to support metadata.
+    /// Requests a random peer's digests. Returns `false` if no peer is known to support metadata.
+    ///
+    /// Differences are repaired as in any anti-entropy round, and a match updates
+    /// [`last_in_sync`](Self::last_in_sync).
     pub fn check_sync<C: Codec<I>, B: Broadcasts<I>>(&mut self, foca: &mut Foca<I, C, B>) -> bool {
         let Some(peer) = foca.draw_extended() else {
             return false;
         };
         self.stats.comparisons += 1;
-        self.letters.push(&Peer::unasked(peer), Line::SyncCheck);
+        self.outbox
+            .push(&Peer::unsolicited(peer), Message::SyncCheck);
         true
     }
 
-    /// When a peer last showed the same metadata and events as this node had.
+    /// Returns when a peer last reported the same metadata and events as this node had.
     #[must_use]
     pub const fn last_in_sync(&self) -> Option<Instant> {
         self.last_in_sync
     }
 
-    /// The number of active peers whose metadata has arrived.
+    /// Returns the number of active peers whose metadata has arrived.
     #[must_use]
     pub fn peers_with_value(&self) -> usize {
-        let own = usize::from(self.store.get(self.me.1).is_some());
-        self.store.shown().saturating_sub(self.events.len() + own)
+        let local = usize::from(self.store.get(self.local_key).is_some());
+        self.store
+            .visible()
+            .saturating_sub(self.events.len() + local)
     }
 
-    /// Records whether a datagram describes the sender's whole store, with the same root digest as ours.
+    /// Updates `last_in_sync` if a datagram describes the sender's whole store and its root digest
+    /// equals ours.
     pub(crate) fn note_sync(&mut self, now: Instant, entries: &[Entry<'_, I>]) {
         let listed = entries.iter().filter_map(|entry| {
             let Entry::Have(version) = entry else {

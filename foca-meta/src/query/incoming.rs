@@ -1,4 +1,5 @@
-//! Incoming queries. The response is cached while the sender may retransmit; after that only the number is kept.
+//! Incoming queries. The response is cached while the sender may retransmit; after that only the
+//! number is kept.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -8,161 +9,165 @@ use core::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-use crate::config::{QUESTION_TIME_MAX, QUESTIONS_MAX, QUESTIONS_PER_MEMBER_MAX};
+use crate::config::{INCOMING_QUERIES_MAX, QUERIES_PER_MEMBER_MAX, QUERY_TIME_MAX};
 use crate::outbox::Peer;
 use crate::query::replay::ReplayFilter;
-use crate::wire::query::{Answer, Ask};
+use crate::wire::query::{Query, Response};
 
-/// How long a response stays cached after the timeout of its query.
-const LATE_MAX: Duration = Duration::from_secs(10);
+/// How long a response stays cached after its query has timed out.
+const CACHE_GRACE: Duration = Duration::from_secs(10);
 
-/// The name of a query that a peer declines at once, without showing it to its application. Any outcome other than
-/// [`AskError::NoAnswer`](crate::AskError::NoAnswer) for an active peer proves a round trip.
+/// The name of a query that a peer declines immediately, without passing it to its application.
+///
+/// For an active peer, any outcome other than [`QueryError::NoAnswer`](crate::QueryError::NoAnswer)
+/// proves a round trip.
 pub const PING_QUERY: &str = "\0ping";
 
-/// Shortest time between two searches for questions to forget.
-const SEARCH_PAUSE: Duration = Duration::from_secs(1);
+/// Minimum interval between scans for expired responses.
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A question that a member asks this one.
+/// A query received from a member.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
-pub struct UserQuestion<I> {
-    /// Who asks.
+pub struct UserQuery<I> {
+    /// The sender.
     pub from: I,
-    /// What it is about.
+    /// The name of the query, which selects the handler.
     pub name: String,
-    /// What else the asking member says.
+    /// The request payload.
     pub payload: Vec<u8>,
-    /// How long that member still waits for the answer.
+    /// The time left until the sender times out.
+    #[doc(alias = "timeout")]
     pub within: Duration,
     pub(crate) number: u32,
 }
 
-struct Known<I> {
-    /// Who asked, and what proves our address there.
+struct CacheEntry<I> {
+    /// The sender, with the address validation token that it last sent.
     from: Peer<I>,
-    /// Then it can be forgotten.
-    until: Instant,
-    answer: Answer<Box<[u8]>>,
+    /// When the cache entry expires.
+    expires_at: Instant,
+    response: Response<Box<[u8]>>,
 }
 
-pub(crate) struct Heard<I: Identity> {
-    /// By the address of the asking member and its number.
-    known: BTreeMap<(I::Addr, u32), Known<I>>,
-    /// Queries that were removed from `known`.
+pub(crate) struct IncomingQueries<I: Identity> {
+    /// Cached responses, by sender address and query number.
+    cache: BTreeMap<(I::Addr, u32), CacheEntry<I>>,
+    /// The numbers of queries that have expired from `cache`.
     pub(crate) expired: ReplayFilter<I::Addr>,
-    search_at: Instant,
-    /// Questions that nobody has read yet.
-    unread: VecDeque<UserQuestion<I>>,
-    pub(crate) refused: u64,
+    scan_at: Instant,
+    /// Queries that the application has not read yet.
+    unread: VecDeque<UserQuery<I>>,
+    pub(crate) rejected: u64,
     pub(crate) stale: u64,
 }
 
-impl<I: Identity> Heard<I> {
+impl<I: Identity> IncomingQueries<I> {
     pub(crate) const fn new() -> Self {
         Self {
-            known: BTreeMap::new(),
+            cache: BTreeMap::new(),
             expired: ReplayFilter::new(),
-            search_at: Instant::ZERO,
+            scan_at: Instant::ZERO,
             unread: VecDeque::new(),
-            refused: 0,
+            rejected: 0,
             stale: 0,
         }
     }
 
-    /// A question has arrived. Returns whether to say at once what has become of it: it is not the first time, it is a
-    /// ping, or there is no room.
-    pub(crate) fn hear(&mut self, now: Instant, from: &Peer<I>, ask: Ask<'_>) -> bool {
+    /// Handles an incoming query. Returns whether to respond immediately, because the query is a
+    /// retransmission or a ping, or because a limit was reached.
+    pub(crate) fn receive(&mut self, now: Instant, from: &Peer<I>, query: Query<'_>) -> bool {
         let addr = from.id.addr();
-        if let Some(known) = self.known.get_mut(&(addr.clone(), ask.number)) {
-            known.from = from.clone();
+        if let Some(entry) = self.cache.get_mut(&(addr.clone(), query.number)) {
+            entry.from = from.clone();
             return true;
         }
-        self.forget(now);
-        if self.expired.contains(addr, ask.number) {
-            // No response: `Again` would tell the sender that the query was never delivered.
+        self.expire(now);
+        if self.expired.contains(addr, query.number) {
+            // No response: `Retry` would tell the sender that the query was never delivered.
             self.stale += 1;
             return false;
         }
-        let of_member = (addr.clone(), 0)..=(addr.clone(), u32::MAX);
-        let of_member = self.known.range(of_member);
-        let open = of_member.filter(|(_, known)| known.answer == Answer::Working);
-        let most = self.known.len().max(self.unread.len());
-        if most >= QUESTIONS_MAX || open.count() >= QUESTIONS_PER_MEMBER_MAX {
-            self.refused += 1;
+        let sender_keys = (addr.clone(), 0)..=(addr.clone(), u32::MAX);
+        let from_sender = self.cache.range(sender_keys);
+        let open = from_sender.filter(|(_, entry)| entry.response == Response::Pending);
+        let tracked = self.cache.len().max(self.unread.len());
+        if tracked >= INCOMING_QUERIES_MAX || open.count() >= QUERIES_PER_MEMBER_MAX {
+            self.rejected += 1;
             return true;
         }
-        let within = Duration::from_millis(ask.millis.into()).min(QUESTION_TIME_MAX);
-        let is_ping = ask.name == PING_QUERY;
-        let known = Known {
+        let within = Duration::from_millis(query.millis.into()).min(QUERY_TIME_MAX);
+        let is_ping = query.name == PING_QUERY;
+        let entry = CacheEntry {
             from: from.clone(),
-            until: now + within + LATE_MAX,
-            answer: match is_ping {
-                true => Answer::Nobody,
-                false => Answer::Working,
+            expires_at: now + within + CACHE_GRACE,
+            response: match is_ping {
+                true => Response::NoHandler,
+                false => Response::Pending,
             },
         };
-        self.known.insert((addr.clone(), ask.number), known);
+        self.cache.insert((addr.clone(), query.number), entry);
         if is_ping {
             return true;
         }
-        self.unread.push_back(UserQuestion {
+        self.unread.push_back(UserQuery {
             from: from.id.clone(),
-            name: ask.name.into(),
-            payload: ask.payload.into(),
+            name: query.name.into(),
+            payload: query.payload.into(),
             within,
-            number: ask.number,
+            number: query.number,
         });
         false
     }
 
-    /// Drops the responses that no sender waits for any more.
-    fn forget(&mut self, now: Instant) {
-        if self.search_at <= now {
-            self.known.retain(|(addr, number), known| {
-                let is_live = known.until > now;
+    /// Moves expired queries from the response cache to the replay filter.
+    fn expire(&mut self, now: Instant) {
+        if self.scan_at <= now {
+            self.cache.retain(|(addr, number), entry| {
+                let is_live = entry.expires_at > now;
                 if !is_live {
                     self.expired.insert(addr, *number);
                 }
                 is_live
             });
-            self.search_at = now + SEARCH_PAUSE;
+            self.scan_at = now + SCAN_INTERVAL;
         }
     }
 
-    /// Notes the answer. Returns to whom it goes, unless that member has stopped waiting or has its answer.
-    pub(crate) fn answer(
+    /// Caches the response to a query and returns the peer to send it to. Returns `None` if the
+    /// query has expired or already has a response.
+    pub(crate) fn set_response(
         &mut self,
-        question: &UserQuestion<I>,
-        answer: Answer<Box<[u8]>>,
+        query: &UserQuery<I>,
+        response: Response<Box<[u8]>>,
     ) -> Option<Peer<I>> {
-        let name = (question.from.addr().clone(), question.number);
-        let known = self.known.get_mut(&name)?;
-        if known.answer != Answer::Working {
+        let key = (query.from.addr().clone(), query.number);
+        let entry = self.cache.get_mut(&key)?;
+        if entry.response != Response::Pending {
             return None;
         }
-        known.answer = answer;
-        Some(known.from.clone())
+        entry.response = response;
+        Some(entry.from.clone())
     }
 
-    /// What has become of a question.
-    pub(crate) fn get(&self, from: &I::Addr, number: u32) -> &Answer<Box<[u8]>> {
-        let known = self.known.get(&(from.clone(), number));
-        known.map_or(&Answer::Again, |known| &known.answer)
+    /// Returns the cached response to a query, or `Retry` if the query is unknown.
+    pub(crate) fn get(&self, from: &I::Addr, number: u32) -> &Response<Box<[u8]>> {
+        let entry = self.cache.get(&(from.clone(), number));
+        entry.map_or(&Response::Retry, |entry| &entry.response)
     }
 
     pub(crate) fn has_unread(&self) -> bool {
         !self.unread.is_empty()
     }
 
-    pub(crate) fn pop(&mut self, now: Instant) -> Option<UserQuestion<I>> {
-        while let Some(mut question) = self.unread.pop_front() {
-            let name = (question.from.addr().clone(), question.number);
-            let known = self.known.get(&name);
-            let left = known.map_or(Duration::ZERO, |known| known.until.duration_since(now));
-            if left > LATE_MAX {
-                question.within = question.within.min(left - LATE_MAX);
-                return Some(question);
+    pub(crate) fn pop(&mut self, now: Instant) -> Option<UserQuery<I>> {
+        while let Some(mut query) = self.unread.pop_front() {
+            let key = (query.from.addr().clone(), query.number);
+            let entry = self.cache.get(&key);
+            let left = entry.map_or(Duration::ZERO, |entry| entry.expires_at.duration_since(now));
+            if left > CACHE_GRACE {
+                query.within = query.within.min(left - CACHE_GRACE);
+                return Some(query);
             }
         }
         None

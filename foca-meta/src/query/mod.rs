@@ -1,4 +1,4 @@
-//! Members ask each other questions, and answer them.
+//! Queries: request/response exchanges between members.
 
 pub(crate) mod incoming;
 pub(crate) mod outgoing;
@@ -10,213 +10,238 @@ use core::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
-use crate::config::{ANSWER_BYTES_MAX, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX};
-use crate::error::AskError;
+use crate::config::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, RESPONSE_BYTES_MAX};
+use crate::error::QueryError;
 use crate::meta::Meta;
-use crate::outbox::{Line, Peer};
-use crate::query::incoming::UserQuestion;
+use crate::outbox::{Message, Peer};
+use crate::query::incoming::UserQuery;
+use crate::query::outgoing::Destination;
 use crate::wire::builder::fits;
-use crate::wire::query::{Answer, Ask};
+use crate::wire::query::{Query, Response};
 
-/// Questions between members.
+/// Queries and responses.
 impl<I: Identity> Meta<I> {
-    /// Asks a member, or this node itself, and waits this long for the answer, at most
-    /// [`QUESTION_TIME_MAX`](crate::QUESTION_TIME_MAX). [`poll_answer`](Self::poll_answer) returns it with the same number.
+    /// Sends a query to a member, which may be this node, and returns the query's number.
+    ///
+    /// [`poll_response`](Self::poll_response) reports the result under that number. `timeout` is
+    /// capped at [`QUERY_TIME_MAX`](crate::QUERY_TIME_MAX).
     ///
     /// # Errors
     ///
-    /// See [`AskError`]. Then nothing is sent.
-    pub fn ask<C: Codec<I>, B: Broadcasts<I>>(
+    /// See [`QueryError`]. Nothing is sent on error.
+    pub fn query<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         to: &I,
         (name, payload): (&str, &[u8]),
-        within: Duration,
+        timeout: Duration,
         foca: &mut Foca<I, C, B>,
-    ) -> Result<u32, AskError> {
-        self.follow_identity(now, foca);
+    ) -> Result<u32, QueryError> {
+        self.refresh_identity(now, foca);
         if matches!(foca.status(), Status::Left | Status::Defunct) {
-            return Err(AskError::Stopped);
+            return Err(QueryError::Stopped);
         }
         let len = name.len() + payload.len();
-        if name.len() > QUESTION_NAME_BYTES_MAX
-            || len > QUESTION_BYTES_MAX
-            || !fits(len, &[&self.me.0, to], foca)
+        if name.len() > QUERY_NAME_BYTES_MAX
+            || len > QUERY_BYTES_MAX
+            || !fits(len, &[&self.local_id, to], foca)
         {
-            return Err(AskError::TooLong);
+            return Err(QueryError::TooLong);
         }
-        let is_own = *to == self.me.0;
-        if !is_own && !is_active(to, foca) {
-            return Err(AskError::Down);
+        let is_local = *to == self.local_id;
+        if !is_local && !is_active(to, foca) {
+            return Err(QueryError::Down);
         }
-        let number = self.asked.add(now, to, (name, payload), within, !is_own)?;
-        if is_own
-            && let Some(open) = self.asked.get(number)
-            && self
-                .heard
-                .hear(now, &open.to, open.ask(number, open.millis(now)))
+        let destination = if is_local {
+            Destination::Local
+        } else {
+            Destination::Remote
+        };
+        let number = self
+            .outgoing
+            .add(now, to, (name, payload), timeout, destination)?;
+        if is_local
+            && let Some(pending) = self.outgoing.get(number)
+            && self.incoming.receive(
+                now,
+                &pending.to,
+                pending.to_wire(number, pending.millis(now)),
+            )
         {
-            self.asked.end(number, Err(AskError::Busy));
+            self.outgoing.complete(number, Err(QueryError::Busy));
         }
-        self.ask_due(now, foca);
+        self.send_due_queries(now, foca);
         Ok(number)
     }
 
-    /// Nobody waits for this answer any more.
-    pub fn forget_question(&mut self, number: u32) {
-        self.asked.forget(number);
+    /// Cancels a pending outgoing query. It is no longer retransmitted and reports no result.
+    pub fn cancel_query(&mut self, number: u32) {
+        self.outgoing.cancel(number);
     }
 
-    /// The number of a question that has ended, and the answer.
+    /// Returns the number and result of the next completed outgoing query.
     #[must_use]
-    pub fn poll_answer(&mut self) -> Option<(u32, Result<Vec<u8>, AskError>)> {
-        self.asked.pop()
+    pub fn poll_response(&mut self) -> Option<(u32, Result<Vec<u8>, QueryError>)> {
+        self.outgoing.pop()
     }
 
-    /// Whether [`poll_question`](Self::poll_question) has one.
+    /// Returns whether incoming queries are queued for [`poll_query`](Self::poll_query).
     #[must_use]
-    pub fn has_question(&self) -> bool {
-        self.heard.has_unread()
+    pub fn has_query(&self) -> bool {
+        self.incoming.has_unread()
     }
 
-    /// The next question to this node, unless nobody waits for its answer any more. Answer it with [`answer`](Self::answer)
-    /// or [`decline`](Self::decline).
+    /// Returns the next incoming query, skipping those that have timed out.
+    ///
+    /// Pass it to [`respond`](Self::respond) or [`decline`](Self::decline).
     #[must_use]
-    pub fn poll_question(&mut self, now: Instant) -> Option<UserQuestion<I>> {
-        self.heard.pop(now)
+    pub fn poll_query(&mut self, now: Instant) -> Option<UserQuery<I>> {
+        self.incoming.pop(now)
     }
 
-    /// Answers a question, once. A `code` other than 0 says that this failed: see [`AskError::Failed`].
+    /// Responds to a query. Only the first response counts.
+    ///
+    /// A nonzero `code` reports a failure, which the sender sees as [`QueryError::Failed`].
     ///
     /// # Errors
     ///
-    /// [`AskError::TooLong`]. Then nothing has changed.
-    pub fn answer<C: Codec<I>, B: Broadcasts<I>>(
+    /// Returns [`QueryError::TooLong`] if the response is too large. The query then stays open.
+    pub fn respond<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
-        question: &UserQuestion<I>,
+        query: &UserQuery<I>,
         code: u8,
         bytes: &[u8],
         foca: &Foca<I, C, B>,
-    ) -> Result<(), AskError> {
-        let ids = [&self.me.0, &question.from];
-        if bytes.len() > ANSWER_BYTES_MAX || !fits(bytes.len(), &ids, foca) {
-            return Err(AskError::TooLong);
+    ) -> Result<(), QueryError> {
+        let ids = [&self.local_id, &query.from];
+        if bytes.len() > RESPONSE_BYTES_MAX || !fits(bytes.len(), &ids, foca) {
+            return Err(QueryError::TooLong);
         }
         let bytes = bytes.into();
-        self.conclude(question, Answer::Done { code, bytes });
+        self.send_response(query, Response::Done { code, bytes });
         Ok(())
     }
 
-    /// Says that nobody here answers questions of this name.
-    pub fn decline(&mut self, question: &UserQuestion<I>) {
-        self.conclude(question, Answer::Nobody);
+    /// Tells the sender of a query that this node has no handler for it.
+    pub fn decline(&mut self, query: &UserQuery<I>) {
+        self.send_response(query, Response::NoHandler);
     }
 
-    fn conclude(&mut self, question: &UserQuestion<I>, answer: Answer<Box<[u8]>>) {
-        let Some(to) = self.heard.answer(question, answer) else {
+    fn send_response(&mut self, query: &UserQuery<I>, response: Response<Box<[u8]>>) {
+        let Some(to) = self.incoming.set_response(query, response) else {
             return;
         };
-        let number = question.number;
-        if to.id.addr() != self.me.0.addr() {
-            return self.letters.push(&to, Line::Answer(number));
+        let number = query.number;
+        if to.id.addr() != self.local_id.addr() {
+            return self.outbox.push(&to, Message::Response(number));
         }
-        let outcome = outcome(self.heard.get(to.id.addr(), number));
-        self.asked.end(number, outcome);
+        let outcome = outcome(self.incoming.get(to.id.addr(), number));
+        self.outgoing.complete(number, outcome);
     }
 
-    /// Another member asks.
-    pub(crate) fn hear_question(&mut self, now: Instant, from: &Peer<I>, ask: Ask<'_>) {
-        // One that has not proved its address is told to ask again, with that proof.
-        if from.is_limited() || self.heard.hear(now, from, ask) {
-            self.letters.push(from, Line::Answer(ask.number));
+    /// Handles a query received from a peer.
+    pub(crate) fn handle_query(&mut self, now: Instant, from: &Peer<I>, query: Query<'_>) {
+        // An unverified sender is told to retry with an address validation token.
+        if from.is_unverified() || self.incoming.receive(now, from, query) {
+            self.outbox.push(from, Message::Response(query.number));
         }
     }
 
-    /// Another member says what has become of a question of ours.
-    pub(crate) fn hear_answer(
+    /// Handles a peer's response to an outgoing query.
+    pub(crate) fn handle_response(
         &mut self,
         now: Instant,
         from: &Peer<I>,
         number: u32,
-        answer: &Answer<&[u8]>,
+        response: &Response<&[u8]>,
     ) {
-        let open = self.asked.get_mut(number);
-        let Some(open) = open.filter(|open| open.to.id == from.id) else {
+        let pending = self.outgoing.get_mut(number);
+        let Some(pending) = pending.filter(|pending| pending.to.id == from.id) else {
             return;
         };
-        let had_proof = open.to.echo != 0;
-        open.to.echo = from.echo;
-        open.is_refused = *answer == Answer::Again && had_proof;
-        match answer {
-            Answer::Done { .. } | Answer::Nobody => self.asked.end(number, outcome(answer)),
-            Answer::Again if !had_proof => {
-                let line = Line::Question(number, open.millis(now));
-                self.letters.push(&open.to, line);
+        let had_token = pending.to.echo != 0;
+        pending.to.echo = from.echo;
+        pending.is_rejected = *response == Response::Retry && had_token;
+        match response {
+            Response::Done { .. } | Response::NoHandler => {
+                self.outgoing.complete(number, outcome(response))
             }
-            Answer::Again | Answer::Working => {}
+            Response::Retry if !had_token => {
+                let message = Message::Query {
+                    number,
+                    millis: pending.millis(now),
+                };
+                self.outbox.push(&pending.to, message);
+            }
+            Response::Retry | Response::Pending => {}
         }
     }
 
-    /// Sends the questions that are due, and ends those whose time is over.
-    pub(crate) fn ask_due<C: Codec<I>, B: Broadcasts<I>>(
+    /// Transmits the queries that are due, and fails those that have timed out.
+    pub(crate) fn send_due_queries<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        for number in self.asked.take_due(now) {
-            self.send_question(now, number, foca);
+        for number in self.outgoing.take_due(now) {
+            self.send_query(now, number, foca);
         }
     }
 
-    /// Sends a question if its receiver takes part. Otherwise we ask for its mark first.
-    fn send_question<C: Codec<I>, B: Broadcasts<I>>(
+    /// Transmits a query if its destination is known to support this layer. Otherwise asks the peer
+    /// whether it does.
+    fn send_query<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         number: u32,
         foca: &mut Foca<I, C, B>,
     ) {
-        let Some(open) = self.asked.get(number) else {
+        let Some(pending) = self.outgoing.get(number) else {
             return;
         };
-        let id = &open.to.id;
+        let id = &pending.to.id;
         if !is_active(id, foca) {
-            self.asked.end(number, Err(AskError::Down));
+            self.outgoing.complete(number, Err(QueryError::Down));
         } else if foca.is_extended(id) == Some(true) {
-            let line = Line::Question(number, open.millis(now));
-            self.letters.push(&open.to, line);
+            let message = Message::Query {
+                number,
+                millis: pending.millis(now),
+            };
+            self.outbox.push(&pending.to, message);
         } else {
             foca.greet(now, id);
-            self.asked.greeted.insert(number);
+            self.outgoing.held.insert(number);
         }
     }
 
-    /// Members have perhaps shown whether they take part.
-    pub(crate) fn meet<C: Codec<I>, B: Broadcasts<I>>(
+    /// Transmits or fails the held-back queries whose destination has now shown whether it supports
+    /// this layer.
+    pub(crate) fn send_held_queries<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        for number in core::mem::take(&mut self.asked.greeted) {
-            let open = self.asked.get(number);
-            match open.map(|open| foca.is_extended(&open.to.id)) {
-                Some(Some(true)) => self.send_question(now, number, foca),
-                Some(Some(false)) => self.asked.end(number, Err(AskError::TakesNoPart)),
-                Some(None) => drop(self.asked.greeted.insert(number)),
+        for number in core::mem::take(&mut self.outgoing.held) {
+            let pending = self.outgoing.get(number);
+            match pending.map(|pending| foca.is_extended(&pending.to.id)) {
+                Some(Some(true)) => self.send_query(now, number, foca),
+                Some(Some(false)) => self.outgoing.complete(number, Err(QueryError::TakesNoPart)),
+                Some(None) => drop(self.outgoing.held.insert(number)),
                 None => {}
             }
         }
     }
 }
 
-/// How a question ends with this answer.
-fn outcome<B: AsRef<[u8]>>(answer: &Answer<B>) -> Result<Vec<u8>, AskError> {
-    match answer {
-        Answer::Done { code: 0, bytes } => Ok(bytes.as_ref().into()),
-        Answer::Done { code, bytes } => Err(AskError::Failed {
+/// Converts a final response into the result that the caller sees.
+fn outcome<B: AsRef<[u8]>>(response: &Response<B>) -> Result<Vec<u8>, QueryError> {
+    match response {
+        Response::Done { code: 0, bytes } => Ok(bytes.as_ref().into()),
+        Response::Done { code, bytes } => Err(QueryError::Failed {
             code: *code,
             text: bytes.as_ref().into(),
         }),
-        Answer::Nobody | Answer::Working | Answer::Again => Err(AskError::Unanswered),
+        Response::NoHandler | Response::Pending | Response::Retry => Err(QueryError::Unanswered),
     }
 }
 

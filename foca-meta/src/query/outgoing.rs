@@ -1,4 +1,4 @@
-//! Questions that this node asks others: when each is sent again, and how it ends.
+//! Outgoing queries: pacing, retransmission and timeouts.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -9,36 +9,37 @@ use core::time::Duration;
 use foca_core::{Identity, Instant};
 use siphasher::sip::SipHasher24;
 
-use crate::config::{ASKED_MAX, QUESTION_TIME_MAX};
-use crate::error::AskError;
+use crate::config::{OUTGOING_QUERIES_MAX, QUERY_TIME_MAX};
+use crate::error::QueryError;
 use crate::outbox::Peer;
-use crate::wire::query::Ask;
+use crate::wire::query::Query;
 
-/// Questions that leave in one [`TURN`]. Others wait for a later one, so that all answers fit into the buffer of a socket.
-const QUESTIONS_PER_TURN: u32 = 64;
-const TURN: Duration = Duration::from_millis(10);
+/// Queries sent per [`PACING_INTERVAL`]. The rest are delayed, so that the responses fit into the
+/// socket's receive buffer.
+const QUERIES_PER_INTERVAL: u32 = 64;
+const PACING_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Time until a question is sent again. It doubles each time.
-const PAUSE_MIN: Duration = Duration::from_millis(250);
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Initial retransmission delay. It doubles after each attempt, up to [`BACKOFF_MAX`].
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
-/// A question that has no answer yet.
-pub(crate) struct Open<I> {
-    /// Who is asked, and what proves our address there.
+/// An outgoing query that is waiting for its response.
+pub(crate) struct PendingQuery<I> {
+    /// The destination, with the address validation token that it last sent.
     pub(crate) to: Peer<I>,
     name: Box<str>,
     payload: Box<[u8]>,
-    until: Instant,
-    /// When it is sent, again or for the first time.
+    deadline: Instant,
+    /// Time of the next transmission.
     due: Instant,
-    pause: Duration,
-    /// Whether the other member has only said that it did not hear it.
-    pub(crate) is_refused: bool,
+    backoff: Duration,
+    /// Whether the peer's last response rejected the query even though our address was validated.
+    pub(crate) is_rejected: bool,
 }
 
-impl<I> Open<I> {
-    pub(crate) fn ask(&self, number: u32, millis: u32) -> Ask<'_> {
-        Ask {
+impl<I> PendingQuery<I> {
+    pub(crate) fn to_wire(&self, number: u32, millis: u32) -> Query<'_> {
+        Query {
             number,
             millis,
             name: &self.name,
@@ -46,42 +47,53 @@ impl<I> Open<I> {
         }
     }
 
-    /// Milliseconds until we stop waiting.
+    /// Returns the milliseconds left until the query times out.
     pub(crate) fn millis(&self, now: Instant) -> u32 {
-        self.until.duration_since(now).as_millis() as u32
+        self.deadline.duration_since(now).as_millis() as u32
     }
 }
 
-/// How a question ended.
-pub(crate) type Outcome = Result<Vec<u8>, AskError>;
+/// The response payload of a query, or the reason why there is none.
+pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
 
-pub(crate) struct Asked<I> {
-    open: BTreeMap<u32, Open<I>>,
-    /// Questions to members of which we do not know yet whether they take part.
-    pub(crate) greeted: BTreeSet<u32>,
-    ended: VecDeque<(u32, Outcome)>,
+/// Whether a query has to cross the network.
+pub(crate) enum Destination {
+    /// The local node. The query is never transmitted.
+    Local,
+    Remote,
+}
+
+/// Pending outgoing queries, and the results that the application has not read yet.
+pub(crate) struct OutgoingQueries<I> {
+    pending: BTreeMap<u32, PendingQuery<I>>,
+    /// Queries that are held back until their destination shows whether it supports this layer.
+    pub(crate) held: BTreeSet<u32>,
+    completed: VecDeque<(u32, Outcome)>,
     next_number: u32,
-    /// Not later than the first `due`.
+    /// A lower bound on the earliest `due` of the pending queries.
     next: Instant,
-    /// When the latest turn begins, and how many questions it has.
-    turn: (Instant, u32),
+    /// Start of the latest pacing interval.
+    interval_start: Instant,
+    /// The number of queries scheduled in that interval.
+    interval_queries: u32,
     pub(crate) repeated: u64,
 }
 
-impl<I: Identity> Asked<I> {
+impl<I: Identity> OutgoingQueries<I> {
     pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
-        // Peers drop numbers that an earlier process used, so a restart needs new ones even if the seed is fixed. The
-        // hash also keeps the seed secret.
+        // Peers drop numbers that an earlier process used, so a restart needs new ones even if the
+        // seed is fixed. The hash also keeps the seed secret.
         let mut start = SipHasher24::new_with_keys(seed, 4);
         start.write(&generation.to_le_bytes());
         start.write(&now.as_micros().to_le_bytes());
         Self {
-            open: BTreeMap::new(),
-            greeted: BTreeSet::new(),
-            ended: VecDeque::new(),
+            pending: BTreeMap::new(),
+            held: BTreeSet::new(),
+            completed: VecDeque::new(),
             next_number: start.finish() as u32,
             next: Instant::MAX,
-            turn: (Instant::ZERO, 0),
+            interval_start: Instant::ZERO,
+            interval_queries: 0,
             repeated: 0,
         }
     }
@@ -90,118 +102,120 @@ impl<I: Identity> Asked<I> {
         self.next
     }
 
-    /// Adds a question. One to ourselves is never sent.
+    /// Registers a query and returns its number.
     pub(crate) fn add(
         &mut self,
         now: Instant,
         to: &I,
         (name, payload): (&str, &[u8]),
-        within: Duration,
-        is_sent: bool,
-    ) -> Result<u32, AskError> {
-        if self.open.len() + self.ended.len() >= ASKED_MAX {
-            return Err(AskError::TooMany);
+        timeout: Duration,
+        destination: Destination,
+    ) -> Result<u32, QueryError> {
+        if self.pending.len() + self.completed.len() >= OUTGOING_QUERIES_MAX {
+            return Err(QueryError::TooMany);
         }
         let number = self.next_number;
         self.next_number = number.wrapping_add(1);
-        let until = now + within.min(QUESTION_TIME_MAX);
-        let due = match is_sent {
-            true => self.next_turn(now).min(until),
-            false => until,
+        let deadline = now + timeout.min(QUERY_TIME_MAX);
+        let due = match destination {
+            Destination::Remote => self.reserve_interval(now).min(deadline),
+            Destination::Local => deadline,
         };
         self.next = self.next.min(due);
-        let open = Open {
-            to: Peer::unasked(to.clone()),
+        let pending = PendingQuery {
+            to: Peer::unsolicited(to.clone()),
             name: name.into(),
             payload: payload.into(),
-            until,
+            deadline,
             due,
-            pause: PAUSE_MIN,
-            is_refused: false,
+            backoff: BACKOFF_MIN,
+            is_rejected: false,
         };
-        self.open.insert(number, open);
+        self.pending.insert(number, pending);
         Ok(number)
     }
 
-    /// When the next question can leave.
-    fn next_turn(&mut self, now: Instant) -> Instant {
-        let (start, questions) = &mut self.turn;
-        if *start + TURN <= now {
-            (*start, *questions) = (now, 0);
-        } else if *questions == QUESTIONS_PER_TURN {
-            (*start, *questions) = (*start + TURN, 0);
+    /// Reserves a place in a pacing interval and returns the time at which that interval starts.
+    fn reserve_interval(&mut self, now: Instant) -> Instant {
+        if self.interval_start + PACING_INTERVAL <= now {
+            self.interval_start = now;
+            self.interval_queries = 0;
+        } else if self.interval_queries == QUERIES_PER_INTERVAL {
+            self.interval_start = self.interval_start + PACING_INTERVAL;
+            self.interval_queries = 0;
         }
-        *questions += 1;
-        *start
+        self.interval_queries += 1;
+        self.interval_start
     }
 
-    pub(crate) fn get(&self, number: u32) -> Option<&Open<I>> {
-        self.open.get(&number)
+    pub(crate) fn get(&self, number: u32) -> Option<&PendingQuery<I>> {
+        self.pending.get(&number)
     }
 
-    pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut Open<I>> {
-        self.open.get_mut(&number)
+    pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut PendingQuery<I>> {
+        self.pending.get_mut(&number)
     }
 
-    /// Ends the questions whose time is over. Returns those to send now.
+    /// Fails the queries that have timed out, and returns the numbers of those to transmit now.
     pub(crate) fn take_due(&mut self, now: Instant) -> Vec<u32> {
-        let (mut due, mut over) = (Vec::new(), Vec::new());
+        let mut due = Vec::new();
+        let mut timed_out = Vec::new();
         if self.next > now {
             return due;
         }
-        for (number, open) in &mut self.open {
-            if open.until <= now {
-                let why = match open.is_refused {
-                    true => AskError::Busy,
-                    false => AskError::NoAnswer,
+        for (number, pending) in &mut self.pending {
+            if pending.deadline <= now {
+                let error = match pending.is_rejected {
+                    true => QueryError::Busy,
+                    false => QueryError::NoAnswer,
                 };
-                over.push((*number, why));
-            } else if open.due <= now {
-                self.repeated += u64::from(open.pause > PAUSE_MIN);
-                open.due = (now + open.pause).min(open.until);
-                open.pause = (open.pause * 2).min(PAUSE_MAX);
+                timed_out.push((*number, error));
+            } else if pending.due <= now {
+                self.repeated += u64::from(pending.backoff > BACKOFF_MIN);
+                pending.due = (now + pending.backoff).min(pending.deadline);
+                pending.backoff = (pending.backoff * 2).min(BACKOFF_MAX);
                 due.push(*number);
             }
         }
-        for (number, why) in over {
-            self.end(number, Err(why));
+        for (number, error) in timed_out {
+            self.complete(number, Err(error));
         }
-        let next = self.open.values().map(|open| open.due).min();
+        let next = self.pending.values().map(|pending| pending.due).min();
         self.next = next.unwrap_or(Instant::MAX);
         due
     }
 
-    /// Something happened to the member at this address: its questions are looked at now.
-    pub(crate) fn hasten(&mut self, now: Instant, addr: &I::Addr) {
-        for open in self.open.values_mut() {
-            if open.to.id.addr() == addr {
-                open.due = open.due.min(now);
+    /// Makes all queries to `addr` due now, so that they notice a change in the peer's state.
+    pub(crate) fn wake(&mut self, now: Instant, addr: &I::Addr) {
+        for pending in self.pending.values_mut() {
+            if pending.to.id.addr() == addr {
+                pending.due = pending.due.min(now);
                 self.next = self.next.min(now);
             }
         }
     }
 
-    pub(crate) fn end(&mut self, number: u32, outcome: Outcome) {
-        if self.forget(number) {
-            self.ended.push_back((number, outcome));
+    pub(crate) fn complete(&mut self, number: u32, outcome: Outcome) {
+        if self.cancel(number) {
+            self.completed.push_back((number, outcome));
         }
     }
 
-    pub(crate) fn end_all(&mut self) {
-        for number in core::mem::take(&mut self.open).into_keys() {
-            self.ended.push_back((number, Err(AskError::Stopped)));
+    pub(crate) fn fail_all(&mut self) {
+        for number in core::mem::take(&mut self.pending).into_keys() {
+            self.completed.push_back((number, Err(QueryError::Stopped)));
         }
-        self.greeted.clear();
+        self.held.clear();
         self.next = Instant::MAX;
     }
 
-    /// Nobody waits for the answer any more. Returns whether there was none yet.
-    pub(crate) fn forget(&mut self, number: u32) -> bool {
-        self.greeted.remove(&number);
-        self.open.remove(&number).is_some()
+    /// Removes a query without reporting a result. Returns whether it was still pending.
+    pub(crate) fn cancel(&mut self, number: u32) -> bool {
+        self.held.remove(&number);
+        self.pending.remove(&number).is_some()
     }
 
     pub(crate) fn pop(&mut self) -> Option<(u32, Outcome)> {
-        self.ended.pop_front()
+        self.completed.pop_front()
     }
 }

@@ -1,41 +1,46 @@
 //! Replay protection for queries whose response is no longer cached.
 //!
-//! A process numbers its queries sequentially from a random start, so the numbers that we have seen from it form a few
-//! ranges. Nothing here expires, because a duplicate can be delayed for any length of time.
+//! A process numbers its queries sequentially from a random start, so the numbers that we have seen
+//! from it form a few ranges. Nothing here expires, because a duplicate can be delayed for any
+//! length of time.
 //!
-//! Windows are matched by number, not by generation: a process keeps its sequence when it renews its identity, and an
-//! identity without a generation does not reveal a restart.
+//! Windows are matched by number, not by generation: a process keeps its sequence when it renews
+//! its identity, and an identity without a generation does not reveal a restart.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-/// Addresses that are tracked. The least recently used one is evicted.
+/// Maximum number of sender addresses. The least recently used one is evicted.
 const SENDERS_MAX: usize = 16_384;
 
-/// Windows per address, one for each process that ran there. The least recently used one is evicted.
+/// Maximum number of windows per address, one for each process that ran there. The least recently
+/// used one is evicted.
 const WINDOWS_MAX: usize = 8;
 
-/// Ranges per window. Beyond that the oldest gap is closed, which drops a query that is still missing there.
+/// Maximum number of ranges per window. Beyond that the oldest gap is closed, so a delayed query
+/// with a number in that gap is dropped.
 const RANGES_MAX: usize = 1_024;
 
-/// Ranges in all windows. Beyond that a window that grows is trimmed to [`RANGES_MIN`].
+/// Maximum number of ranges in all windows. Beyond that a window that grows is trimmed to
+/// [`RANGES_MIN`].
 const TOTAL_RANGES_MAX: usize = 65_536;
 const RANGES_MIN: usize = 8;
 
-/// A number further than this from a window belongs to another process.
+/// A query number further than this from a window is attributed to another process.
 const GAP_MAX: u64 = 1 << 16;
 
-/// Numbers that one window covers. Without this limit a window would eventually reject every number.
+/// Maximum span of query numbers in one window. Without this limit a window would eventually reject
+/// every number.
 const SPAN_MAX: u64 = 1 << 24;
 
 /// The numbers of past queries, by sender address.
 pub(crate) struct ReplayFilter<A> {
     senders: BTreeMap<A, Sender>,
-    /// The keys of `senders` by [`Sender::used`].
+    /// The keys of `senders`, ordered by last use.
     lru: BTreeMap<u64, A>,
     inserts: u64,
     ranges: usize,
-    /// Senders and windows evicted.
+    /// The number of senders and windows evicted.
     pub(crate) evicted: u64,
 }
 
@@ -63,7 +68,7 @@ impl<A: Clone + Ord> ReplayFilter<A> {
         }
     }
 
-    /// Whether this query may have been delivered before.
+    /// Returns whether this query may have been delivered before.
     pub(crate) fn contains(&self, addr: &A, number: u32) -> bool {
         self.senders
             .get(addr)
@@ -106,7 +111,7 @@ impl<A: Clone + Ord> ReplayFilter<A> {
     }
 }
 
-/// The numbers seen from one process, extended to 64 bits so that they do not wrap.
+/// The query numbers seen from one process, extended to 64 bits so that they do not wrap.
 struct Window {
     highest: u64,
     /// Sorted, disjoint and half-open.
@@ -121,7 +126,7 @@ impl Window {
         }
     }
 
-    /// The extended number that is closest to the highest one.
+    /// Extends a 32-bit query number to the 64-bit value closest to the highest one seen.
     fn extend(&self, number: u32) -> u64 {
         let distance = number.wrapping_sub(self.highest as u32) as i32;
         self.highest.wrapping_add_signed(distance.into())

@@ -1,4 +1,4 @@
-//! This node's own metadata, and when its next version may spread.
+//! The local node's metadata, and the rate limit on publishing new versions.
 
 use alloc::sync::Arc;
 use core::num::NonZeroU32;
@@ -8,30 +8,31 @@ use foca_core::Instant;
 
 use foca_base::random::Random;
 
-/// What a change costs each member besides its bytes: telling of it, asking for it, and its part of the headers.
+/// Estimated overhead of one change per member, in bytes: the announcement, the request and a share
+/// of the headers.
 const CHANGE_BYTES: u64 = 200;
 
-/// The bytes that each member sends because the metadata of one of them changes.
+/// Returns the bytes that each member sends to spread a changed value of `len` bytes.
 const fn cost(len: usize) -> u64 {
     len as u64 + CHANGE_BYTES
 }
 
-pub(crate) struct Own {
-    /// The last version.
+pub(crate) struct LocalValue {
+    /// The last published version number.
     pub(crate) version: u32,
-    /// What waits to become the next version.
+    /// The value that will be published as the next version.
     pub(crate) draft: Option<Arc<[u8]>>,
     /// Whether the draft is held back during a flush.
     pub(crate) is_frozen: bool,
-    /// When the last version began to spread.
+    /// When the last version was published.
     changed_at: Instant,
-    /// What changes of all members have cost since then.
+    /// The cost in bytes of all peers' changes since the last version was published.
     spent: u64,
-    /// Percent of the pause, so that members do not take their turns together.
-    share: u64,
+    /// Jitter, as a percentage of the delay, so that members do not publish in lockstep.
+    jitter_percent: u64,
 }
 
-impl Own {
+impl LocalValue {
     pub(crate) const fn new() -> Self {
         Self {
             version: 0,
@@ -39,22 +40,24 @@ impl Own {
             is_frozen: false,
             changed_at: Instant::ZERO,
             spent: 0,
-            share: 100,
+            jitter_percent: 100,
         }
     }
 
-    /// The metadata of another member has changed.
+    /// Charges a peer's metadata change against the cluster-wide rate limit.
     pub(crate) const fn on_change(&mut self, len: usize) {
         self.spent += cost(len);
     }
 
-    /// The next version does not have to wait.
-    pub(crate) const fn hasten(&mut self) {
-        (self.changed_at, self.spent) = (Instant::ZERO, 0);
+    /// Lets the next version be published immediately.
+    pub(crate) const fn reset_delay(&mut self) {
+        self.changed_at = Instant::ZERO;
+        self.spent = 0;
         self.is_frozen = false;
     }
 
-    /// When the draft may spread: once all changes since our last one have had their time.
+    /// Returns when the draft may be published: once the rate limit covers it and all peers'
+    /// changes since our last one.
     pub(crate) fn due(&self, bytes_per_second: NonZeroU32) -> Instant {
         let Some(draft) = self.draft.as_ref().filter(|_| !self.is_frozen) else {
             return Instant::MAX;
@@ -63,16 +66,17 @@ impl Own {
             return Instant::ZERO;
         }
         let bytes = self.spent + cost(draft.len());
-        let micros = bytes * 10_000 * self.share / u64::from(bytes_per_second.get());
+        let micros = bytes * 10_000 * self.jitter_percent / u64::from(bytes_per_second.get());
         self.changed_at + Duration::from_micros(micros)
     }
 
-    /// The draft becomes the next version.
+    /// Takes the draft and assigns it the next version number.
     pub(crate) fn publish(&mut self, now: Instant, random: &mut Random) -> Option<Arc<[u8]>> {
         let bytes = self.draft.take()?;
         self.version = self.version.saturating_add(1);
-        (self.changed_at, self.spent) = (now, 0);
-        self.share = 75 + u64::from(random.below(50));
+        self.changed_at = now;
+        self.spent = 0;
+        self.jitter_percent = 75 + u64::from(random.below(50));
         Some(bytes)
     }
 }

@@ -1,80 +1,82 @@
-//! Metadata follows its member: it is shown while the core holds that member active.
+//! Visibility of metadata: a value is visible only while its owner is an active member.
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::meta::Meta;
 
 impl<I: Identity> Meta<I> {
-    /// Goes through all members.
-    pub(crate) fn look_again<C: Codec<I>, B: Broadcasts<I>>(
+    /// Updates the visibility of every member's metadata.
+    pub(crate) fn refresh_all_members<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &Foca<I, C, B>,
     ) {
         for member in foca.all_members() {
-            self.follow(now, member.id.addr(), foca);
+            self.refresh_member(now, member.id.addr(), foca);
         }
         if foca.status() == Status::Joined {
-            self.compare_soon(now);
+            self.expedite_anti_entropy(now);
         }
     }
 
-    /// Shows the metadata of a member while that is active, and only that of its present generation.
-    pub(crate) fn follow<C: Codec<I>, B: Broadcasts<I>>(
+    /// Shows the metadata of the member at `addr` if its current generation is active, and hides it
+    /// otherwise. Schedules a pull if the value is missing.
+    pub(crate) fn refresh_member<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         addr: &I::Addr,
         foca: &Foca<I, C, B>,
     ) {
-        if addr == self.me.0.addr() {
+        if addr == self.local_id.addr() {
             return;
         }
-        let name = self.hashes.of_member::<I, C>(foca.codec(), addr);
-        let member = foca.member(addr).filter(|it| it.state.is_active());
+        let key = self.hashes.member_key::<I, C>(foca.codec(), addr);
+        let member = foca.member(addr).filter(|member| member.state.is_active());
         let Some(member) = member else {
-            self.store.show(name, false);
-            self.pulls.end(name);
+            self.store.set_visible(key, false);
+            self.pulls.remove(key);
             return;
         };
-        match self.store.any(name) {
+        match self.store.any(key) {
             Some(item) if item.owner == member.id => {
-                if self.show(now, name, foca) {
+                if self.show_and_gossip(now, key, foca) {
                     self.changes.insert(addr.clone());
-                    self.pulls.end(name);
-                    // It may have changed meanwhile.
+                    self.pulls.remove(key);
+                    // The value may have changed while it was hidden.
                     let soon = now + self.random.around(foca.config().probe_period);
-                    self.compare_at = self.compare_at.min(soon);
+                    self.anti_entropy_at = self.anti_entropy_at.min(soon);
                 }
             }
             _ => {
-                self.store.remove(name);
+                self.store.remove(key);
                 let due = now + self.random.around(foca.config().probe_rtt / 4);
-                if !self.pulls.miss(name, due) {
-                    self.compare_at = self.compare_at.min(due);
+                if !self.pulls.add_unannounced(key, due) {
+                    self.anti_entropy_at = self.anti_entropy_at.min(due);
                 }
             }
         }
     }
 
-    /// Our metadata belongs to our present identity.
-    pub(crate) fn follow_identity<C: Codec<I>, B: Broadcasts<I>>(
+    /// Republishes the local metadata if the node's identity has changed.
+    pub(crate) fn refresh_identity<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &Foca<I, C, B>,
     ) {
-        if self.me.0 == *foca.identity() {
+        if self.local_id == *foca.identity() {
             return;
         }
-        let name = self
+        let key = self
             .hashes
-            .of_member::<I, C>(foca.codec(), foca.identity().addr());
-        let (_, before) = core::mem::replace(&mut self.me, (foca.identity().clone(), name));
-        let published = self.store.remove(before).map(|item| item.bytes);
-        self.store.remove(name);
-        self.own_items.remove(&before);
-        self.own.draft = self.own.draft.take().or(published);
-        self.own.hasten();
-        self.changes.insert(self.me.0.addr().clone());
-        self.publish_own(now, foca);
+            .member_key::<I, C>(foca.codec(), foca.identity().addr());
+        self.local_id = foca.identity().clone();
+        let old_key = core::mem::replace(&mut self.local_key, key);
+        let published = self.store.remove(old_key).map(|item| item.bytes);
+        self.store.remove(key);
+        self.local_items.remove(&old_key);
+        self.local.draft = self.local.draft.take().or(published);
+        self.local.reset_delay();
+        self.changes.insert(self.local_id.addr().clone());
+        self.publish_value(now, foca);
     }
 }

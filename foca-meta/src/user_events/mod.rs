@@ -1,4 +1,4 @@
-//! Events between members: which are known, in which order they were sent, and which are delivered here.
+//! User events: the Lamport clock, deduplication and ordered delivery.
 
 mod publish;
 
@@ -9,69 +9,81 @@ use core::time::Duration;
 use foca_core::Instant;
 
 use crate::config::EVENTS_MAX;
-use crate::store::key::Name;
+use crate::store::key::Key;
 
-/// How far one datagram may move a clock. So a wrong clock does little harm.
+/// The most that one datagram can advance a synchronized clock, which limits the damage from a
+/// faulty peer.
 const JUMP_MAX: i64 = 1 << 20;
 
-/// A time with more bits than datagrams have. Those carry the lower half, which is compared in a circle: so there is no
-/// last time, to which a wrong clock could move all others.
+/// A Lamport time, extended to 64 bits.
+///
+/// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. There is therefore
+/// no maximum time at which a faulty peer could pin all clocks.
 type Time = u64;
 
-/// The time of a new member is 0 in datagrams. There are earlier ones.
+/// The clock of a new node. It is 0 on the wire, and leaves room for earlier times.
 const FIRST: Time = 1 << 62;
 
-/// An event that a member sent.
+/// An application-defined event that a member broadcast to the cluster.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct UserEvent<I> {
-    /// Who sent it.
+    /// The sender.
     pub from: I,
-    /// When: a Lamport time. An event that was sent by somebody who had received another one has a later time. After
-    /// `u32::MAX` comes 0.
+    /// The Lamport time of the event. It is later than that of every event that the sender had
+    /// received, and wraps to 0 after `u32::MAX`.
     pub time: u32,
-    /// What the application sent.
+    /// The payload.
     pub bytes: Arc<[u8]>,
 }
 
-/// The place of an event in the order that is the same at all members.
-type Place = (Time, Name);
+/// The sort key of an event, which defines the same total order on all members.
+type OrderKey = (Time, Key);
 
-pub(crate) struct Events<I> {
-    /// The latest time seen.
+/// The result of recording an event for deduplication.
+pub(crate) struct Remembered {
+    /// Whether the event was recent enough to be kept.
+    pub(crate) is_new: bool,
+    /// The key of the event that was evicted to make room.
+    pub(crate) evicted: Option<Key>,
+}
+
+/// The Lamport clock, the set of recent events, and the queues of events to publish and deliver.
+pub(crate) struct EventLog<I> {
+    /// The latest Lamport time seen.
     clock: Time,
-    /// Whether another member has shown a clock near ours.
-    pub(crate) is_set: bool,
-    /// How far the next datagram may move a clock that is not set.
+    /// Whether a peer has reported a clock within [`JUMP_MAX`] of ours.
+    pub(crate) is_synced: bool,
+    /// The most that the next datagram can move the clock while it is not synchronized.
     jump: i64,
-    known: BTreeSet<Place>,
-    /// The latest event that was forgotten.
-    forgotten: Place,
-    /// Own events that wait for the clock of another member.
+    known: BTreeSet<OrderKey>,
+    /// The latest event evicted from `known`. Events up to this one are rejected as too old.
+    last_evicted: OrderKey,
+    /// Local events that wait for the clock to synchronize.
     pub(crate) drafts: VecDeque<Arc<[u8]>>,
-    /// Own events that were sent before we knew any peer, and when. They were delivered here, and get their time for
-    /// the peers once the clock is set.
+    /// Local events sent before any peer was known, with their send times. They have been delivered
+    /// locally, and get a new Lamport time for peers once the clock is synchronized.
     pub(crate) backlog: VecDeque<(Instant, Arc<[u8]>)>,
-    /// Events that wait for earlier ones, and until when.
-    arriving: BTreeMap<Place, (Instant, UserEvent<I>)>,
-    delivered: Place,
+    /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
+    held_back: BTreeMap<OrderKey, (Instant, UserEvent<I>)>,
+    delivered: OrderKey,
     pub(crate) late: u64,
     ready: VecDeque<UserEvent<I>>,
-    /// Events that nobody took.
+    /// The number of events dropped because the application did not read them in time.
     pub(crate) unread: u64,
 }
 
-impl<I> Events<I> {
+impl<I> EventLog<I> {
     pub(crate) const fn new() -> Self {
         Self {
             clock: FIRST,
-            is_set: false,
+            is_synced: false,
             jump: JUMP_MAX,
             known: BTreeSet::new(),
-            forgotten: (0, 0),
+            last_evicted: (0, 0),
             drafts: VecDeque::new(),
             backlog: VecDeque::new(),
-            arriving: BTreeMap::new(),
+            held_back: BTreeMap::new(),
             delivered: (0, 0),
             late: 0,
             ready: VecDeque::new(),
@@ -79,12 +91,12 @@ impl<I> Events<I> {
         }
     }
 
-    /// Our clock as datagrams show it.
+    /// Returns the Lamport clock in its 32-bit wire form.
     pub(crate) const fn clock(&self) -> u32 {
         self.clock as u32
     }
 
-    /// How far a time is ahead of our clock.
+    /// Returns how far `time` is ahead of the local clock; negative if it is behind.
     const fn ahead(&self, time: u32) -> i64 {
         time.wrapping_sub(self.clock()) as i32 as i64
     }
@@ -93,25 +105,26 @@ impl<I> Events<I> {
         self.clock.wrapping_add_signed(self.ahead(time))
     }
 
-    /// Another member shows its clock. A wrong one moves ours little.
-    pub(crate) fn hear(&mut self, clock: u32) {
+    /// Moves the local clock towards a peer's, by a limited step in case that clock is wrong.
+    pub(crate) fn observe_clock(&mut self, clock: u32) {
         let ahead = self.ahead(clock);
-        self.is_set |= ahead.abs() <= JUMP_MAX;
-        let step = match self.is_set {
+        self.is_synced |= ahead.abs() <= JUMP_MAX;
+        let step = match self.is_synced {
             true => ahead.clamp(0, JUMP_MAX),
-            // Others may be anywhere. Several datagrams lead to them, unless one shows that we are there.
+            // The cluster's clock can have any value, so approach it in growing steps in either
+            // direction.
             false => ahead.clamp(-self.jump, self.jump),
         };
         self.clock = self.clock.wrapping_add_signed(step);
         self.jump = (2 * self.jump).min(1 << 31);
     }
 
-    /// Whether an event can have this time.
-    pub(crate) const fn is_credible(&self, time: u32) -> bool {
+    /// Returns whether an event's time is at most [`JUMP_MAX`] ahead of the local clock.
+    pub(crate) const fn is_plausible(&self, time: u32) -> bool {
         self.ahead(time) <= JUMP_MAX
     }
 
-    /// Own events that no peer can fetch yet.
+    /// Returns the number of local events that peers cannot fetch yet.
     pub(crate) fn unpublished(&self) -> usize {
         self.drafts.len() + self.backlog.len()
     }
@@ -129,59 +142,72 @@ impl<I> Events<I> {
         self.known.len()
     }
 
-    /// Whether an event of this time may still be new.
+    /// Returns whether an event with this time is recent enough to be accepted.
     pub(crate) const fn is_wanted(&self, time: u32) -> bool {
-        self.time(time) >= self.forgotten.0
+        self.time(time) >= self.last_evicted.0
     }
 
-    /// Remembers an event. Returns whether it is not too early, and which one is forgotten for it.
-    pub(crate) fn remember(&mut self, time: u32, name: Name) -> (bool, Option<Name>) {
+    /// Records an event for deduplication, evicting the oldest one if the set is full.
+    pub(crate) fn remember(&mut self, time: u32, key: Key) -> Remembered {
         let time = self.time(time);
-        if (time, name) <= self.forgotten {
-            return (false, None);
+        if (time, key) <= self.last_evicted {
+            return Remembered {
+                is_new: false,
+                evicted: None,
+            };
         }
         self.clock = self.clock.max(time);
-        self.known.insert((time, name));
+        self.known.insert((time, key));
         if self.known.len() <= EVENTS_MAX {
-            return (true, None);
+            return Remembered {
+                is_new: true,
+                evicted: None,
+            };
         }
         let earliest = self.known.pop_first().unwrap_or_default();
-        self.forgotten = earliest;
-        (earliest != (time, name), Some(earliest.1))
+        self.last_evicted = earliest;
+        Remembered {
+            is_new: earliest != (time, key),
+            evicted: Some(earliest.1),
+        }
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = Name> {
-        self.known.iter().map(|(_, name)| *name)
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
+        self.known.iter().map(|(_, key)| *key)
     }
 
-    /// An event arrived. It is delivered at `due`, or with a later one that is due before.
-    pub(crate) fn arrive(&mut self, name: Name, due: Instant, event: UserEvent<I>) {
-        let place = (self.time(event.time), name);
-        self.arriving.insert(place, (due, event));
-        if self.arriving.len() > EVENTS_MAX
-            && let Some(mut first) = self.arriving.first_entry()
+    /// Queues an event for delivery at `due`, or sooner if a later event becomes due first.
+    pub(crate) fn enqueue(&mut self, key: Key, due: Instant, event: UserEvent<I>) {
+        let order = (self.time(event.time), key);
+        self.held_back.insert(order, (due, event));
+        if self.held_back.len() > EVENTS_MAX
+            && let Some(mut first) = self.held_back.first_entry()
         {
             first.get_mut().0 = Instant::ZERO;
         }
     }
 
-    /// When the next event is delivered.
+    /// Returns the earliest delivery deadline of the events that are held back.
     pub(crate) fn due(&self) -> Instant {
-        let due = self.arriving.values().map(|(due, _)| *due);
+        let due = self.held_back.values().map(|(due, _)| *due);
         due.min().unwrap_or(Instant::MAX)
     }
 
-    /// Delivers what is due, and everything before it.
+    /// Delivers the events that are due, and all that precede them in Lamport order.
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
-        let mut due = self.arriving.iter().rev();
+        let mut due = self.held_back.iter().rev();
         let Some(last) = due.find(|(_, (due, _))| *due <= now) else {
             return;
         };
         let last = *last.0;
-        while let Some(first) = self.arriving.first_entry().filter(|it| *it.key() <= last) {
-            let (place, (_, event)) = first.remove_entry();
-            self.late += u64::from(place < self.delivered);
-            self.delivered = self.delivered.max(place);
+        while let Some(first) = self
+            .held_back
+            .first_entry()
+            .filter(|entry| *entry.key() <= last)
+        {
+            let (order, (_, event)) = first.remove_entry();
+            self.late += u64::from(order < self.delivered);
+            self.delivered = self.delivered.max(order);
             self.ready.push_back(event);
             if self.ready.len() > EVENTS_MAX {
                 self.ready.pop_front();
@@ -195,14 +221,31 @@ impl<I> Events<I> {
     }
 }
 
-/// The age of an event now, in milliseconds.
-pub(crate) fn age_at((age, at): (u32, Instant), now: Instant) -> u32 {
-    let since = now.duration_since(at).as_millis();
-    age.saturating_add(u32::try_from(since).unwrap_or(u32::MAX))
+/// The age of an event, as measured at some instant.
+#[derive(Clone, Copy)]
+pub(crate) struct Age {
+    millis: u32,
+    measured_at: Instant,
 }
 
-/// Whether an event of this age was sent after `started`.
-pub(crate) fn is_since(age: u32, started: Instant, now: Instant) -> bool {
+impl Age {
+    pub(crate) const fn new(millis: u32, measured_at: Instant) -> Self {
+        Self {
+            millis,
+            measured_at,
+        }
+    }
+
+    /// Returns the event's age at `now`, in milliseconds.
+    pub(crate) fn millis_at(self, now: Instant) -> u32 {
+        let elapsed = now.duration_since(self.measured_at).as_millis();
+        self.millis
+            .saturating_add(u32::try_from(elapsed).unwrap_or(u32::MAX))
+    }
+}
+
+/// Returns whether an event that is `age` milliseconds old was sent at or after `started`.
+pub(crate) fn is_sent_since(age: u32, started: Instant, now: Instant) -> bool {
     Duration::from_millis(age.into()) <= now.duration_since(started)
 }
 
@@ -213,47 +256,50 @@ mod tests {
 
     /// Rule: EVENT-1
     #[test]
-    fn clock_is_moved_little_by_a_wrong_one() {
-        let mut events = Events::<u8>::new();
+    fn faulty_peer_moves_the_clock_by_a_limited_step() {
+        let mut events = EventLog::<u8>::new();
         for _ in 0..5_000 {
-            events.hear(u32::MAX);
-            events.hear(7);
+            events.observe_clock(u32::MAX);
+            events.observe_clock(7);
         }
         assert_eq!(events.clock(), 7);
-        events.hear(u32::MAX / 2);
+        events.observe_clock(u32::MAX / 2);
         assert_eq!(events.clock(), 7 + (1 << 20));
-        assert!(events.is_credible(u32::MAX) && !events.is_credible(u32::MAX / 2));
+        assert!(events.is_plausible(u32::MAX) && !events.is_plausible(u32::MAX / 2));
     }
 
     /// Rule: EVENT-1
     #[test]
-    fn clock_of_a_newcomer_finds_the_others_from_anywhere() {
-        for others in [1 << 20, 5_000_000, 1 << 31, 3_000_000_000, u32::MAX - 9] {
-            let mut events = Events::<u8>::new();
-            // The first that it hears is wrong.
-            events.hear(others ^ 1 << 30);
-            let heard = (1..20).find(|_| {
-                events.hear(others);
-                events.is_set
+    fn new_clock_converges_on_any_cluster_time() {
+        for cluster_time in [1 << 20, 5_000_000, 1 << 31, 3_000_000_000, u32::MAX - 9] {
+            let mut events = EventLog::<u8>::new();
+            // The first clock that it sees is wrong.
+            events.observe_clock(cluster_time ^ 1 << 30);
+            let attempts = (1..20).find(|_| {
+                events.observe_clock(cluster_time);
+                events.is_synced
             });
-            assert!(heard.is_some(), "{others}");
-            assert!(events.ahead(others).abs() <= JUMP_MAX, "{others}");
+            assert!(attempts.is_some(), "{cluster_time}");
+            assert!(
+                events.ahead(cluster_time).abs() <= JUMP_MAX,
+                "{cluster_time}"
+            );
         }
     }
 
     /// Rule: EVENT-1
     #[test]
-    fn there_is_no_last_time() {
-        let mut events = Events::<u8>::new();
+    fn lamport_time_wraps() {
+        let mut events = EventLog::<u8>::new();
         events.clock = FIRST - 301;
-        let mut forgotten = Vec::new();
+        let mut last_evicted = Vec::new();
         for number in 0..600_u64 {
             let time = events.clock().wrapping_add(1);
-            let (is_new, earliest) = events.remember(time, 1_000 - number);
+            let Remembered { is_new, evicted } = events.remember(time, 1_000 - number);
             assert!(is_new && events.is_wanted(time), "{number}");
-            forgotten.extend(earliest);
+            last_evicted.extend(evicted);
         }
-        assert!(forgotten.into_iter().eq((913..=1_000).rev()));
+        assert!(last_evicted.into_iter().eq((913..=1_000).rev()));
         assert_eq!(events.clock(), 299);
     }
 }

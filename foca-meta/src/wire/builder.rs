@@ -1,69 +1,70 @@
-//! One datagram: as many lines of a letter as fit.
+//! Packing of queued messages into datagrams.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::outbox::Line;
-use crate::query::incoming::Heard;
-use crate::query::outgoing::Asked;
+use crate::outbox::Message;
+use crate::query::incoming::IncomingQueries;
+use crate::query::outgoing::OutgoingQueries;
 use crate::store::Store;
-use crate::store::key::{Name, is_event, position};
-use crate::user_events::age_at;
+use crate::store::key::{Key, is_event, position};
+
 use crate::wire::entry::{
     FORMAT, Version, write_event, write_sums, write_value, write_version, write_want, write_whole,
 };
-use crate::wire::query::Answer;
+use crate::wire::query::Response;
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 
-/// Most versions in one range that are listed. Of more, sums are shown.
+/// Maximum number of item versions listed for one range. A fuller range is described by the digests
+/// of its subranges.
 const LISTED_MAX: usize = 32;
 
-/// What lines refer to.
-pub(crate) struct Page<'a, I: Identity, C> {
-    /// With the time that the machine was suspended.
+/// Encodes queued messages into a datagram, looking up the items and queries that they refer to.
+pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
+    /// The current time, including the time that the machine was suspended.
     pub(crate) now: Instant,
     pub(crate) clock: u32,
     pub(crate) store: &'a Store<I>,
     pub(crate) codec: &'a C,
-    /// Who receives it.
+    /// The destination address.
     pub(crate) to: &'a I::Addr,
-    pub(crate) asked: &'a Asked<I>,
-    pub(crate) heard: &'a Heard<I>,
+    pub(crate) outgoing: &'a OutgoingQueries<I>,
+    pub(crate) incoming: &'a IncomingQueries<I>,
 }
 
-/// What became of a line.
+/// How much of a message fit into the datagram.
 enum Written {
     Yes,
-    /// The rest of it is another line.
-    Partly(Line),
-    /// There is no room.
+    /// A fragment was written. The given message sends the rest.
+    Partial(Message),
     No,
 }
 
-impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
-    /// Writes lines until one does not fit, and removes them. Returns the length; 0 if there was nothing to say.
-    pub(crate) fn write(&self, lines: &mut VecDeque<Line>, out: &mut [u8]) -> usize {
+impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
+    /// Encodes and removes messages until one does not fit. Returns the datagram's length, or 0 if
+    /// there was nothing to send.
+    pub(crate) fn write(&self, messages: &mut VecDeque<Message>, out: &mut [u8]) -> usize {
         let mut writer = Writer::new(out);
-        let begins = writer.whole(|it| {
-            it.u8(FORMAT)?;
-            it.varint(self.clock)
+        let has_header = writer.whole(|writer| {
+            writer.u8(FORMAT)?;
+            writer.varint(self.clock)
         });
         let header = writer.len();
-        while let Some(line) = lines.pop_front().filter(|_| begins) {
+        while let Some(message) = messages.pop_front().filter(|_| has_header) {
             let is_first = writer.len() == header;
-            match self.write_line(line, is_first, &mut writer) {
+            match self.write_message(message, is_first, &mut writer) {
                 Written::Yes => {}
-                Written::Partly(rest) => {
-                    lines.push_front(rest);
+                Written::Partial(rest) => {
+                    messages.push_front(rest);
                     break;
                 }
-                // It fits into no datagram.
+                // Drop a message that does not even fit into an empty datagram.
                 Written::No if is_first => {}
                 Written::No => {
-                    lines.push_front(line);
+                    messages.push_front(message);
                     break;
                 }
             }
@@ -74,69 +75,70 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
         }
     }
 
-    /// As [`write`](Self::write), but leaves `excess` bytes of `out` unused. A line that cannot be split may use them, and
-    /// gets a datagram of its own.
+    /// Like [`write`](Self::write), but leaves `excess` bytes of `out` unused. A message that
+    /// cannot be split gets a datagram of its own and may use them.
     pub(crate) fn write_short(
         &self,
-        lines: &mut VecDeque<Line>,
+        messages: &mut VecDeque<Message>,
         out: &mut [u8],
         excess: usize,
     ) -> usize {
-        let is_indivisible = |line: &Line| {
+        let is_indivisible = |message: &Message| {
             matches!(
-                line,
-                Line::PaddedCheck(_) | Line::Question(..) | Line::Answer(_)
-            ) || matches!(line, Line::Send { name, .. } if is_event(*name))
+                message,
+                Message::PaddedCheck(_) | Message::Query { .. } | Message::Response(_)
+            ) || matches!(message, Message::Send { key, .. } if is_event(*key))
         };
-        while excess > 0 && lines.front().is_some_and(is_indivisible) {
-            let len = self.write(&mut lines.drain(..1).collect(), out);
+        while excess > 0 && messages.front().is_some_and(is_indivisible) {
+            let len = self.write(&mut messages.drain(..1).collect(), out);
             if len > 0 {
                 return len;
             }
         }
         let room = out.len().saturating_sub(excess);
-        self.write(lines, &mut out[..room])
+        self.write(messages, &mut out[..room])
     }
 
-    fn write_line(&self, line: Line, is_first: bool, writer: &mut Writer<'_>) -> Written {
-        let is_written = match line {
-            Line::Sum => {
+    fn write_message(&self, message: Message, is_first: bool, writer: &mut Writer<'_>) -> Written {
+        let is_written = match message {
+            Message::RootDigest => {
                 let sum = self.store.sum(Range::ALL);
-                writer.whole(|it| write_sums(it, Range::ALL, &[sum]))
+                writer.whole(|writer| write_sums(writer, Range::ALL, &[sum]))
             }
-            Line::Check(name) => writer.whole(|writer| write_check(writer, name)),
-            Line::PaddedCheck(name) => {
-                is_first && writer.whole(|writer| write_padded_check(writer, name))
+            Message::Check(key) => writer.whole(|writer| write_check(writer, key)),
+            Message::PaddedCheck(key) => {
+                is_first && writer.whole(|writer| write_padded_check(writer, key))
             }
-            Line::SyncCheck => {
+            Message::SyncCheck => {
                 let sum = !self.store.sum(Range::ALL);
                 writer.whole(|writer| write_sums(writer, Range::ALL, &[sum]))
             }
-            Line::Show(range) => return self.show(range, is_first, writer),
-            Line::Tell(name) | Line::Have(name) => {
-                let Some(item) = self.store.get(name) else {
+            Message::Describe(range) => return self.write_range_contents(range, is_first, writer),
+            Message::Announce(key) | Message::Have(key) => {
+                let Some(item) = self.store.get(key) else {
                     return Written::Yes;
                 };
-                let (version, is_news) = (Version::of(name, item), matches!(line, Line::Tell(_)));
-                writer.whole(|it| write_version(it, version, is_news))
+                let version = Version::new(key, item);
+                let is_gossip = matches!(message, Message::Announce(_));
+                writer.whole(|writer| write_version(writer, version, is_gossip))
             }
-            Line::Want { name, offset } => writer.whole(|it| write_want(it, name, offset)),
-            Line::Send {
-                name,
+            Message::Want { key, offset } => writer.whole(|writer| write_want(writer, key, offset)),
+            Message::Send {
+                key,
                 offset,
                 datagrams,
-            } => return self.send(name, offset, datagrams, is_first, writer),
-            Line::Question(number, millis) => {
-                let Some(open) = self.asked.get(number) else {
+            } => return self.write_item(key, offset, datagrams, is_first, writer),
+            Message::Query { number, millis } => {
+                let Some(pending) = self.outgoing.get(number) else {
                     return Written::Yes;
                 };
-                writer.whole(|it| open.ask(number, millis).write(it))
+                writer.whole(|writer| pending.to_wire(number, millis).write(writer))
             }
-            Line::Answer(number) => {
-                let answer = self.heard.get(self.to, number);
-                let again = Answer::<&[u8]>::Again;
-                writer.whole(|it| answer.write(number, it))
-                    || is_first && writer.whole(|it| again.write(number, it))
+            Message::Response(number) => {
+                let response = self.incoming.get(self.to, number);
+                let retry = Response::<&[u8]>::Retry;
+                writer.whole(|writer| response.write(number, writer))
+                    || is_first && writer.whole(|writer| retry.write(number, writer))
             }
         };
         match is_written {
@@ -145,15 +147,25 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
         }
     }
 
-    /// Shows what there is in a range: few versions, or else sums.
-    fn show(&self, range: Range, is_first: bool, writer: &mut Writer<'_>) -> Written {
-        let listed = self.store.list(range).take(LISTED_MAX + 1);
-        let listed: Vec<Version> = listed.map(|(name, item)| Version::of(name, item)).collect();
+    /// Writes the item versions in a range if there are few, and the digests of its subranges
+    /// otherwise.
+    fn write_range_contents(
+        &self,
+        range: Range,
+        is_first: bool,
+        writer: &mut Writer<'_>,
+    ) -> Written {
+        let listed: Vec<Version> = self
+            .store
+            .list(range)
+            .take(LISTED_MAX + 1)
+            .map(|(key, item)| Version::new(key, item))
+            .collect();
         let is_listed = listed.len() <= LISTED_MAX
-            && writer.whole(|it| {
-                write_whole(it, range)?;
+            && writer.whole(|writer| {
+                write_whole(writer, range)?;
                 let mut versions = listed.iter();
-                versions.try_for_each(|version| write_version(it, *version, false))
+                versions.try_for_each(|version| write_version(writer, *version, false))
             });
         if is_listed {
             return Written::Yes;
@@ -161,14 +173,14 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
         if !is_first && listed.len() <= LISTED_MAX {
             return Written::No;
         }
-        // About four items in each part.
+        // Aim for about four items per subrange.
         let bits = range.prefix_bits().unwrap_or(32);
-        let expected = self.store.shown() >> bits;
+        let expected = self.store.visible() >> bits;
         let wanted = (expected.max(LISTED_MAX) / 4).ilog2().min(8);
-        for more in (1..=wanted.min(32 - bits)).rev() {
-            let parts = (0..1 << more).map(|number| range.part(number, 1 << more));
+        for split_bits in (1..=wanted.min(32 - bits)).rev() {
+            let parts = (0..1 << split_bits).map(|number| range.part(number, 1 << split_bits));
             let sums: Vec<u32> = parts.map(|part| self.store.sum(part)).collect();
-            if writer.whole(|it| write_sums(it, range, &sums)) {
+            if writer.whole(|writer| write_sums(writer, range, &sums)) {
                 return Written::Yes;
             }
             if !is_first {
@@ -178,33 +190,33 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
         Written::No
     }
 
-    /// Sends an item. One that fits into a datagram is not divided.
-    fn send(
+    /// Writes an item from `offset` on. An item that fits into one datagram is never fragmented.
+    fn write_item(
         &self,
-        name: Name,
+        key: Key,
         offset: usize,
         datagrams: u8,
         is_first: bool,
         writer: &mut Writer<'_>,
     ) -> Written {
-        let Some(item) = self.store.get(name) else {
+        let Some(item) = self.store.get(key) else {
             return Written::Yes;
         };
         if let Some(age) = item.age {
-            let age = age_at(age, self.now);
-            return match writer.whole(|it| write_event(it, self.codec, item, age)) {
+            let age = age.millis_at(self.now);
+            return match writer.whole(|writer| write_event(writer, self.codec, item, age)) {
                 true => Written::Yes,
                 false => Written::No,
             };
         }
-        // It has changed, and is shorter now.
+        // Start over if the value has shrunk since the request.
         let offset = match offset < item.bytes.len() {
             true => offset,
             false => 0,
         };
         let mut sent = None;
-        let is_written = writer.whole(|it| {
-            sent = write_value(it, self.codec, item, offset);
+        let is_written = writer.whole(|writer| {
+            sent = write_value(writer, self.codec, item, offset);
             let end = offset + sent?;
             (is_first || end == item.bytes.len()).then_some(())
         });
@@ -214,8 +226,8 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
         } else if end == item.bytes.len() || datagrams <= 1 {
             Written::Yes
         } else {
-            Written::Partly(Line::Send {
-                name,
+            Written::Partial(Message::Send {
+                key,
                 offset: end,
                 datagrams: datagrams - 1,
             })
@@ -223,28 +235,30 @@ impl<I: Identity, C: Codec<I>> Page<'_, I, C> {
     }
 }
 
-/// Writes a sum for the position of `name` that is wrong on purpose, so that the peer lists what it holds there.
-fn write_check(writer: &mut Writer<'_>, name: Name) -> Option<()> {
-    // An empty position has the sum 0.
+/// Writes a deliberately wrong digest for the position of `key`, so that the peer lists what it
+/// holds there.
+fn write_check(writer: &mut Writer<'_>, key: Key) -> Option<()> {
+    // An empty position has the digest 0.
     const WRONG_SUM: u32 = 1;
-    write_sums(writer, Range::of_prefix(position(name), 32)?, &[WRONG_SUM])
+    write_sums(writer, Range::of_prefix(position(key), 32)?, &[WRONG_SUM])
 }
 
-/// Writes a check and fills the datagram with entries that every version reads and that have no effect.
-fn write_padded_check(writer: &mut Writer<'_>, name: Name) -> Option<()> {
-    write_check(writer, name)?;
-    let range = Range::of_prefix(position(name), 32)?;
+/// Writes a check and pads the datagram with entries that every version accepts and that have no
+/// effect.
+fn write_padded_check(writer: &mut Writer<'_>, key: Key) -> Option<()> {
+    write_check(writer, key)?;
+    let range = Range::of_prefix(position(key), 32)?;
     while writer.whole(|writer| write_whole(writer, range)) {}
     Some(())
 }
 
-/// Whether a datagram has room for so many bytes, with these identities in its headers.
+/// Returns whether a datagram can hold `len` bytes of payload along with the identities `ids`.
 pub(crate) fn fits<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
     len: usize,
     ids: &[&I],
     foca: &Foca<I, C, B>,
 ) -> bool {
-    /// Bytes of a datagram besides its content and its identities.
+    /// Datagram overhead in bytes, excluding payload and identities.
     const HEADERS_BYTES: usize = 96;
     let room = foca.config().datagram_bytes_max;
     let mut out = alloc::vec![0; room];

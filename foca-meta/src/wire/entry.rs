@@ -1,4 +1,5 @@
-//! The content of a datagram: a format, the sender's clock, and entries. `docs/PROTOCOL.md` has the tables.
+//! Encoding and decoding of a datagram's payload: a format byte, the sender's Lamport clock, and
+//! entries.
 
 use alloc::vec::Vec;
 
@@ -6,15 +7,16 @@ use foca_core::{Codec, Identity};
 
 use crate::config::{EVENT_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::store::Item;
-use crate::store::key::Name;
-use crate::wire::query::{ANSWER, Answer, Ask, QUESTION};
+use crate::store::key::Key;
+use crate::wire::query::{ANSWER, QUERY, Query, Response};
 use foca_base::bytes::{Writer, take, take_u8, take_u32, take_u64, take_varint};
 use foca_base::range_sums::Range;
 
-/// The first byte. Datagrams that begin with another one are of a later format.
+/// The format version, which is the first byte of the payload. Other values are reserved for future
+/// formats.
 pub(crate) const FORMAT: u8 = 0;
 
-/// First byte of an entry.
+/// Entry tags. Every entry starts with one.
 mod tag {
     pub(super) const SUMS: u8 = 0;
     pub(super) const WHOLE: u8 = 1;
@@ -23,39 +25,40 @@ mod tag {
     pub(super) const WANT: u8 = 4;
     pub(super) const VALUE: u8 = 5;
     pub(super) const EVENT: u8 = 6;
-    /// This and all greater ones are followed by the length of their entry.
+    /// This tag and all higher ones are followed by the entry's length, so unknown ones can be
+    /// skipped.
     pub(super) const FIRST_WITH_LENGTH: u8 = 128;
 }
 
-/// Which version of an item its sender has.
+/// The key, version number and digest that identify one version of an item.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Version {
-    pub(crate) name: Name,
+    pub(crate) key: Key,
     pub(crate) version: u32,
     pub(crate) digest: u32,
 }
 
 impl Version {
-    pub(crate) const fn of<I>(name: Name, item: &Item<I>) -> Self {
+    pub(crate) const fn new<I>(key: Key, item: &Item<I>) -> Self {
         Self {
-            name,
+            key,
             version: item.version,
             digest: item.digest,
         }
     }
 
-    /// What decides between two versions of the metadata of one life.
+    /// Returns the precedence among versions of one generation's metadata. The greater one wins.
     pub(crate) const fn rank(self) -> (u32, u32) {
         (self.version, self.digest)
     }
 }
 
-/// Metadata of a member, or a part of it.
+/// A fragment of a member's metadata, which may be the whole value.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Part<'a, I> {
+pub(crate) struct Fragment<'a, I> {
     pub(crate) owner: I,
     pub(crate) version: u32,
-    /// Length of the whole.
+    /// The length of the whole value.
     pub(crate) total: usize,
     pub(crate) offset: usize,
     pub(crate) bytes: &'a [u8],
@@ -63,38 +66,38 @@ pub(crate) struct Part<'a, I> {
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Entry<'a, I> {
-    /// The sums of equal parts of this range, in their order.
+    /// The digests of equal subranges of `range`, in order.
     Sums {
         range: Range,
         sums: Vec<u32>,
     },
-    /// This datagram names everything that its sender has in this range.
+    /// A marker that this datagram lists every item that the sender has in the range.
     Whole(Range),
-    /// The sender has this, and has learnt it lately.
+    /// Gossip: the sender has recently learned this version of an item.
     News(Version),
-    /// The sender has this.
+    /// Anti-entropy: the sender holds this version of an item.
     Have(Version),
-    /// Please send the item of this name, from this byte on.
+    /// A request for an item, starting at byte `offset`.
     Want {
-        name: Name,
+        key: Key,
         offset: usize,
     },
-    Value(Part<'a, I>),
+    Value(Fragment<'a, I>),
     Event {
         from: I,
         time: u32,
-        /// Milliseconds since it was sent.
+        /// Milliseconds since the event was sent.
         age: u32,
         bytes: &'a [u8],
     },
-    /// The sender asks the application here.
-    Question(Ask<'a>),
-    /// What has become of the receiver's question with this number.
-    Answer(u32, Answer<&'a [u8]>),
+    /// A query for the receiver's application.
+    Query(Query<'a>),
+    /// The response to the receiver's query with this number.
+    Response(u32, Response<&'a [u8]>),
 }
 
-/// Reads a whole datagram: the sender's clock, and the entries that this version knows. `None` if no member would have
-/// written it.
+/// Decodes a payload into the sender's clock and the entries that this version knows. Returns
+/// `None` if it is malformed.
 pub(crate) fn read<'a, I: Identity, C: Codec<I>>(
     codec: &C,
     content: &'a [u8],
@@ -109,7 +112,7 @@ pub(crate) fn read<'a, I: Identity, C: Codec<I>>(
         if *kind < tag::FIRST_WITH_LENGTH {
             entries.push(read_entry(codec, input)?);
         } else {
-            entries.extend(read_long_entry(input)?);
+            entries.extend(read_length_prefixed_entry(input)?);
         }
     }
     Some((clock, entries))
@@ -122,11 +125,11 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
     Some(match take_u8(input)? {
         tag::SUMS => {
             let range = read_range(input)?;
-            let more = u32::from(take_u8(input)?);
-            if more > 8 || range.prefix_bits()? + more > 32 {
+            let split_bits = u32::from(take_u8(input)?);
+            if split_bits > 8 || range.prefix_bits()? + split_bits > 32 {
                 return None;
             }
-            let sums = (0..1 << more)
+            let sums = (0..1 << split_bits)
                 .map(|_| take_u32(input))
                 .collect::<Option<_>>()?;
             Entry::Sums { range, sums }
@@ -135,7 +138,7 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
         tag::NEWS => Entry::News(read_version(input)?),
         tag::HAVE => Entry::Have(read_version(input)?),
         tag::WANT => Entry::Want {
-            name: take_u64(input)?,
+            key: take_u64(input)?,
             offset: read_length(input, VALUE_BYTES_MAX)?,
         },
         tag::VALUE => {
@@ -144,7 +147,7 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
             let total = read_length(input, VALUE_BYTES_MAX)?;
             let offset = read_length(input, total)?;
             let len = read_length(input, total - offset)?;
-            Entry::Value(Part {
+            Entry::Value(Fragment {
                 owner,
                 version,
                 total,
@@ -154,7 +157,8 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
         }
         tag::EVENT => {
             let from = codec.decode_identity(input)?;
-            let (time, age) = (take_varint(input)?, take_varint(input)?);
+            let time = take_varint(input)?;
+            let age = take_varint(input)?;
             let len = read_length(input, EVENT_BYTES_MAX)?;
             Entry::Event {
                 from,
@@ -167,16 +171,17 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
     })
 }
 
-/// Reads an entry with a length. Nothing if it is one of a later version.
-fn read_long_entry<'a, I>(input: &mut &'a [u8]) -> Option<Option<Entry<'a, I>>> {
+/// Decodes a length-prefixed entry. Returns `Some(None)` for an unknown tag, and `None` if the
+/// entry is malformed.
+fn read_length_prefixed_entry<'a, I>(input: &mut &'a [u8]) -> Option<Option<Entry<'a, I>>> {
     let kind = take_u8(input)?;
     let len = usize::try_from(take_varint(input)?).ok()?;
     let bytes = take(input, len)?;
     Some(match kind {
-        QUESTION => Some(Entry::Question(Ask::read(bytes)?)),
+        QUERY => Some(Entry::Query(Query::read(bytes)?)),
         ANSWER => {
-            let (number, answer) = Answer::read(bytes)?;
-            Some(Entry::Answer(number, answer))
+            let (number, response) = Response::read(bytes)?;
+            Some(Entry::Response(number, response))
         }
         _ => None,
     })
@@ -184,18 +189,18 @@ fn read_long_entry<'a, I>(input: &mut &'a [u8]) -> Option<Option<Entry<'a, I>>> 
 
 fn read_version(input: &mut &[u8]) -> Option<Version> {
     Some(Version {
-        name: take_u64(input)?,
+        key: take_u64(input)?,
         version: take_varint(input)?,
         digest: take_u32(input)?,
     })
 }
 
-fn read_length(input: &mut &[u8], most: usize) -> Option<usize> {
+fn read_length(input: &mut &[u8], limit: usize) -> Option<usize> {
     let len = usize::try_from(take_varint(input)?).ok()?;
-    (len <= most).then_some(len)
+    (len <= limit).then_some(len)
 }
 
-/// All ranges are prefixes: their number of bits, and their value.
+/// Encodes a range of positions as a prefix: its length in bits, then its value.
 fn write_range(writer: &mut Writer<'_>, range: Range) -> Option<()> {
     let bits = range.prefix_bits()?;
     writer.u8(bits as u8)?;
@@ -203,7 +208,8 @@ fn write_range(writer: &mut Writer<'_>, range: Range) -> Option<()> {
 }
 
 fn read_range(input: &mut &[u8]) -> Option<Range> {
-    let (bits, prefix) = (u32::from(take_u8(input)?), take_varint(input)?);
+    let bits = u32::from(take_u8(input)?);
+    let prefix = take_varint(input)?;
     let is_valid = bits <= 32 && u64::from(prefix) >> bits == 0;
     let first = is_valid.then(|| prefix.checked_shl(32 - bits).unwrap_or(0))?;
     Range::of_prefix(first, bits)
@@ -224,28 +230,29 @@ pub(crate) fn write_whole(writer: &mut Writer<'_>, range: Range) -> Option<()> {
 pub(crate) fn write_version(
     writer: &mut Writer<'_>,
     version: Version,
-    is_news: bool,
+    is_gossip: bool,
 ) -> Option<()> {
-    writer.u8(if is_news { tag::NEWS } else { tag::HAVE })?;
-    writer.u64(version.name)?;
+    writer.u8(if is_gossip { tag::NEWS } else { tag::HAVE })?;
+    writer.u64(version.key)?;
     writer.varint(version.version)?;
     writer.u32(version.digest)
 }
 
-pub(crate) fn write_want(writer: &mut Writer<'_>, name: Name, offset: usize) -> Option<()> {
+pub(crate) fn write_want(writer: &mut Writer<'_>, key: Key, offset: usize) -> Option<()> {
     writer.u8(tag::WANT)?;
-    writer.u64(name)?;
+    writer.u64(key)?;
     writer.varint(offset as u32)
 }
 
-/// Writes metadata from `offset` on, as much of it as there is room for. Returns how much.
+/// Writes as much of a value from `offset` on as fits, and returns the number of value bytes
+/// written.
 pub(crate) fn write_value<I: Identity, C: Codec<I>>(
     writer: &mut Writer<'_>,
     codec: &C,
     item: &Item<I>,
     offset: usize,
 ) -> Option<usize> {
-    /// Longest length in front of the bytes.
+    /// Maximum size of the varint that precedes the fragment.
     const LENGTH_BYTES: usize = 3;
     let rest = item.bytes.get(offset..)?;
     writer.u8(tag::VALUE)?;

@@ -1,4 +1,4 @@
-//! The bytes of every entry, as `docs/PROTOCOL.md` has them.
+//! Golden tests for the encoding of every entry in `docs/PROTOCOL.md`.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -8,14 +8,15 @@ use foca_codec::PostcardCodec;
 use foca_core::Instant;
 use proptest::prelude::*;
 
-use crate::outbox::Line;
-use crate::query::incoming::Heard;
-use crate::query::outgoing::Asked;
+use crate::outbox::Message;
+use crate::query::incoming::IncomingQueries;
+use crate::query::outgoing::OutgoingQueries;
 use crate::store::key::{Hashes, is_event};
 use crate::store::{Item, Store};
-use crate::wire::builder::Page;
-use crate::wire::entry::{Entry, Part, Version, read};
-use crate::wire::query::{Answer, Ask};
+use crate::user_events::Age;
+use crate::wire::builder::DatagramBuilder;
+use crate::wire::entry::{Entry, Fragment, Version, read};
+use crate::wire::query::{Query, Response};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 
@@ -29,113 +30,118 @@ fn item(version: u32, bytes: &[u8], is_event: bool) -> Item<SocketAddr> {
         version,
         digest: 0x0102_0304,
         bytes: bytes.into(),
-        tells: 0,
-        age: is_event.then_some((300, Instant::ZERO)),
+        rounds_left: 0,
+        age: is_event.then_some(Age::new(300, Instant::ZERO)),
     }
 }
 
-/// Two items: metadata at position 2 and an event at position 3.
+/// Returns a store with metadata at position 2 and an event at position 3.
 fn store(bytes: &[u8]) -> Store<SocketAddr> {
     let mut store = Store::new();
-    for (name, item) in [
+    for (key, item) in [
         (2 << 32, item(5, bytes, false)),
         (3 << 32, item(9, b"go", true)),
     ] {
-        store.insert(name, item);
-        store.show(name, true);
+        store.insert(key, item);
+        store.set_visible(key, true);
     }
     store
 }
 
-/// One datagram of these lines, and what is left of them.
-fn page(store: &Store<SocketAddr>, lines: &[Line], room: usize) -> (Vec<u8>, VecDeque<Line>) {
-    let page = Page {
+/// Builds one datagram from `messages`, and returns it with the messages that did not fit.
+fn build(
+    store: &Store<SocketAddr>,
+    messages: &[Message],
+    room: usize,
+) -> (Vec<u8>, VecDeque<Message>) {
+    let build = DatagramBuilder {
         now: Instant::ZERO,
         clock: 9,
         store,
         codec: &PostcardCodec,
         to: &owner(1),
-        asked: &Asked::new(0, 0, Instant::ZERO),
-        heard: &Heard::new(),
+        outgoing: &OutgoingQueries::new(0, 0, Instant::ZERO),
+        incoming: &IncomingQueries::new(),
     };
-    let (mut out, mut lines) = (alloc::vec![0; room], lines.iter().copied().collect());
-    let len = page.write(&mut lines, &mut out);
+    let (mut out, mut messages) = (alloc::vec![0; room], messages.iter().copied().collect());
+    let len = build.write(&mut messages, &mut out);
     out.truncate(len);
-    (out, lines)
+    (out, messages)
 }
 
 /// Rule: 2.5
 #[test]
-fn every_entry_has_its_documented_bytes() {
+fn entries_match_the_specification() {
     let store = store(b"hi");
-    let send = |name| Line::Send {
-        name,
+    let send = |key| Message::Send {
+        key,
         offset: 0,
         datagrams: 8,
     };
     let pair = Range { first: 2, last: 3 };
-    let (want, name) = (
-        Line::Want {
-            name: 7 << 32,
-            offset: 300,
-        },
-        2 << 32,
-    );
+    let want = Message::Want {
+        key: 7 << 32,
+        offset: 300,
+    };
+    let key = 2 << 32;
     let addr = [0, 127, 0, 0, 1, 0xC0, 0x3E];
-    let expected: [(Line, Vec<u8>); 7] = [
-        (Line::Sum, [0, 0, 0, 0, 2, 4, 6, 8].into()),
-        (Line::Show(pair), {
+    let expected: [(Message, Vec<u8>); 7] = [
+        (Message::RootDigest, [0, 0, 0, 0, 2, 4, 6, 8].into()),
+        (Message::Describe(pair), {
             let [one, other] = [(2, 5), (3, 9)]
                 .map(|(position, version)| [3, 0, 0, 0, position, 0, 0, 0, 0, version, 1, 2, 3, 4]);
             [&[1, 31, 1][..], &one, &other].concat()
         }),
         (
-            Line::Tell(name),
+            Message::Announce(key),
             [2, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4].into(),
         ),
         (
-            Line::Have(name),
+            Message::Have(key),
             [3, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4].into(),
         ),
         (want, [4, 0, 0, 0, 7, 0, 0, 0, 0, 0xAC, 2].into()),
-        (send(name), [&[5][..], &addr, &[5, 2, 0, 2], b"hi"].concat()),
+        (send(key), [&[5][..], &addr, &[5, 2, 0, 2], b"hi"].concat()),
         (
             send(3 << 32),
             [&[6][..], &addr, &[9, 0xAC, 2, 2], b"go"].concat(),
         ),
     ];
-    for (line, bytes) in expected {
-        let (written, rest) = page(&store, &[line], 100);
+    for (message, bytes) in expected {
+        let (written, rest) = build(&store, &[message], 100);
         assert_eq!(
             (&written[..2], &written[2..]),
             (&[0, 9][..], &bytes[..]),
-            "{line:?}"
+            "{message:?}"
         );
         assert!(rest.is_empty());
         let read = |bytes| read::<SocketAddr, _>(&PostcardCodec, bytes);
-        let (clock, entries) = read(&written).expect("it is valid");
+        let (clock, entries) = read(&written).expect("valid");
         assert_eq!((clock, entries.is_empty()), (9, false));
-        // Nothing shorter is the same datagram.
+        // No truncated datagram decodes to the same entries.
         let shorter = (0..written.len()).filter_map(|len| read(&written[..len]));
-        assert!(!{ shorter }.any(|(_, it)| it == entries), "{line:?}");
+        assert!(
+            !{ shorter }.any(|(_, decoded)| decoded == entries),
+            "{message:?}"
+        );
     }
     assert_eq!(read::<SocketAddr, _>(&PostcardCodec, &[1, 9]), None);
 }
 
 /// Rule: 2.5
 #[test]
-fn questions_and_answers_have_their_documented_bytes() {
-    let done = |code, bytes: &'static [u8]| Answer::Done { code, bytes };
-    let answers: [(Answer<&[u8]>, &[u8]); 4] = [
+fn queries_and_responses_match_the_specification() {
+    let done = |code, bytes: &'static [u8]| Response::Done { code, bytes };
+    let responses: [(Response<&[u8]>, &[u8]); 4] = [
         (done(3, b"no"), &[129, 8, 0, 0, 0, 7, 0, 3, b'n', b'o']),
-        (Answer::Working, &[129, 5, 0, 0, 0, 7, 1]),
-        (Answer::Nobody, &[129, 5, 0, 0, 0, 7, 2]),
-        (Answer::Again, &[129, 5, 0, 0, 0, 7, 3]),
+        (Response::Pending, &[129, 5, 0, 0, 0, 7, 1]),
+        (Response::NoHandler, &[129, 5, 0, 0, 0, 7, 2]),
+        (Response::Retry, &[129, 5, 0, 0, 0, 7, 3]),
     ];
     let written = |write: &dyn Fn(&mut Writer<'_>) -> Option<()>| {
         let mut out = [0; 100];
         let mut writer = Writer::new(&mut out);
-        write(&mut writer).expect("there is room");
+        write(&mut writer).expect("fits");
         let len = writer.len();
         out[..len].to_vec()
     };
@@ -144,25 +150,25 @@ fn questions_and_answers_have_their_documented_bytes() {
         let read = read::<SocketAddr, _>(&PostcardCodec, &datagram);
         read.map(|(_, entries)| std::format!("{entries:?}"))
     };
-    for (answer, bytes) in answers {
-        assert_eq!(written(&|it| answer.write(7, it)), bytes);
-        let expected: [Entry<'_, SocketAddr>; 1] = [Entry::Answer(7, answer)];
+    for (response, bytes) in responses {
+        assert_eq!(written(&|writer| response.write(7, writer)), bytes);
+        let expected: [Entry<'_, SocketAddr>; 1] = [Entry::Response(7, response)];
         assert_eq!(read_one(bytes), Some(std::format!("{expected:?}")));
     }
     let later = read_one(&[129, 6, 0, 0, 0, 7, 99, 1]);
-    assert!(later.is_some_and(|it| it.contains("Working")));
+    assert!(later.is_some_and(|debug| debug.contains("Pending")));
 
-    let ask = Ask {
+    let query = Query {
         number: 7,
         millis: 300,
         name: "load",
         payload: b"1m",
     };
     let bytes = [&[128, 15, 0, 0, 0, 7, 0, 0, 1, 44, 4][..], b"load1m"].concat();
-    assert_eq!(written(&|it| ask.write(it)), bytes);
-    let expected: [Entry<'_, SocketAddr>; 1] = [Entry::Question(ask)];
+    assert_eq!(written(&|writer| query.write(writer)), bytes);
+    let expected: [Entry<'_, SocketAddr>; 1] = [Entry::Query(query)];
     assert_eq!(read_one(&bytes), Some(std::format!("{expected:?}")));
-    // The name is longer than the entry, or no text.
+    // The name overruns the entry, or is not UTF-8.
     for (at, wrong) in [(10, 7), (11, 0xFF)] {
         let mut bytes = bytes.clone();
         bytes[at] = wrong;
@@ -172,7 +178,7 @@ fn questions_and_answers_have_their_documented_bytes() {
 
 /// Rule: 2.5
 #[test]
-fn range_has_one_spelling() {
+fn range_encoding_is_canonical() {
     let read = |range: &[u8]| {
         let datagram = [&[0, 9, 1][..], range].concat();
         let (_, entries) = read::<SocketAddr, _>(&PostcardCodec, &datagram)?;
@@ -191,7 +197,7 @@ fn range_has_one_spelling() {
 
 /// Rule: 2.5
 #[test]
-fn entries_of_later_versions_are_skipped() {
+fn unknown_length_prefixed_entries_are_skipped() {
     let have = [3, 0, 0, 0, 2, 0, 0, 0, 0, 5, 1, 2, 3, 4];
     let read = |entries: &[&[u8]]| {
         let datagram = [&[0, 9][..], &entries.concat()].concat();
@@ -199,14 +205,14 @@ fn entries_of_later_versions_are_skipped() {
         Some(std::format!("{entries:?}"))
     };
     let alone = read(&[&have]);
-    assert!(alone.as_ref().is_some_and(|it| it.contains("Have")));
+    assert!(alone.as_ref().is_some_and(|debug| debug.contains("Have")));
     let long = [&[0xFF, 0xAC, 2][..], &[7; 300]].concat();
     for later in [&[130, 0][..], &[130, 2, 3, 4], &long] {
         assert_eq!(read(&[later, &have]), alone);
         assert_eq!(read(&[&have, later]), alone);
         assert_eq!(read(&[&have, &later[..later.len() - 1]]), None);
     }
-    // Nobody knows where these end.
+    // Unknown entries without a length prefix cannot be skipped.
     for kind in [7, 127] {
         assert_eq!(read(&[&[kind, 0], &have]), None);
     }
@@ -214,39 +220,39 @@ fn entries_of_later_versions_are_skipped() {
 
 /// Rule: 2.5
 #[test]
-fn names_tell_events_from_metadata() {
+fn keys_distinguish_events_from_metadata() {
     let hashes = Hashes::new(0);
     for port in 0..100 {
         let id = owner(port);
-        let name = hashes.of_member::<SocketAddr, _>(&PostcardCodec, &id);
-        assert!(!is_event(name));
-        let event = hashes.of_event(&PostcardCodec, &id, 1, b"x");
+        let key = hashes.member_key::<SocketAddr, _>(&PostcardCodec, &id);
+        assert!(!is_event(key));
+        let event = hashes.event_key(&PostcardCodec, &id, 1, b"x");
         assert!(is_event(event));
-        assert_ne!(event, hashes.of_event(&PostcardCodec, &id, 2, b"x"));
+        assert_ne!(event, hashes.event_key(&PostcardCodec, &id, 2, b"x"));
     }
     // SipHash-2-4 of the encoded address 00 7f 00 00 01 c0 3e, computed by another implementation.
-    let name = hashes.of_member::<SocketAddr, _>(&PostcardCodec, &owner(8_000));
+    let key = hashes.member_key::<SocketAddr, _>(&PostcardCodec, &owner(8_000));
     assert_eq!(
-        (name, hashes.digest(name, 0, 1, b"hi")),
+        (key, hashes.digest(key, 0, 1, b"hi")),
         (0x132e_896a_7bb9_1f2f, 0x02d2_e0c5)
     );
 }
 
 #[test]
-fn long_value_takes_as_many_datagrams_as_were_asked_for() {
+fn long_value_is_sent_in_the_requested_number_of_datagrams() {
     let value: Vec<u8> = (0..250_u8).collect();
     let store = store(&value);
-    let mut lines = VecDeque::from([Line::Send {
-        name: 2 << 32,
+    let mut messages = VecDeque::from([Message::Send {
+        key: 2 << 32,
         offset: 0,
         datagrams: 3,
     }]);
     let mut received = Vec::new();
-    while !lines.is_empty() {
-        let (datagram, rest) = page(&store, lines.make_contiguous(), 60);
-        lines = rest;
-        let (_, entries) = read::<SocketAddr, _>(&PostcardCodec, &datagram).expect("it is valid");
-        let [Entry::Value(Part { offset, bytes, .. })] = &entries[..] else {
+    while !messages.is_empty() {
+        let (datagram, rest) = build(&store, messages.make_contiguous(), 60);
+        messages = rest;
+        let (_, entries) = read::<SocketAddr, _>(&PostcardCodec, &datagram).expect("valid");
+        let [Entry::Value(Fragment { offset, bytes, .. })] = &entries[..] else {
             panic!("{entries:?}");
         };
         assert_eq!(*offset, received.len());
@@ -257,7 +263,7 @@ fn long_value_takes_as_many_datagrams_as_were_asked_for() {
 
 proptest! {
     #[test]
-    fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_are_decoded_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let mut content = alloc::vec![0, 1];
         content.extend_from_slice(&bytes);
         let read = read::<SocketAddr, _>(&PostcardCodec, &content);
@@ -268,7 +274,7 @@ proptest! {
 #[test]
 fn greater_version_wins_and_then_greater_digest() {
     let version = |version, digest| Version {
-        name: 0,
+        key: 0,
         version,
         digest,
     };

@@ -1,54 +1,56 @@
-//! The bytes of questions between members and of their answers. `docs/PROTOCOL.md` has the tables.
+//! The wire format of queries and responses, as specified in `docs/PROTOCOL.md`.
 
-use crate::config::{ANSWER_BYTES_MAX, QUESTION_BYTES_MAX, QUESTION_NAME_BYTES_MAX};
+use crate::config::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, RESPONSE_BYTES_MAX};
 use foca_base::bytes::{Writer, take, take_u8, take_u32};
 
-/// First byte of a question.
-pub(crate) const QUESTION: u8 = 128;
+/// The entry tag of a query.
+pub(crate) const QUERY: u8 = 128;
 
-/// First byte of an answer.
+/// The entry tag of a response.
 pub(crate) const ANSWER: u8 = 129;
 
-/// A question as it travels.
+/// The wire form of a query.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Ask<'a> {
-    /// Chosen by the asking member.
+pub(crate) struct Query<'a> {
+    /// The sender's number for the query, which the response repeats.
     pub(crate) number: u32,
-    /// How long that member still waits.
+    /// Milliseconds left until the sender times out.
     pub(crate) millis: u32,
     pub(crate) name: &'a str,
     pub(crate) payload: &'a [u8],
 }
 
-/// What has become of a question.
+/// A final or interim response to a query.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum Answer<B> {
-    /// The answer. Who answers has failed if the code is not 0.
+pub(crate) enum Response<B> {
+    /// The handler's result. A nonzero code means that it failed.
     Done { code: u8, bytes: B },
-    /// The answer follows.
-    Working,
-    /// Nobody there answers questions of this name.
-    Nobody,
-    /// It was not heard, or there is more to say than an unproved address may get.
-    Again,
+    /// The query was received, and the result will follow.
+    Pending,
+    /// The peer has no handler for queries of this name.
+    NoHandler,
+    /// The sender must retry: the query was not accepted, or the result exceeds the byte limit of
+    /// an unverified address.
+    Retry,
 }
 
-/// What stands behind the number of an answer.
+/// Values of the status byte, which follows the query number in a response.
 mod status {
     pub(super) const DONE: u8 = 0;
-    pub(super) const WORKING: u8 = 1;
-    pub(super) const NOBODY: u8 = 2;
-    pub(super) const AGAIN: u8 = 3;
+    pub(super) const PENDING: u8 = 1;
+    pub(super) const NO_HANDLER: u8 = 2;
+    pub(super) const RETRY: u8 = 3;
 }
 
-impl<'a> Ask<'a> {
+impl<'a> Query<'a> {
     pub(crate) fn read(bytes: &'a [u8]) -> Option<Self> {
         let input = &mut &*bytes;
-        let (number, millis) = (take_u32(input)?, take_u32(input)?);
+        let number = take_u32(input)?;
+        let millis = take_u32(input)?;
         let len = usize::from(take_u8(input)?);
         let name = str::from_utf8(take(input, len)?).ok()?;
         let payload = input;
-        let is_short = len <= QUESTION_NAME_BYTES_MAX && len + payload.len() <= QUESTION_BYTES_MAX;
+        let is_short = len <= QUERY_NAME_BYTES_MAX && len + payload.len() <= QUERY_BYTES_MAX;
         is_short.then_some(Self {
             number,
             millis,
@@ -58,7 +60,7 @@ impl<'a> Ask<'a> {
     }
 
     pub(crate) fn write(&self, writer: &mut Writer<'_>) -> Option<()> {
-        writer.u8(QUESTION)?;
+        writer.u8(QUERY)?;
         writer.varint((9 + self.name.len() + self.payload.len()) as u32)?;
         writer.u32(self.number)?;
         writer.u32(self.millis)?;
@@ -68,32 +70,32 @@ impl<'a> Ask<'a> {
     }
 }
 
-impl<'a> Answer<&'a [u8]> {
-    /// The number of the question, and what has become of it.
+impl<'a> Response<&'a [u8]> {
+    /// Decodes a response and the number of its query.
     pub(crate) fn read(bytes: &'a [u8]) -> Option<(u32, Self)> {
         let input = &mut &*bytes;
         let number = take_u32(input)?;
-        let answer = match take_u8(input)? {
+        let response = match take_u8(input)? {
             status::DONE => Self::Done {
                 code: take_u8(input)?,
                 bytes: input,
             },
-            status::NOBODY => Self::Nobody,
-            status::AGAIN => Self::Again,
-            // Working, or something that later versions say meanwhile.
-            _ => Self::Working,
+            status::NO_HANDLER => Self::NoHandler,
+            status::RETRY => Self::Retry,
+            // Treat the statuses of future versions as interim too.
+            _ => Self::Pending,
         };
-        (bytes.len() <= 6 + ANSWER_BYTES_MAX).then_some((number, answer))
+        (bytes.len() <= 6 + RESPONSE_BYTES_MAX).then_some((number, response))
     }
 }
 
-impl<B: AsRef<[u8]>> Answer<B> {
+impl<B: AsRef<[u8]>> Response<B> {
     pub(crate) fn write(&self, number: u32, writer: &mut Writer<'_>) -> Option<()> {
         let (status, code, bytes) = match self {
             Self::Done { code, bytes } => (status::DONE, Some(*code), bytes.as_ref()),
-            Self::Working => (status::WORKING, None, &[][..]),
-            Self::Nobody => (status::NOBODY, None, &[][..]),
-            Self::Again => (status::AGAIN, None, &[][..]),
+            Self::Pending => (status::PENDING, None, &[][..]),
+            Self::NoHandler => (status::NO_HANDLER, None, &[][..]),
+            Self::Retry => (status::RETRY, None, &[][..]),
         };
         writer.u8(ANSWER)?;
         writer.varint((5 + code.iter().len() + bytes.len()) as u32)?;

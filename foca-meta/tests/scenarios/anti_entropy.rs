@@ -1,20 +1,23 @@
-//! Members that join later or were cut off learn all metadata and recent events.
+//! Anti-entropy: catching up after a late join or a partition.
 
 use foca_core::Config;
 use foca_meta::MetaSettings;
 
-use crate::support::{Host, addr, all_show, cluster, join, millis, seconds, set, value};
+use crate::support::{Host, addr, all_see, cluster, join, millis, seconds, set, value};
 
 /// Rule: META-4
 #[test]
-fn newcomer_learns_everything_at_once() {
+fn new_member_learns_all_metadata_quickly() {
     let mut network = cluster(200, 1);
     network.run_for(seconds(300));
     let now = network.now();
     join(&mut network, Host::new(999, 1, now), 0);
     network.run_for(millis(500));
-    let shown = network.machine(&addr(999)).expect("a member").shown();
-    assert_eq!(shown.len(), 200);
+    let visible_metadata = network
+        .machine(&addr(999))
+        .expect("a member")
+        .visible_metadata();
+    assert_eq!(visible_metadata.len(), 200);
 }
 
 /// Rule: META-4
@@ -28,17 +31,17 @@ fn both_sides_of_a_partition_catch_up() {
         network.run_for(millis(100));
     }
     let host = network.machine(&addr(3)).expect("a member");
-    assert_eq!(host.shown().len(), 20, "the others are down");
+    assert_eq!(host.visible_metadata().len(), 20, "the others are down");
     network.heal();
     let caught_up = network.run_until_condition(network.now() + seconds(60), |network| {
-        (0..40).all(|n| all_show(network, n, Some(&value(n, 1))))
+        (0..40).all(|n| all_see(network, n, Some(&value(n, 1))))
     });
     assert!(caught_up);
 }
 
 /// Rule: META-5
 #[test]
-fn members_without_metadata_are_not_asked_for_ever() {
+fn pulls_for_members_without_metadata_back_off() {
     let mut network = cluster(10, 3);
     for n in 10..20 {
         let host = Host::with(n, 1, &Config::lan(), None, network.now());
@@ -62,11 +65,11 @@ fn members_without_metadata_are_not_asked_for_ever() {
     }
 }
 
-/// A value that is not told, because its member is not known yet, is asked for.
+/// A value that is not gossiped, because its owner is not known yet, is pulled.
 ///
 /// Rule: META-5
 #[test]
-fn value_of_a_newcomer_is_known_soon_after_it() {
+fn metadata_of_new_member_arrives_soon_after_its_join() {
     let mut network = cluster(100, 4);
     for n in 100..130 {
         let mut host = Host::with(
@@ -81,9 +84,10 @@ fn value_of_a_newcomer_is_known_soon_after_it() {
         network.run_for(seconds(2));
         let hosts = || network.machines().map(|(_, host)| host);
         let listing = hosts().filter(|host| host.foca.member(&addr(n)).is_some());
-        let knowing = hosts().filter(|host| host.get(n) == Some(&value(n, 0)));
-        // This member as well.
-        let (listing, knowing) = (listing.count() + 1, knowing.count());
-        assert!(listing - knowing <= 5, "{n}: {knowing} of {listing}");
+        let informed = hosts().filter(|host| host.get(n) == Some(&value(n, 0)));
+        // Count the new member itself.
+        let listing = listing.count() + 1;
+        let informed = informed.count();
+        assert!(listing - informed <= 5, "{n}: {informed} of {listing}");
     }
 }

@@ -1,10 +1,10 @@
-//! Metadata that takes more than one datagram.
+//! Metadata that spans several datagrams, and MTU black holes.
 
 use foca_meta::{MetaError, VALUE_BYTES_MAX};
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
-    Host, Hosts, all_show, cluster, formed, join, seconds, set, value, with_value,
+    Host, Hosts, all_see, cluster, insert_converged, join, seconds, set, value, with_value,
 };
 
 fn long(len: usize, seed: u8) -> Vec<u8> {
@@ -13,19 +13,19 @@ fn long(len: usize, seed: u8) -> Vec<u8> {
 
 /// Rule: META-10
 #[test]
-fn longest_value_arrives_at_a_loss_of_a_fifth() {
+fn largest_value_arrives_at_20_percent_loss() {
     let link = Link {
         loss_per_million: 200_000,
         ..Link::default()
     };
     let mut network = Network::new(1).with_link(link);
-    formed(&mut network, (0..10).map(with_value).collect());
+    insert_converged(&mut network, (0..10).map(with_value).collect());
     network.run_for(seconds(30));
     for (n, len) in [(3, VALUE_BYTES_MAX), (4, 3_000)] {
         let value = long(len, n as u8);
         set(&mut network, n, &value);
         let arrived = network.run_until_condition(network.now() + seconds(60), |network| {
-            all_show(network, n, Some(&value))
+            all_see(network, n, Some(&value))
         });
         assert!(arrived, "{len} bytes after {}", network.now());
     }
@@ -57,7 +57,7 @@ fn values_arrive_through_an_mtu_black_hole() {
         network.run_for(seconds(3));
         for n in 0..12 {
             assert!(
-                all_show(&network, n, Some(&long(len, n as u8))),
+                all_see(&network, n, Some(&long(len, n as u8))),
                 "{len} bytes of {n}"
             );
         }
@@ -65,7 +65,7 @@ fn values_arrive_through_an_mtu_black_hole() {
     }
 }
 
-/// The list of what a newcomer lacks is lost, so it has no request to repeat.
+/// The listing of the new member's missing items is lost, so it has no request to retry.
 ///
 /// Rule: META-12
 #[test]
@@ -77,7 +77,7 @@ fn long_listing_arrives_through_an_mtu_black_hole() {
     join(&mut network, host, 0);
     network.run_for(seconds(60));
     let newcomer = network.machines().last().expect("a member").1;
-    assert_eq!(newcomer.shown().len(), 81);
+    assert_eq!(newcomer.visible_metadata().len(), 81);
 }
 
 /// Rule: META-10
@@ -89,24 +89,25 @@ fn value_that_changes_while_it_arrives_is_never_mixed() {
             set(&mut network, 3, &long(40_000 + usize::from(round), round));
             network.run_for(std::time::Duration::from_millis(300));
             for (_, host) in network.machines() {
-                let shown = host.get(3).expect("it is never without");
-                let is_whole = shown == value(3, 0)
-                    || (0..=round).any(|round| shown == long(40_000 + usize::from(round), round));
-                assert!(is_whole, "{} bytes", shown.len());
+                let visible_metadata = host.get(3).expect("always has a value");
+                let is_whole = visible_metadata == value(3, 0)
+                    || (0..=round)
+                        .any(|round| visible_metadata == long(40_000 + usize::from(round), round));
+                assert!(is_whole, "{} bytes", visible_metadata.len());
             }
         }
         network.run_for(seconds(10));
-        assert!(all_show(&network, 3, Some(&long(40_039, 39))));
+        assert!(all_see(&network, 3, Some(&long(40_039, 39))));
     }
 }
 
 #[test]
-fn longer_values_are_refused() {
+fn oversized_values_are_rejected() {
     let mut host = Host::new(1, 1, foca_core::Instant::ZERO);
     let now = foca_core::Instant::ZERO;
     host.set(now, b"kept");
     let meta = host.meta.as_mut().expect("has metadata");
-    let refused = meta.set(now, &[0; VALUE_BYTES_MAX + 1], &host.foca);
-    assert_eq!(refused, Err(MetaError::TooLong));
+    let rejected = meta.set(now, &[0; VALUE_BYTES_MAX + 1], &host.foca);
+    assert_eq!(rejected, Err(MetaError::TooLong));
     assert_eq!(host.get(1), Some(&b"kept"[..]));
 }

@@ -1,15 +1,16 @@
-//! Metadata belongs to one life of its member.
+//! Metadata across leaves, restarts and identity renewals.
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec as _, Event, State};
 
 use crate::support::{
-    Host, addr, all_show, cluster, datagram, forget, join, member, millis, seconds, set, value,
+    Host, addr, all_see, clear_records, cluster, datagram, join, member, millis, seconds, set,
+    value,
 };
 
 /// Rule: META-1
 #[test]
-fn change_just_before_the_goodbye_haunts_nobody() {
+fn change_just_before_a_graceful_leave_is_hidden() {
     let mut network = cluster(20, 1);
     for n in 1..10 {
         set(&mut network, n, &value(n, 1));
@@ -18,7 +19,7 @@ fn change_just_before_the_goodbye_haunts_nobody() {
         network.run_for(seconds(2));
         network.remove(&addr(n));
         network.run_for(seconds(20));
-        assert!(all_show(&network, n, None), "{n}");
+        assert!(all_see(&network, n, None), "{n}");
     }
 }
 
@@ -35,18 +36,18 @@ fn restarted_member_shows_its_new_metadata_only() {
         host.set(network.now(), &bytes);
         join(&mut network, host, 0);
         network.run_for(seconds(20));
-        assert!(all_show(&network, 3, Some(&bytes)), "{generation}");
+        assert!(all_see(&network, 3, Some(&bytes)), "{generation}");
     }
 }
 
 /// Rule: META-6
 #[test]
-fn member_that_was_down_has_its_metadata_back_without_a_datagram() {
+fn returning_member_regains_its_metadata_without_a_pull() {
     let mut network = cluster(10, 3);
     network.partition(|from, to| (*from == addr(4)) != (*to == addr(4)));
     network.run_for(seconds(30));
     assert_eq!(network.machine(&addr(0)).expect("a member").get(4), None);
-    forget(&mut network);
+    clear_records(&mut network);
     network.heal();
     let mut seen = 0;
     let returned = network.run_until_condition(network.now() + seconds(60), |network| {
@@ -58,7 +59,7 @@ fn member_that_was_down_has_its_metadata_back_without_a_datagram() {
             .stats()
             .values_learnt;
         let up = |event: &Event<_>| matches!(event, Event::MemberUp(_));
-        host.happened.iter().any(up)
+        host.member_events.iter().any(up)
     });
     assert!(returned);
     let host = network.machine(&addr(0)).expect("a member");
@@ -82,7 +83,7 @@ fn renewed_member_keeps_its_metadata() {
         next
     });
     network.run_for(seconds(3));
-    assert!(all_show(&network, 5, Some(&value(5, 0))));
+    assert!(all_see(&network, 5, Some(&value(5, 0))));
     let host = network.machine(&addr(1)).expect("a member");
     let known = host
         .foca
@@ -91,30 +92,30 @@ fn renewed_member_keeps_its_metadata() {
     assert_eq!(known, own.map(|own| (own, State::Alive)));
 }
 
-/// Its first version has a lower number than the last one before the restart.
+/// The first version after the restart is lower than the last one before it.
 ///
 /// Rule: META-8
 #[test]
-fn restarted_member_without_a_new_generation_is_heard() {
+fn restart_in_the_same_generation_supersedes_old_metadata() {
     let mut network = cluster(20, 5);
     for change in 1..=5 {
         set(&mut network, 3, &value(3, change));
         network.run_for(seconds(1));
     }
     network.remove(&addr(3));
-    // The same generation again, as all have that are plain addresses.
+    // Reuse the generation, as an identity that is a plain address would.
     let mut host = Host::new(3, 1, network.now());
     host.set(network.now(), b"restarted");
     join(&mut network, host, 0);
     network.run_for(seconds(3));
-    assert!(all_show(&network, 3, Some(b"restarted")));
+    assert!(all_see(&network, 3, Some(b"restarted")));
 }
 
 /// Rule: META-8
 #[test]
-fn last_version_in_the_name_of_a_member_ends_with_its_generation() {
+fn forged_maximum_version_ends_with_the_generation() {
     let mut network = cluster(10, 6);
-    // Of equal versions the one with the greatest digest stands.
+    // Among equal versions, the greatest digest wins.
     for (version, byte) in [u32::MAX - 1, u32::MAX].into_iter().cycle().zip(0..20) {
         let forged = datagram(&mut network, 1, 0, |writer| {
             writer.bytes(&[0, 0, 5])?;
@@ -133,6 +134,6 @@ fn last_version_in_the_name_of_a_member_ends_with_its_generation() {
     for change in 1..=5 {
         set(&mut network, 3, &value(3, change));
         network.run_for(seconds(5));
-        assert!(all_show(&network, 3, Some(&value(3, change))), "{change}");
+        assert!(all_see(&network, 3, Some(&value(3, change))), "{change}");
     }
 }

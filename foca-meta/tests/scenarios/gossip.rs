@@ -1,23 +1,24 @@
-//! Changes reach everybody.
+//! Dissemination of metadata changes.
 
 use foca_core::Instant;
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
-    Host, addr, all_show, cluster, forget, formed, join, millis, seconds, set, value, with_value,
+    Host, addr, all_see, clear_records, cluster, insert_converged, join, millis, seconds, set,
+    value, with_value,
 };
 
 /// Rule: META-3
 #[test]
-fn change_reaches_everybody_within_a_second() {
+fn change_reaches_all_members_within_a_second() {
     let mut network = cluster(60, 1);
     let sent = network.stats().bytes_sent;
     for round in 1..=20 {
         set(&mut network, round, &value(round, 1));
         network.run_for(seconds(1));
         let hosts = network.machines().map(|(_, host)| host);
-        let knowing = hosts.filter(|host| host.get(round) == Some(&value(round, 1)));
-        assert!(knowing.count() >= 59, "{round}");
+        let informed = hosts.filter(|host| host.get(round) == Some(&value(round, 1)));
+        assert!(informed.count() >= 59, "{round}");
     }
     let per_member = (network.stats().bytes_sent - sent) / 20 / 60;
     assert!(per_member < 1_000, "{per_member} bytes per second");
@@ -36,19 +37,19 @@ fn changes_arrive_over_a_lossy_network() {
         ..Link::default()
     };
     let mut network = Network::new(2).with_link(link);
-    formed(&mut network, (0..30).map(with_value).collect());
+    insert_converged(&mut network, (0..30).map(with_value).collect());
     network.run_for(seconds(60));
     for n in 0..30 {
-        assert!(all_show(&network, n, Some(&value(n, 0))), "{n}");
+        assert!(all_see(&network, n, Some(&value(n, 0))), "{n}");
     }
     set(&mut network, 7, b"changed");
     let arrived = network.run_until_condition(network.now() + seconds(30), |network| {
-        all_show(network, 7, Some(b"changed"))
+        all_see(network, 7, Some(b"changed"))
     });
     assert!(arrived);
 }
 
-/// A value never goes back within a life.
+/// A value never reverts within one generation.
 ///
 /// Rule: META-2
 #[test]
@@ -59,15 +60,15 @@ fn versions_only_grow() {
         network.run_for(millis(20));
     }
     network.run_for(seconds(5));
-    assert!(all_show(&network, 5, Some(&value(5, 50))));
-    forget(&mut network);
+    assert!(all_see(&network, 5, Some(&value(5, 50))));
+    clear_records(&mut network);
     network.run_for(seconds(60));
     assert!(network.machines().all(|(_, host)| host.changed.is_empty()));
 }
 
 /// Rule: META-9
 #[test]
-fn own_value_is_shown_at_once_and_spreads_after_joining() {
+fn local_value_is_visible_immediately_and_spreads_after_joining() {
     let mut host = Host::new(9, 1, Instant::ZERO);
     host.set(Instant::ZERO, b"first");
     assert_eq!(host.get(9), Some(&b"first"[..]));
@@ -76,9 +77,13 @@ fn own_value_is_shown_at_once_and_spreads_after_joining() {
     let mut network = cluster(3, 4);
     join(&mut network, host, 0);
     network.run_for(seconds(1));
-    assert!(all_show(&network, 9, Some(b"second")));
+    assert!(all_see(&network, 9, Some(b"second")));
     assert_eq!(
-        network.machine(&addr(0)).expect("a member").shown().len(),
+        network
+            .machine(&addr(0))
+            .expect("a member")
+            .visible_metadata()
+            .len(),
         4
     );
 }

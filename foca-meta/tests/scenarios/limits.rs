@@ -1,4 +1,4 @@
-//! Every bound holds, and its counter rises.
+//! Enforcement of limits, and their counters.
 
 use std::hash::Hasher as _;
 
@@ -10,7 +10,7 @@ use foca_sim_network::Network;
 use siphasher::sip::SipHasher24;
 
 use crate::support::{
-    Host, addr, all_show, cluster, datagram, formed, join, member, millis, seconds, set,
+    Host, addr, all_see, cluster, datagram, insert_converged, join, member, millis, seconds, set,
 };
 
 fn stats(host: &Host) -> MetaStats {
@@ -19,7 +19,7 @@ fn stats(host: &Host) -> MetaStats {
 
 /// Rule: META-11
 #[test]
-fn values_beyond_the_limit_are_refused() {
+fn values_beyond_the_limit_are_rejected() {
     let mut network = cluster(10, 1);
     let mut settings = MetaSettings::default();
     settings.values_bytes_max = 5_000;
@@ -31,7 +31,7 @@ fn values_beyond_the_limit_are_refused() {
     }
     network.run_for(seconds(60));
     let host = network.machine(&addr(99)).expect("a member");
-    let bytes: usize = host.shown().values().map(Vec::len).sum();
+    let bytes: usize = host.visible_metadata().values().map(Vec::len).sum();
     assert!((2_000..=5_000).contains(&bytes), "{bytes}");
     assert!(stats(host).values_refused > 0);
     // Members that leave make room for others.
@@ -40,12 +40,12 @@ fn values_beyond_the_limit_are_refused() {
     }
     network.run_for(seconds(60));
     let host = network.machine(&addr(99)).expect("a member");
-    assert_eq!(host.shown().len(), 2);
+    assert_eq!(host.visible_metadata().len(), 2);
 }
 
 /// Rule: META-11
 #[test]
-fn answers_stay_within_their_limit() {
+fn responses_are_rate_limited() {
     let mut network = cluster(30, 2);
     for n in 0..30 {
         set(&mut network, n, &vec![n as u8; 20_000]);
@@ -53,7 +53,9 @@ fn answers_stay_within_their_limit() {
     network.run_for(seconds(60));
     let sent = |network: &crate::support::Hosts| {
         let hosts = network.machines().map(|(_, host)| stats(host));
-        hosts.map(|it| (it.bytes_sent, it.answers_limited)).max()
+        hosts
+            .map(|stats| (stats.bytes_sent, stats.answers_limited))
+            .max()
     };
     let before = sent(&network).expect("members");
     let now = network.now();
@@ -62,19 +64,25 @@ fn answers_stay_within_their_limit() {
     }
     network.run_for(seconds(1));
     let after = sent(&network).expect("members");
-    // What was there, what comes in a second, and a datagram.
-    let most = 2 * 262_144 + 2_000;
-    assert!(after.0 - before.0 <= most, "{} bytes", after.0 - before.0);
+    // The initial burst, one second of refill, and one datagram.
+    let limit = 2 * 262_144 + 2_000;
+    assert!(after.0 - before.0 <= limit, "{} bytes", after.0 - before.0);
     network.run_for(seconds(60));
-    let shown = network.machine(&addr(105)).expect("a member").shown();
-    assert_eq!(shown.len(), 30);
+    let visible_metadata = network
+        .machine(&addr(105))
+        .expect("a member")
+        .visible_metadata();
+    assert_eq!(visible_metadata.len(), 30);
 }
 
 /// Rule: META-11
 #[test]
 fn junk_is_counted_and_changes_nothing() {
     let mut network = cluster(2, 3);
-    let before = network.machine(&addr(0)).expect("a member").shown();
+    let before = network
+        .machine(&addr(0))
+        .expect("a member")
+        .visible_metadata();
     for length in 1..200_u8 {
         let junk: Vec<u8> = (0..length).map(|at| at.wrapping_mul(length)).collect();
         let junk = datagram(&mut network, 1, 0, |writer| writer.bytes(&junk));
@@ -82,7 +90,7 @@ fn junk_is_counted_and_changes_nothing() {
     }
     network.run_for(seconds(1));
     let host = network.machine(&addr(0)).expect("a member");
-    assert_eq!(host.shown(), before);
+    assert_eq!(host.visible_metadata(), before);
     assert!(stats(host).datagrams_malformed > 150);
     assert_eq!(stats(&Host::new(1, 1, Instant::ZERO)), MetaStats::default());
 }
@@ -111,16 +119,16 @@ fn flood_of_events_delays_metadata_little() {
         let start = network.now();
         set(&mut network, 0, &[round]);
         let is_known = network.run_until_condition(start + seconds(4), |network| {
-            all_show(network, 0, Some(&[round]))
+            all_see(network, 0, Some(&[round]))
         });
         assert!(is_known, "{round}");
     }
 }
 
-/// The name of the metadata of the member at an address (META-2).
-fn name(n: u16, host: &Host) -> u64 {
+/// Returns the key of the metadata of member `n` (META-2).
+fn metadata_key(n: u16, host: &Host) -> u64 {
     let mut out = [0; 99];
-    let len = Codec::<Id>::encode_addr(&PostcardCodec, &addr(n), &mut out).expect("there is room");
+    let len = Codec::<Id>::encode_addr(&PostcardCodec, &addr(n), &mut out).expect("fits");
     let mut hasher = SipHasher24::new_with_keys(host.foca.config().reconciliation_key, 2);
     hasher.write(&out[..len]);
     hasher.finish() & !(1 << 32)
@@ -128,15 +136,15 @@ fn name(n: u16, host: &Host) -> u64 {
 
 /// Rule: EXT-3
 #[test]
-fn answer_that_an_unproved_address_may_not_get_delays_nothing_else() {
+fn response_withheld_from_unverified_peer_delays_nothing_else() {
     for items in 1..60 {
         let mut network = Network::new(items);
         let mut hosts: Vec<Host> = (0..3).map(|n| Host::new(n, 1, Instant::ZERO)).collect();
         hosts[0].set(Instant::ZERO, &[7; 800]);
-        let wanted = name(0, &hosts[0]);
-        formed(&mut network, hosts);
-        // Its sender has items that the receiver lacks, and wants a long one.
-        let told = datagram(&mut network, 1, 0, |writer| {
+        let wanted = metadata_key(0, &hosts[0]);
+        insert_converged(&mut network, hosts);
+        // The datagram announces items that the receiver lacks, and requests a large one.
+        let announcement = datagram(&mut network, 1, 0, |writer| {
             writer.bytes(&[0, 0])?;
             for item in 0..items {
                 writer.u8(2)?;
@@ -147,16 +155,16 @@ fn answer_that_an_unproved_address_may_not_get_delays_nothing_else() {
             writer.u64(wanted)?;
             writer.u8(0)
         });
-        network.inject(&addr(0), &told);
+        network.inject(&addr(0), &announcement);
         network.run_for(seconds(1));
         let cut = stats(network.machine(&addr(0)).expect("a member")).answers_limited;
         assert!(
             cut <= 1,
-            "{items}: only the answer may be cut off, not {cut} lines"
+            "{items}: only the response may be dropped, not {cut} messages"
         );
         set(&mut network, 0, b"new");
         let is_known = network.run_until_condition(network.now() + seconds(10), |network| {
-            all_show(network, 0, Some(b"new"))
+            all_see(network, 0, Some(b"new"))
         });
         assert!(is_known, "{items}");
     }

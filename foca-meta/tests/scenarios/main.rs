@@ -1,7 +1,8 @@
-//! Members with metadata and events in virtual time.
+//! Scenarios for metadata, events and queries on a simulated network, in virtual time.
 
 mod anti_entropy;
 mod bandwidth;
+mod compat;
 mod fragmentation;
 mod generations;
 mod gossip;

@@ -1,4 +1,4 @@
-//! Members with metadata on a simulated network.
+//! Test harness: nodes with metadata on a simulated network.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,22 +8,22 @@ use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Identity as _, Instant, Member, Setup};
 use foca_core_support::{Id, Node, Policy};
 pub(crate) use foca_core_support::{addr, life as member, millis, seconds};
-use foca_meta::{AskError, Meta, MetaSettings, UserEvent, UserQuestion};
+use foca_meta::{Meta, MetaSettings, QueryError, UserEvent, UserQuery};
 use foca_sim_network::{Machine, Network};
 
-/// A member, what it told its application, and what it did.
+/// A simulated node that records everything it reports to its application.
 pub(crate) struct Host {
     pub(crate) foca: Node,
     pub(crate) meta: Option<Meta<Id>>,
-    /// Longer datagrams vanish on their way to it.
+    /// Incoming datagrams longer than this are silently dropped.
     pub(crate) path_bytes_max: usize,
-    pub(crate) happened: Vec<Event<Id>>,
+    pub(crate) member_events: Vec<Event<Id>>,
     pub(crate) received: Vec<UserEvent<Id>>,
     pub(crate) changed: Vec<(Instant, SocketAddr)>,
-    /// Questions to it. It answers those named `echo` with what they say.
-    pub(crate) questions: Vec<(Instant, UserQuestion<Id>)>,
-    /// How its own questions ended.
-    pub(crate) answers: Vec<(Instant, u32, Result<Vec<u8>, AskError>)>,
+    /// Incoming queries. Those named `echo` get their payload as the response.
+    pub(crate) queries: Vec<(Instant, UserQuery<Id>)>,
+    /// The results of outgoing queries.
+    pub(crate) responses: Vec<(Instant, u32, Result<Vec<u8>, QueryError>)>,
 }
 
 pub(crate) type Hosts = Network<Host>;
@@ -46,7 +46,7 @@ impl Host {
         settings: Option<MetaSettings>,
         now: Instant,
     ) -> Self {
-        let config = config.with(|it| it.extensions = settings.is_some());
+        let config = config.with(|config| config.extensions = settings.is_some());
         let seed = u64::from(n) * 1_000 + generation;
         let setup = Setup {
             identity: member(n, generation as u16),
@@ -61,11 +61,11 @@ impl Host {
             meta: settings.map(|settings| Meta::new(settings, seed, now, &foca)),
             foca,
             path_bytes_max: usize::MAX,
-            happened: Vec::new(),
+            member_events: Vec::new(),
             received: Vec::new(),
             changed: Vec::new(),
-            questions: Vec::new(),
-            answers: Vec::new(),
+            queries: Vec::new(),
+            responses: Vec::new(),
         }
     }
 
@@ -80,13 +80,14 @@ impl Host {
         meta.get(&addr(n), &self.foca).map(|bytes| &**bytes)
     }
 
-    /// What it shows of everybody.
-    pub(crate) fn shown(&self) -> BTreeMap<SocketAddr, Vec<u8>> {
+    /// Returns the metadata that this node sees, by member address.
+    pub(crate) fn visible_metadata(&self) -> BTreeMap<SocketAddr, Vec<u8>> {
         let others = self.foca.members().map(|member| *member.id.addr());
         let all = others.chain([*self.foca.identity().addr()]);
         let meta = self.meta.as_ref().expect("has metadata");
-        let shown = all.filter_map(|addr| Some((addr, meta.get(&addr, &self.foca)?.to_vec())));
-        shown.collect()
+        let visible_metadata =
+            all.filter_map(|addr| Some((addr, meta.get(&addr, &self.foca)?.to_vec())));
+        visible_metadata.collect()
     }
 
     pub(crate) fn drain(&mut self, now: Instant) {
@@ -94,23 +95,23 @@ impl Host {
             if let Some(meta) = &mut self.meta {
                 meta.handle_event(now, &event, &self.foca);
             }
-            self.happened.push(event);
+            self.member_events.push(event);
         }
         if let Some(meta) = &mut self.meta {
             self.changed
                 .extend(std::iter::from_fn(|| meta.poll_change()).map(|addr| (now, addr)));
             self.received
                 .extend(std::iter::from_fn(|| meta.poll_user_event()));
-            while let Some(question) = meta.poll_question(now) {
-                if question.name == "echo" {
-                    let answered = meta.answer(&question, 0, &question.payload, &self.foca);
-                    assert_eq!(answered, Ok(()));
+            while let Some(request) = meta.poll_query(now) {
+                if request.name == "echo" {
+                    let result = meta.respond(&request, 0, &request.payload, &self.foca);
+                    assert_eq!(result, Ok(()));
                 }
-                self.questions.push((now, question));
+                self.queries.push((now, request));
             }
-            let ended = std::iter::from_fn(|| meta.poll_answer());
-            self.answers
-                .extend(ended.map(|(number, answer)| (now, number, answer)));
+            let ended = std::iter::from_fn(|| meta.poll_response());
+            self.responses
+                .extend(ended.map(|(number, response)| (now, number, response)));
         }
     }
 }
@@ -140,7 +141,10 @@ impl Machine for Host {
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
-        let sent = self.foca.poll_transmit(now, out).map(|it| (*it.to, it.len));
+        let sent = self
+            .foca
+            .poll_transmit(now, out)
+            .map(|sent| (*sent.to, sent.len));
         sent.or_else(|| self.meta.as_mut()?.poll_transmit(now, &mut self.foca, out))
     }
 
@@ -150,7 +154,8 @@ impl Machine for Host {
     }
 }
 
-/// A cluster of so many members that joined through the first, each with its number as metadata.
+/// Returns a converged cluster whose members joined through member 0, each with its number as
+/// metadata.
 pub(crate) fn cluster(members: u16, seed: u64) -> Hosts {
     let mut network = Network::new(seed);
     for n in 0..members {
@@ -160,39 +165,42 @@ pub(crate) fn cluster(members: u16, seed: u64) -> Hosts {
     }
     network.run_for(seconds(30));
     for n in 0..members {
-        let shown = network.machine(&addr(n)).expect("a member").shown();
-        assert_eq!(shown.len(), usize::from(members), "{n}");
+        let visible_metadata = network
+            .machine(&addr(n))
+            .expect("a member")
+            .visible_metadata();
+        assert_eq!(visible_metadata.len(), usize::from(members), "{n}");
     }
-    forget(&mut network);
+    clear_records(&mut network);
     network
 }
 
-/// A member that starts with its number as metadata.
+/// Returns a node with its number as metadata.
 pub(crate) fn with_value(n: u16) -> Host {
     let mut host = Host::new(n, 1, Instant::ZERO);
     host.set(Instant::ZERO, &value(n, 0));
     host
 }
 
-/// The metadata of a member after so many changes.
+/// Returns the metadata of member `n` after the given number of changes.
 pub(crate) fn value(n: u16, changes: u32) -> Vec<u8> {
     [&n.to_be_bytes()[..], &changes.to_be_bytes()].concat()
 }
 
-/// Forgets what has happened until now.
-pub(crate) fn forget(network: &mut Hosts) {
+/// Clears the events and changes recorded so far.
+pub(crate) fn clear_records(network: &mut Hosts) {
     let addrs: Vec<SocketAddr> = network.machines().map(|(addr, _)| *addr).collect();
     for addr in addrs {
         network.with(&addr, |host, _| {
-            host.happened.clear();
+            host.member_events.clear();
             host.changed.clear();
             host.received.clear();
         });
     }
 }
 
-/// Whether every member shows this of `n`.
-pub(crate) fn all_show(network: &Hosts, n: u16, bytes: Option<&[u8]>) -> bool {
+/// Returns whether every member sees `bytes` as the metadata of member `n`.
+pub(crate) fn all_see(network: &Hosts, n: u16, bytes: Option<&[u8]>) -> bool {
     let mut machines = network.machines();
     machines.all(|(_, host)| host.get(n) == bytes)
 }
@@ -210,8 +218,8 @@ pub(crate) fn join(network: &mut Hosts, host: Host, seed: u16) {
     }
 }
 
-/// Hosts that know each other already.
-pub(crate) fn formed(network: &mut Hosts, hosts: Vec<Host>) {
+/// Adds hosts that already know each other to the network.
+pub(crate) fn insert_converged(network: &mut Hosts, hosts: Vec<Host>) {
     let all: Vec<Id> = hosts.iter().map(|host| *host.foca.identity()).collect();
     for mut host in hosts {
         let own = *host.foca.identity();
@@ -223,7 +231,7 @@ pub(crate) fn formed(network: &mut Hosts, hosts: Vec<Host>) {
     }
 }
 
-/// A datagram of `from` to `to`, which says what no honest member would say.
+/// Returns a datagram from `from` to `to` with an arbitrary payload.
 pub(crate) fn datagram(
     network: &mut Hosts,
     from: u16,
@@ -235,7 +243,7 @@ pub(crate) fn datagram(
         let to = member(to, 1);
         let sent = host.foca.send_extension(now, &to, 0, &mut out, |_, out| {
             let mut writer = Writer::new(out);
-            write(&mut writer).expect("there is room");
+            write(&mut writer).expect("fits");
             writer.len()
         });
         sent.map(|sent| sent.len)

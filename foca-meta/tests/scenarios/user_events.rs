@@ -1,4 +1,4 @@
-//! Events between members.
+//! Delivery, ordering and limits of user events.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,9 @@ use foca_core::{Config, Instant};
 use foca_meta::{EVENT_BYTES_MAX, EventError, MetaSettings};
 use foca_sim_network::{Link, Network};
 
-use crate::support::{Host, Hosts, addr, cluster, datagram, forget, formed, join, millis, seconds};
+use crate::support::{
+    Host, Hosts, addr, clear_records, cluster, datagram, insert_converged, join, millis, seconds,
+};
 
 fn send(network: &mut Hosts, n: u16, bytes: &[u8]) -> Result<(), EventError> {
     let sent = network.with(&addr(n), |host, now| {
@@ -20,12 +22,15 @@ fn send(network: &mut Hosts, n: u16, bytes: &[u8]) -> Result<(), EventError> {
 
 fn received(network: &Hosts, n: u16) -> Vec<Vec<u8>> {
     let host = network.machine(&addr(n)).expect("a member");
-    host.received.iter().map(|it| it.bytes.to_vec()).collect()
+    host.received
+        .iter()
+        .map(|event| event.bytes.to_vec())
+        .collect()
 }
 
 /// Rule: EVENT-1, EVENT-3
 #[test]
-fn everybody_present_receives_an_event_once() {
+fn every_current_member_receives_an_event_once() {
     let mut network = cluster(50, 1);
     for n in 0..20_u8 {
         assert_eq!(send(&mut network, n.into(), &[n]), Ok(()));
@@ -43,7 +48,10 @@ fn everybody_present_receives_an_event_once() {
     let now = network.now();
     join(&mut network, Host::new(99, 1, now), 0);
     network.run_for(seconds(20));
-    assert!(received(&network, 99).is_empty(), "it was not there");
+    assert!(
+        received(&network, 99).is_empty(),
+        "the event predates the member"
+    );
     assert_eq!(send(&mut network, 99, b"hi"), Ok(()));
     network.run_for(seconds(2));
     assert!((0..50).all(|n| received(&network, n).last() == Some(&b"hi".to_vec())));
@@ -51,7 +59,7 @@ fn everybody_present_receives_an_event_once() {
 
 /// Rule: EVENT-3
 #[test]
-fn members_that_were_cut_off_receive_events_late() {
+fn partitioned_members_receive_events_after_healing() {
     let mut network = cluster(10, 2);
     network.partition(|from, to| (*from == addr(4)) != (*to == addr(4)));
     assert_eq!(send(&mut network, 1, b"missed"), Ok(()));
@@ -79,22 +87,23 @@ fn only_the_latest_events_are_remembered() {
         let received: BTreeSet<_> = received(&network, n).into_iter().collect();
         assert_eq!(received.len(), sent as usize, "{n}");
     }
-    // Nothing comes back.
-    forget(&mut network);
+    // Evicted events are not delivered again.
+    clear_records(&mut network);
     network.run_for(seconds(60));
     assert!(network.machines().all(|(_, host)| host.received.is_empty()));
 }
 
 /// Rule: EVENT-3
 #[test]
-fn suspended_machines_count_that_time() {
+fn event_age_includes_suspension() {
     let mut network = Network::new(8);
     for n in 0..3 {
         join(&mut network, Host::new(n, 1, Instant::ZERO), n);
     }
     network.run_for(seconds(10));
     assert_eq!(send(&mut network, 0, b"old"), Ok(()));
-    // The sender sleeps for half an hour, and meanwhile member 1 starts. Member 2 has slept for an hour.
+    // The sender is suspended for half an hour, during which member 1 starts. Member 2 was
+    // suspended for an hour.
     for (n, minutes) in [(0, 30), (2, 60)] {
         network.with(&addr(n), |host, _| {
             let meta = host.meta.as_mut().expect("has metadata");
@@ -112,9 +121,9 @@ fn suspended_machines_count_that_time() {
 
 /// Rule: EVENT-1
 #[test]
-fn member_with_the_greatest_time_silences_nobody() {
+fn maximum_lamport_time_does_not_block_events() {
     let mut network = cluster(5, 9);
-    // Format 0, u32::MAX, and nothing more.
+    // Format 0, a clock of `u32::MAX`, and no entries.
     let wrong = [0, 0xFF, 0xFF, 0xFF, 0xFF, 0x0F];
     for n in 0..4 {
         let wrong = datagram(&mut network, 4, n, |writer| writer.bytes(&wrong));
@@ -138,16 +147,16 @@ fn member_with_the_greatest_time_silences_nobody() {
 
 /// Rule: EVENT-4
 #[test]
-fn restarted_member_sends_after_what_it_sent_before() {
+fn event_order_survives_a_restart() {
     let mut network = cluster(5, 4);
     for round in 0..4_u8 {
         assert_eq!(send(&mut network, 2, &[round]), Ok(()));
         network.run_for(seconds(1));
         network.remove(&addr(2));
-        // The same generation: only the time tells its events apart.
+        // The generation is the same, so only the Lamport time distinguishes its events.
         let now = network.now();
         join(&mut network, Host::new(2, 1, now), 0);
-        // Before it has heard of anybody.
+        // Sent before it has met any peer.
         assert_eq!(send(&mut network, 2, &[round + 100]), Ok(()));
         network.run_for(seconds(10));
     }
@@ -163,7 +172,7 @@ fn restarted_member_sends_after_what_it_sent_before() {
 
 /// Rule: EVENT-5
 #[test]
-fn events_that_wait_have_one_order_everywhere() {
+fn events_wait_gives_a_total_order() {
     let link = Link {
         loss_per_million: 50_000,
         ..Link::default()
@@ -172,7 +181,7 @@ fn events_that_wait_have_one_order_everywhere() {
     let mut settings = MetaSettings::default();
     settings.events_wait = seconds(3);
     let host = |n| Host::with(n, 1, &Config::lan(), Some(settings.clone()), Instant::ZERO);
-    formed(&mut network, (0..30).map(host).collect());
+    insert_converged(&mut network, (0..30).map(host).collect());
     network.run_for(seconds(30));
     for n in 0..100_u8 {
         assert_eq!(send(&mut network, (n % 30).into(), &[n]), Ok(()));
@@ -188,14 +197,14 @@ fn events_that_wait_have_one_order_everywhere() {
 
 /// Rule: EVENT-4, EVENT-6
 #[test]
-fn members_without_others_receive_their_own_events() {
+fn node_without_peers_receives_its_own_events() {
     let mut network = Network::new(7);
     join(&mut network, Host::new(0, 1, Instant::ZERO), 0);
     for number in 0..100 {
         assert_eq!(send(&mut network, 0, &[number]), Ok(()));
     }
     assert_eq!(received(&network, 0).len(), 100);
-    // Now there is another one, but it takes no part.
+    // Add a peer that does not support events.
     let other = Host::with(1, 1, &Config::lan(), None, network.now());
     join(&mut network, other, 0);
     network.run_for(seconds(5));
@@ -206,10 +215,10 @@ fn members_without_others_receive_their_own_events() {
 
 /// Rule: EVENT-6
 #[test]
-fn events_that_cannot_be_sent_are_refused() {
+fn unsendable_events_are_rejected() {
     let mut network = cluster(2, 6);
-    let refused = send(&mut network, 0, &[0; EVENT_BYTES_MAX + 1]);
-    assert_eq!(refused, Err(EventError::TooLong));
+    let rejected = send(&mut network, 0, &[0; EVENT_BYTES_MAX + 1]);
+    assert_eq!(rejected, Err(EventError::TooLong));
     assert_eq!(send(&mut network, 0, &[0; EVENT_BYTES_MAX]), Ok(()));
     let sent = (0..100).filter(|_| send(&mut network, 0, b"x").is_ok());
     assert_eq!(sent.count(), 63);
@@ -221,12 +230,12 @@ fn events_that_cannot_be_sent_are_refused() {
     network.with(&addr(0), |host, now| host.foca.leave(now));
     assert_eq!(send(&mut network, 0, b"x"), Err(EventError::Stopped));
 
-    let small = Config::lan().with(|it| it.datagram_bytes_max = 200);
+    let small = Config::lan().with(|config| config.datagram_bytes_max = 200);
     let settings = Some(MetaSettings::default());
     let mut host = Host::with(1, 1, &small.expect("valid"), settings, Instant::ZERO);
     let meta = host.meta.as_mut().expect("has metadata");
-    let refused = meta.send_event(Instant::ZERO, &[0; 150], &host.foca);
-    assert_eq!(refused, Err(EventError::TooLong));
+    let rejected = meta.send_event(Instant::ZERO, &[0; 150], &host.foca);
+    assert_eq!(rejected, Err(EventError::TooLong));
 }
 
 /// Rule: EVENT-4
@@ -238,7 +247,7 @@ fn event_sent_before_joining_is_not_too_old() {
         network.run_for(millis(20));
     }
     network.run_for(seconds(2));
-    forget(&mut network);
+    clear_records(&mut network);
     let now = network.now();
     join(&mut network, Host::new(3, 1, now), 0);
     assert_eq!(send(&mut network, 3, b"early"), Ok(()));
