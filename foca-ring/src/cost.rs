@@ -1,35 +1,38 @@
-//! The number that a member draws for a key.
+//! The rendezvous hash: the cost of assigning a key to a node.
 
 use core::f64::consts::{FRAC_1_SQRT_2, LN_2};
 
 use siphasher::sip::SipHasher13;
 
-/// The hash of a name or a key.
+/// Hashes a node name or a key.
 pub(crate) fn hash(bytes: &[u8]) -> u64 {
     SipHasher13::new().hash(bytes)
 }
 
-/// A number from 0 to less than 1 that depends on both hashes, evenly distributed.
+/// Combines the hashes of a node name and a key into a uniformly distributed number in `[0, 1)`.
 pub(crate) fn draw(name: u64, key: u64) -> f64 {
-    // The last step of SplitMix64.
+    // The SplitMix64 finalizer.
     let mut mixed = name ^ key;
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^= mixed >> 31;
-    // A float has 53 bits.
+    // An `f64` has 53 bits of precision.
     (mixed >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// `-ln(1 - drawn)`, which is never less than `drawn`.
+/// Returns `-ln(1 - drawn)`, which is never less than `drawn`.
 ///
-/// Only sums, products and quotients are equal on all machines. The logarithms of systems differ in the last bit.
+/// It uses only basic arithmetic, because the logarithms of different platforms differ in the last
+/// bit.
 pub(crate) fn cost(drawn: f64) -> f64 {
-    let (mut rest, mut doublings) = (1.0 - drawn, 0.0);
+    let mut rest = 1.0 - drawn;
+    let mut doublings = 0.0;
     while rest < FRAC_1_SQRT_2 {
         rest *= 2.0;
         doublings += 1.0;
     }
-    // ln((1 + t) / (1 - t)) = 2 (t + t^3 / 3 + t^5 / 5 + ...). Further terms are too small for the sum.
+    // ln((1 + t) / (1 - t)) = 2 (t + t^3 / 3 + t^5 / 5 + ...). Further terms are below the
+    // precision of the sum.
     let t = (1.0 - rest) / (1.0 + rest);
     let series = (0..=10)
         .rev()
@@ -47,7 +50,8 @@ mod tests {
         let large = (1..=53).map(|power| 1.0 - 0.5_f64.powi(power));
         let random = (0..100_000).map(|name| draw(name, u64::MAX));
         for drawn in small.chain(large).chain(random) {
-            let (cost, expected) = (cost(drawn), -(-drawn).ln_1p());
+            let cost = cost(drawn);
+            let expected = -(-drawn).ln_1p();
             assert!((cost / expected - 1.0).abs() < 1e-15, "{drawn}: {cost}");
             assert!(cost >= drawn, "{drawn}: {cost}");
         }

@@ -1,15 +1,18 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 #![warn(clippy::std_instead_of_core, clippy::alloc_instead_of_core)]
 
 extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod compat;
 mod cost;
 mod node;
 mod ring;
 
-pub use node::Place;
+pub use compat::*;
+pub use node::RingNode;
 pub use ring::Ring;

@@ -1,10 +1,10 @@
-//! What the division of keys depends on.
+//! The attributes of a node that determine which keys it owns.
 
 use alloc::string::String;
 
-/// A member as the division of keys sees it.
+/// A node in a [`Ring`](crate::Ring): its name, zone, weight and process.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Place {
+pub struct RingNode {
     pub(crate) name: String,
     pub(crate) zone: String,
     pub(crate) weight: f64,
@@ -12,8 +12,10 @@ pub struct Place {
     pub(crate) is_gone: bool,
 }
 
-impl Place {
-    /// A member of weight 1 without a zone. Its keys belong to the name, so a name that survives restarts keeps them.
+impl RingNode {
+    /// Creates a node with weight 1 and no zone.
+    ///
+    /// Keys are assigned by name, so a node that restarts under the same name keeps its keys.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -24,14 +26,16 @@ impl Place {
         }
     }
 
-    /// Sets what fails together with this member, such as its rack or data centre. Members without a zone share one.
+    /// Sets the failure domain, such as a rack or data centre. Nodes without a zone count as one
+    /// zone.
     #[must_use]
     pub fn zone(mut self, zone: impl Into<String>) -> Self {
         self.zone = zone.into();
         self
     }
 
-    /// Sets the share of the keys, relative to the weights of others. What is no finite number above zero counts as 1.
+    /// Sets the node's share of the keys, relative to other weights. A weight that is not finite
+    /// and positive counts as 1.
     #[must_use]
     pub fn weight(mut self, weight: f64) -> Self {
         let is_valid = weight.is_finite() && weight > 0.0;
@@ -39,16 +43,20 @@ impl Place {
         self
     }
 
-    /// Says which process this is, such as a generation: a greater number after each restart. Values in memory are lost
-    /// with the process.
+    /// Sets a number that increases with each restart, such as a generation.
+    ///
+    /// [`Ring::moved`](crate::Ring::moved) uses it to detect that a node has lost its in-memory
+    /// values.
     #[must_use]
     pub fn process(mut self, process: u64) -> Self {
         self.process = process;
         self
     }
 
-    /// Says that this member is gone, and may return. It keeps its keys, so that none moves during a restart, but nobody
-    /// is told to ask it.
+    /// Marks the node as departed but expected to return.
+    ///
+    /// It keeps its keys, so that none move during a restart, but it is left out of the returned
+    /// owners.
     #[must_use]
     pub fn gone(mut self) -> Self {
         self.is_gone = true;

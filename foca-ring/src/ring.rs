@@ -1,15 +1,17 @@
-//! Members that divide keys among themselves.
+//! Assignment of keys to nodes.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::mem;
 
-use crate::Place;
+use crate::RingNode;
 use crate::cost::{cost, draw, hash};
 
-/// Members that divide keys among themselves. All who know the same members give a key the same owners.
+/// An assignment of keys to nodes by weighted rendezvous hashing. Rings with the same nodes give a
+/// key the same owners.
 ///
-/// Two rings are equal if they divide keys equally and nobody restarted in between.
+/// Each node carries a value of type `T`, such as its address. Two rings are equal if their
+/// [`RingNode`]s are, so a restart makes them differ.
 #[derive(Clone, Debug)]
 pub struct Ring<T> {
     /// Sorted by name.
@@ -19,50 +21,56 @@ pub struct Ring<T> {
 
 #[derive(Clone, Debug)]
 struct Member<T> {
-    /// The hash of its name.
+    /// The hash of the node's name.
     hash: u64,
-    place: Place,
+    node: RingNode,
     value: T,
 }
 
 impl<T> Ring<T> {
-    /// Divides keys among these members. If several have the same name, the one that is present has it, then the latest
-    /// process, then the last of them here.
-    pub fn new(members: impl IntoIterator<Item = (Place, T)>) -> Self {
-        let member = |(place, value): (Place, T)| Member {
-            hash: hash(place.name.as_bytes()),
-            place,
+    /// Creates a ring from nodes and their values.
+    ///
+    /// Among nodes with the same name, one that is not gone wins, then the latest process, then the
+    /// last in `members`.
+    pub fn new(members: impl IntoIterator<Item = (RingNode, T)>) -> Self {
+        let member = |(node, value): (RingNode, T)| Member {
+            hash: hash(node.name.as_bytes()),
+            node,
             value,
         };
         let mut members: Vec<Member<T>> = members.into_iter().map(member).collect();
-        members.sort_by(|Member { place: a, .. }, Member { place: b, .. }| {
+        members.sort_by(|Member { node: a, .. }, Member { node: b, .. }| {
             let by_name = a.name.cmp(&b.name);
             by_name.then_with(|| (!a.is_gone, a.process).cmp(&(!b.is_gone, b.process)))
         });
         members.dedup_by(|next, kept| {
-            let is_same = next.place.name == kept.place.name;
+            let is_same = next.node.name == kept.node.name;
             if is_same {
                 mem::swap(next, kept);
             }
             is_same
         });
-        let zones: BTreeSet<&str> = members.iter().map(|it| it.place.zone.as_str()).collect();
+        let zones: BTreeSet<&str> = members
+            .iter()
+            .map(|member| member.node.zone.as_str())
+            .collect();
         let zones = zones.len();
         Self { members, zones }
     }
 
-    /// The owners of a key, the first one first, in different zones as far as possible.
+    /// Returns up to `count` owners of a key, primary first, in different zones where possible.
     ///
-    /// There are fewer than `count` if there are fewer members, or if an owner is [gone](Place::gone). The time grows with
-    /// `count` and with the number of members.
+    /// There are fewer if the ring has fewer nodes, or if an owner is [gone](RingNode::gone). The
+    /// running time is proportional to `count` and to the number of nodes.
     pub fn owners(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<&T> {
         let owners = self.present(key.as_ref(), count);
         owners.map(|owner| &owner.value).collect()
     }
 
-    /// The owners of a key that lack its value: they did not own it in `before`, or have restarted since.
+    /// Returns the owners of a key that lack its value, because they did not own it in `before` or
+    /// have restarted since.
     ///
-    /// A member that has the value sends it to them.
+    /// A node that has the value should send it to them.
     pub fn moved(&self, before: &Self, key: impl AsRef<[u8]>, count: usize) -> Vec<&T> {
         let key = key.as_ref();
         let had: Vec<_> = before.present(key, count).map(process).collect();
@@ -73,19 +81,20 @@ impl<T> Ring<T> {
 
     fn present(&self, key: &[u8], count: usize) -> impl Iterator<Item = &Member<T>> {
         let owners = self.assigned(hash(key), count).into_iter();
-        owners.filter(|owner| !owner.place.is_gone)
+        owners.filter(|owner| !owner.node.is_gone)
     }
 
-    /// The owners of a key, also those that are gone.
+    /// Returns the owners of a key, including those that are gone.
     fn assigned(&self, key: u64, count: usize) -> Vec<&Member<T>> {
         let mut owners: Vec<&Member<T>> = Vec::new();
         for taken in 0..count.min(self.members.len()) {
             let next = self.cheapest(key, |member| {
-                let (zone, name) = (&member.place.zone, &member.place.name);
+                let zone = &member.node.zone;
+                let name = &member.node.name;
                 if taken < self.zones {
-                    owners.iter().all(|owner| owner.place.zone != *zone)
+                    owners.iter().all(|owner| owner.node.zone != *zone)
                 } else {
-                    owners.iter().all(|owner| owner.place.name != *name)
+                    owners.iter().all(|owner| owner.node.name != *name)
                 }
             });
             owners.extend(next);
@@ -93,14 +102,15 @@ impl<T> Ring<T> {
         owners
     }
 
-    /// The member with the least cost for a key among those that are free.
-    fn cheapest(&self, key: u64, is_free: impl Fn(&Member<T>) -> bool) -> Option<&Member<T>> {
+    /// Returns the eligible node with the lowest cost for a key.
+    fn cheapest(&self, key: u64, is_eligible: impl Fn(&Member<T>) -> bool) -> Option<&Member<T>> {
         let mut least: Option<(f64, &Member<T>)> = None;
         for member in &self.members {
-            let (drawn, weight) = (draw(member.hash, key), member.place.weight);
+            let drawn = draw(member.hash, key);
+            let weight = member.node.weight;
             let is_less = |cost: f64| least.is_none_or(|(least, _)| cost < least);
-            // Few members draw so little that their cost has to be known.
-            if is_less(drawn / weight) && is_free(member) {
+            // The draw is a lower bound on the cost, so most nodes need no logarithm.
+            if is_less(drawn / weight) && is_eligible(member) {
                 let cost = cost(drawn) / weight;
                 if is_less(cost) {
                     least = Some((cost, member));
@@ -111,15 +121,15 @@ impl<T> Ring<T> {
     }
 }
 
-/// What a value in memory belongs to.
+/// Returns the name and process number that identify one run of a node.
 fn process<T>(owner: &Member<T>) -> (&str, u64) {
-    (&owner.place.name, owner.place.process)
+    (&owner.node.name, owner.node.process)
 }
 
-/// Compares what counts of the members, not their values.
+/// Compares the nodes and ignores their values.
 impl<T> PartialEq for Ring<T> {
     fn eq(&self, other: &Self) -> bool {
-        let places = self.members.iter().map(|member| &member.place);
-        places.eq(other.members.iter().map(|member| &member.place))
+        let nodes = self.members.iter().map(|member| &member.node);
+        nodes.eq(other.members.iter().map(|member| &member.node))
     }
 }

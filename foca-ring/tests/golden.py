@@ -1,6 +1,6 @@
-"""Writes golden.txt: who owns which key, by the rule in the README, without the crate.
+"""Writes golden.txt: key owners from an independent implementation of the README's algorithm.
 
-The first lines have the name, zone and weight of each member. After an empty line, word i has the owners of "user:i".
+The first lines give each node's name, zone and weight. After an empty line, word i lists the owners of "user:i".
 """
 
 import math
