@@ -9,8 +9,8 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer};
 
-use crate::format::{Format, codec, expect};
-use crate::guard::Guard;
+use crate::length_guard::Guard;
+use crate::serde_format::{Format, codec, expect};
 
 /// Encodes identities and addresses with [bincode](https://docs.rs/bincode/2) 2.
 ///

@@ -19,14 +19,14 @@ mod envelope;
 #[cfg(any(feature = "postcard", feature = "bincode"))]
 mod foca2;
 #[cfg(any(feature = "postcard", feature = "bincode"))]
-mod format;
-#[cfg(any(feature = "postcard", feature = "bincode"))]
-mod guard;
+mod length_guard;
 mod node_id;
 #[cfg(feature = "postcard")]
 mod postcard_codec;
 #[cfg(feature = "sealed")]
 mod sealed;
+#[cfg(any(feature = "postcard", feature = "bincode"))]
+mod serde_format;
 
 #[cfg(feature = "bincode")]
 pub use bincode;

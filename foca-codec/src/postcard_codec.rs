@@ -4,8 +4,8 @@ use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::format::{Format, codec, expect};
-use crate::guard::Guard;
+use crate::length_guard::Guard;
+use crate::serde_format::{Format, codec, expect};
 
 /// Encodes identities and addresses with [postcard](https://docs.rs/postcard). The preferred codec.
 ///

@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use foca_core::{Envelope, Instant, MAGIC, Opened, Reject, VERSION};
 
+use super::clock::Minute;
 use super::key::{KeyId, PREFIX_BYTES, SUFFIX_BYTES, SealingKey};
 use super::keyring::{Entry, KeyUse, Keyring, KeysError, Tally};
-use super::minute::Minute;
-use super::recent::{FRESH_MINUTES, RECENT_MAX_DEFAULT, Recent};
+use super::replay::{FRESH_MINUTES, RECENT_MAX_DEFAULT, Recent};
 use crate::envelope::SEALED_VERSION;
 use crate::{CheckedEnvelope, ClusterTag};
 

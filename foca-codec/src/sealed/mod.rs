@@ -1,12 +1,12 @@
 //! Sealed datagrams: encrypted, authenticated and protected against being played back.
 
+mod clock;
 mod envelope;
 mod key;
 mod keyring;
-mod minute;
-mod recent;
+mod replay;
 
 pub use envelope::{Plaintext, SealedEnvelope};
 pub use key::{KeyId, SealingKey};
 pub use keyring::{KEYS_MAX, KeyUse, KeysError};
-pub use recent::RECENT_MAX_DEFAULT;
+pub use replay::RECENT_MAX_DEFAULT;
