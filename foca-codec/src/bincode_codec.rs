@@ -43,12 +43,12 @@ use crate::serde_format::{Format, codec, expect};
 /// use foca_codec::BincodeCodec;
 /// use foca_codec::bincode::config;
 ///
-/// let as_foca_did = BincodeCodec(config::standard());
-/// let another = BincodeCodec(config::standard().with_big_endian());
+/// let standard = BincodeCodec(config::standard());
+/// let big_endian = BincodeCodec(config::standard().with_big_endian());
 /// ```
 #[derive(Clone, Copy)]
 pub struct BincodeCodec<C: Config = Configuration>(
-    /// The configuration of bincode. All members must use the same.
+    /// The bincode configuration, which must be the same on all members.
     pub C,
 );
 
@@ -82,14 +82,14 @@ impl<C: Config> Format for BincodeCodec<C> {
         Some(value)
     }
 
-    fn is_written_as<T: Serialize>(&self, value: &T, bytes: &[u8]) -> bool {
+    fn encodes_to<T: Serialize>(&self, value: &T, bytes: &[u8]) -> bool {
         let mut expected = Expected(bytes);
         bincode::serde::encode_into_writer(value, &mut expected, self.0).is_ok()
             && expected.0.is_empty()
     }
 }
 
-/// Decodes a `T` through the guard.
+/// A seed that deserializes a `T` behind the length [`Guard`].
 struct Guarded<T> {
     input_bytes: usize,
     value: PhantomData<T>,
@@ -120,8 +120,8 @@ mod tests {
 
     use super::*;
 
-    /// 10.0.0.2:5, with the port in one byte, as bincode encodes it.
-    const SHORTEST: [u8; 6] = [0, 10, 0, 0, 2, 5];
+    /// 10.0.0.2:5 in bincode's canonical encoding, with a one-byte port.
+    const CANONICAL: [u8; 6] = [0, 10, 0, 0, 2, 5];
     /// The same address with the port in an overlong encoding of two bytes.
     const OVERLONG: [u8; 8] = [0, 10, 0, 0, 2, 0xFB, 5, 0];
 
@@ -133,12 +133,12 @@ mod tests {
     #[test]
     fn identities_and_addresses_have_one_encoding() {
         let addr: SocketAddr = "10.0.0.2:5".parse().unwrap();
-        assert_eq!(codec().decode_identity(&mut &SHORTEST[..]), Some(addr));
-        assert_eq!(codec().decode_addr(&mut &SHORTEST[..]), Some(addr));
+        assert_eq!(codec().decode_identity(&mut &CANONICAL[..]), Some(addr));
+        assert_eq!(codec().decode_addr(&mut &CANONICAL[..]), Some(addr));
         let mut input = &OVERLONG[..];
         assert_eq!(codec().decode_identity(&mut input), None);
         assert_eq!(codec().decode_addr(&mut input), None);
-        assert_eq!(input, OVERLONG, "refused input stays where it is");
+        assert_eq!(input, OVERLONG, "rejected input is not consumed");
     }
 
     #[test]
@@ -154,9 +154,9 @@ mod tests {
     #[test]
     fn comparison_needs_exactly_the_expected_bytes() {
         let codec = BincodeCodec::default();
-        assert!(codec.is_written_as(&300_u16, &[0xFB, 0x2C, 1]));
-        assert!(!codec.is_written_as(&300_u16, &[0xFB, 0x2C]));
-        assert!(!codec.is_written_as(&300_u16, &[0xFB, 0x2C, 1, 0]));
-        assert!(!codec.is_written_as(&300_u16, &[0xFB, 0x2C, 2]));
+        assert!(codec.encodes_to(&300_u16, &[0xFB, 0x2C, 1]));
+        assert!(!codec.encodes_to(&300_u16, &[0xFB, 0x2C]));
+        assert!(!codec.encodes_to(&300_u16, &[0xFB, 0x2C, 1, 0]));
+        assert!(!codec.encodes_to(&300_u16, &[0xFB, 0x2C, 2]));
     }
 }

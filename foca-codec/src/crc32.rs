@@ -1,4 +1,5 @@
-//! CRC-32 (IEEE). Without an operating system flash counts, and the quick version has tables of 16 KiB.
+//! CRC-32 (IEEE). Bare-metal targets use a compact implementation, because the fast one needs 16
+//! KiB of flash for its tables.
 
 #[cfg(not(target_os = "none"))]
 pub(crate) use crc32fast::hash;
@@ -7,15 +8,16 @@ pub(crate) use small::hash;
 
 #[cfg(any(target_os = "none", test))]
 mod small {
-    /// The polynomial, lowest bit first.
+    /// The polynomial in reversed bit order.
     const POLYNOMIAL: u32 = 0xedb8_8320;
 
-    /// What four bits add to the remainder.
+    /// The CRC remainder of each 4-bit value.
     const TABLE: [u32; 16] = {
         let mut table = [0; 16];
         let mut index = 0;
         while index < table.len() {
-            let (mut remainder, mut bit) = (index as u32, 0);
+            let mut remainder = index as u32;
+            let mut bit = 0;
             while bit < 4 {
                 remainder = (remainder >> 1) ^ (POLYNOMIAL * (remainder & 1));
                 bit += 1;
@@ -26,11 +28,11 @@ mod small {
         table
     };
 
-    /// Four bits at a time.
+    /// Computes the CRC-32 of `bytes`, four bits at a time.
     pub(crate) fn hash(bytes: &[u8]) -> u32 {
         !bytes.iter().fold(u32::MAX, |remainder, byte| {
-            let half = |remainder: u32| (remainder >> 4) ^ TABLE[(remainder & 15) as usize];
-            half(half(remainder ^ u32::from(*byte)))
+            let step = |remainder: u32| (remainder >> 4) ^ TABLE[(remainder & 15) as usize];
+            step(step(remainder ^ u32::from(*byte)))
         })
     }
 }
@@ -40,7 +42,7 @@ mod tests {
     use std::vec::Vec;
 
     #[test]
-    fn both_versions_agree() {
+    fn both_implementations_agree() {
         let bytes: Vec<u8> = (0..1_000_u32).map(|n| ((n * n) >> 3) as u8).collect();
         for end in 0..bytes.len() {
             assert_eq!(

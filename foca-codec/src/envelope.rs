@@ -4,16 +4,16 @@ use foca_core::{Envelope, MAGIC, Reject, VERSION};
 
 use crate::crc32;
 
-/// The version of sealed datagrams.
+/// The version byte of encrypted datagrams.
 pub(crate) const SEALED_VERSION: u8 = 2;
 
 /// Magic (2 bytes), version (1), cluster tag (4).
 const PREFIX_BYTES: usize = 7;
 
-/// CRC-32.
+/// The size of the CRC-32.
 const SUFFIX_BYTES: usize = 4;
 
-/// Identifies the cluster that a datagram belongs to.
+/// An identifier that keeps the datagrams of different clusters apart.
 ///
 /// Give each cluster its own tag if clusters can reach each other by accident. A datagram with
 /// another tag is rejected before it is decoded. The tag is not a secret and does not stop an
@@ -22,14 +22,14 @@ const SUFFIX_BYTES: usize = 4;
 pub struct ClusterTag(pub u32);
 
 impl ClusterTag {
-    /// The tag of clusters without a name: 0.
+    /// The tag of unnamed clusters: 0.
     pub const DEFAULT: Self = Self(0);
 
-    /// Derives the tag from the name of a cluster: the 32-bit FNV-1a hash of its UTF-8 bytes.
+    /// Derives the tag from a cluster name, as the 32-bit FNV-1a hash of its UTF-8 bytes.
     ///
-    /// Equal names give equal tags on every machine and in every version. Two different names
-    /// collide with a probability of 1 in 2^32; among 100 names some pair collides with about 1 in
-    /// 870,000. Set the number yourself if that is too often.
+    /// The result is the same on every platform and in every version. Two names collide with a
+    /// probability of 1 in 2^32, and some pair among 100 names with about 1 in 870,000. Choose the
+    /// number yourself to rule out collisions.
     #[must_use]
     pub const fn from_name(name: &str) -> Self {
         let mut hash = 0x811C_9DC5_u32;
@@ -42,7 +42,7 @@ impl ClusterTag {
     }
 }
 
-/// Wraps a payload in magic, version, cluster tag and checksum.
+/// An unencrypted envelope that adds a cluster tag and a checksum to each datagram.
 ///
 /// | bytes | content |
 /// |---|---|
@@ -52,9 +52,9 @@ impl ClusterTag {
 /// | n | payload |
 /// | 4 | CRC-32 (IEEE) of everything before it, big endian |
 ///
-/// The checksum detects every change of up to three bits in datagrams of up to 11,450 bytes, every
-/// change within 32 consecutive bits, and all but 1 in 2^32 of other damage. It does not
-/// authenticate: an attacker can compute it.
+/// The checksum detects all errors of up to three bits in datagrams of up to 11,450 bytes, all
+/// burst errors of up to 32 bits, and all but 1 in 2^32 of other corruption. It provides no
+/// authentication: an attacker can compute it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct CheckedEnvelope {
     tag: ClusterTag,
@@ -78,7 +78,7 @@ impl Envelope for CheckedEnvelope {
         SUFFIX_BYTES
     }
 
-    /// Fills in prefix and suffix. Leaves a datagram unchanged that is too short for both.
+    /// Writes the prefix and suffix. A datagram that is too short for both is left unchanged.
     fn seal(&mut self, datagram: &mut [u8]) {
         let Some((checked, checksum)) = datagram.split_last_chunk_mut::<SUFFIX_BYTES>() else {
             return;
@@ -137,13 +137,13 @@ mod tests {
     ];
 
     /// An empty payload for the default cluster. The checksum was computed with zlib.
-    const NOTHING: [u8; 11] = [0xF0, 0xCA, 1, 0, 0, 0, 0, 0x74, 0x01, 0xF1, 0xC5];
+    const EMPTY: [u8; 11] = [0xF0, 0xCA, 1, 0, 0, 0, 0, 0x74, 0x01, 0xF1, 0xC5];
 
     fn envelope() -> CheckedEnvelope {
         CheckedEnvelope::new(ClusterTag(0x0102_0304))
     }
 
-    /// A datagram of 64 bytes with a varied payload.
+    /// Returns a sealed 64-byte datagram with a varied payload.
     fn sample() -> Vec<u8> {
         let mut datagram: Vec<u8> = (0..64_u8).map(|n| n.wrapping_mul(37)).collect();
         envelope().seal(&mut datagram);
@@ -160,8 +160,8 @@ mod tests {
 
         let mut datagram = [0xFF; 11];
         CheckedEnvelope::default().seal(&mut datagram);
-        assert_eq!(datagram, NOTHING);
-        assert_eq!(CheckedEnvelope::default().open(&NOTHING), Ok(&[][..]));
+        assert_eq!(datagram, EMPTY);
+        assert_eq!(CheckedEnvelope::default().open(&EMPTY), Ok(&[][..]));
     }
 
     #[test]
@@ -172,7 +172,7 @@ mod tests {
 
     /// Rule: 2.1
     #[test]
-    fn names_hash_as_fnv_1a_does() {
+    fn names_are_hashed_with_fnv_1a() {
         for (name, tag) in [
             ("", 0x811C_9DC5),
             ("a", 0xE40C_292C),
@@ -286,7 +286,7 @@ mod tests {
         for round in 0..20_000 {
             let mut datagram = vec![0; random.below(40)];
             datagram.fill_with(|| random.next().to_le_bytes()[0]);
-            // Half of the inputs begin with a valid prefix, to get past the first checks.
+            // Half of the inputs start with a valid prefix, to get past the first checks.
             let first = [0xF0, 0xCA, 1, 1, 2, 3, 4];
             if round % 2 == 0 && datagram.len() >= first.len() {
                 datagram[..first.len()].copy_from_slice(&first);
@@ -307,7 +307,7 @@ mod tests {
         }
     }
 
-    /// A generator of its own, so that every machine tries the same changes.
+    /// A self-contained PRNG, so that the test inputs are the same on every platform.
     struct SplitMix64(u64);
 
     impl SplitMix64 {

@@ -1,8 +1,7 @@
-//! Headers and members as the published `foca` crate hands them to serde.
+//! Serde mirrors of the header and member types of the published `foca` crate.
 //!
-//! The order of fields, the order of variants and the integer types define the wire format of
-//! `Wire::Foca2`; the serde format decides the bytes. `T` is a reference when encoding and an owned
-//! identity when decoding.
+//! The order of fields and variants and the integer types define `Wire::Foca2`; the serde format
+//! determines the bytes. `T` is a reference when encoding and an owned identity when decoding.
 
 use foca_core::{Header, Member, Message, State};
 use serde::{Deserialize, Serialize};
@@ -17,19 +16,19 @@ pub(crate) struct Foca2Header<T> {
 }
 
 impl<T: Copy> Foca2Header<T> {
-    /// Converts a header of the core; `None` if its message does not exist on this wire.
-    pub(crate) fn of(header: &Header<T>) -> Option<Self> {
+    /// Converts from the core's header. Returns `None` if `Wire::Foca2` has no such message.
+    pub(crate) fn from_core(header: &Header<T>) -> Option<Self> {
         Some(Self {
             src: header.src,
             src_incarnation: incarnation_saturated(header.incarnation),
             dst: header.dst,
-            message: Foca2Message::of(&header.message)?,
+            message: Foca2Message::from_core(&header.message)?,
         })
     }
 }
 
 impl<T> Foca2Header<T> {
-    /// Converts to a header of the core. Fields that this wire lacks are zero.
+    /// Converts to the core's header. Fields that `Wire::Foca2` lacks are zero.
     pub(crate) fn into_core(self) -> Header<T> {
         Header {
             src: self.src,
@@ -40,7 +39,7 @@ impl<T> Foca2Header<T> {
     }
 }
 
-/// The kinds of datagram. The index of a variant is its number on the wire.
+/// The message types of `Wire::Foca2`. A variant's index is its tag on the wire.
 #[derive(Deserialize, Serialize)]
 enum Foca2Message<T> {
     Ping(u8),
@@ -57,7 +56,7 @@ enum Foca2Message<T> {
 }
 
 impl<T: Copy> Foca2Message<T> {
-    fn of(message: &Message<T>) -> Option<Self> {
+    fn from_core(message: &Message<T>) -> Option<Self> {
         Some(match *message {
             Message::Ping { number } => Self::Ping(low_byte(number)),
             Message::Ack { number } => Self::Ack(low_byte(number)),
@@ -133,8 +132,8 @@ pub(crate) struct Foca2Member<T> {
 }
 
 impl<T> Foca2Member<T> {
-    /// Converts a member of the core. `Left` becomes `Down`.
-    pub(crate) fn of(member: Member<T>) -> Self {
+    /// Converts from the core's member record. `Left` becomes `Down`.
+    pub(crate) fn from_core(member: Member<T>) -> Self {
         Self {
             id: member.id,
             incarnation: incarnation_saturated(member.incarnation),
@@ -146,7 +145,7 @@ impl<T> Foca2Member<T> {
         }
     }
 
-    /// Converts to a member of the core.
+    /// Converts to the core's member record.
     pub(crate) fn into_core(self) -> Member<T> {
         Member {
             id: self.id,
@@ -160,7 +159,7 @@ impl<T> Foca2Member<T> {
     }
 }
 
-/// The state of a member. The index of a variant is its number on the wire.
+/// The state of a member. A variant's index is its tag on the wire.
 #[derive(Deserialize, Serialize)]
 enum Foca2State {
     Alive,
@@ -168,12 +167,13 @@ enum Foca2State {
     Down,
 }
 
-/// The wire has 16 bits. Saturating keeps a peer from taking a later update for an earlier one.
+/// Narrows an incarnation to the wire's 16 bits. It saturates so that a later update never looks
+/// like an earlier one.
 fn incarnation_saturated(incarnation: u32) -> u16 {
     u16::try_from(incarnation).unwrap_or(u16::MAX)
 }
 
-/// The wire has eight bits, and peers wrap around at 255.
+/// Truncates a probe number to the wire's 8 bits, at which `foca` peers wrap around.
 const fn low_byte(number: u32) -> u8 {
     number.to_le_bytes()[0]
 }
@@ -194,14 +194,14 @@ mod tests {
     #[test]
     fn incarnations_saturate() {
         for (core, wire) in [(0, 0), (65_534, 65_534), (65_535, 65_535), (65_536, 65_535)] {
-            let shaped = Foca2Header::of(&header(core, Message::Gossip)).unwrap();
-            assert_eq!(shaped.into_core().incarnation, wire);
+            let converted = Foca2Header::from_core(&header(core, Message::Gossip)).unwrap();
+            assert_eq!(converted.into_core().incarnation, wire);
             let member = Member {
                 id: "a",
                 incarnation: core,
                 state: State::Alive,
             };
-            assert_eq!(Foca2Member::of(member).into_core().incarnation, wire);
+            assert_eq!(Foca2Member::from_core(member).into_core().incarnation, wire);
         }
     }
 
@@ -218,7 +218,7 @@ mod tests {
                 incarnation: 1,
                 state: core,
             };
-            assert_eq!(Foca2Member::of(member).into_core().state, wire);
+            assert_eq!(Foca2Member::from_core(member).into_core().state, wire);
         }
     }
 
@@ -253,8 +253,8 @@ mod tests {
                 },
             ),
         ] {
-            let shaped = Foca2Header::of(&header(0, message)).unwrap();
-            assert_eq!(shaped.into_core().message, wire);
+            let converted = Foca2Header::from_core(&header(0, message)).unwrap();
+            assert_eq!(converted.into_core().message, wire);
         }
     }
 
@@ -271,14 +271,14 @@ mod tests {
                 Message::TurnUndead { echo: 0 },
             ),
         ] {
-            let shaped = Foca2Header::of(&header(0, message)).unwrap();
-            assert_eq!(shaped.into_core().message, wire);
+            let converted = Foca2Header::from_core(&header(0, message)).unwrap();
+            assert_eq!(converted.into_core().message, wire);
         }
     }
 
     #[test]
     fn challenge_cannot_be_encoded() {
         let challenge = header(0, Message::Challenge { echo: 0, cookie: 0 });
-        assert!(Foca2Header::of(&challenge).is_none());
+        assert!(Foca2Header::from_core(&challenge).is_none());
     }
 }

@@ -1,14 +1,14 @@
-//! A layer between a serde format and the decoded value that distrusts claimed lengths.
+//! A deserializer wrapper that protects against untrusted length prefixes.
 //!
 //! Bincode allocates the claimed length of a string before it checks that the input is that long,
-//! and both formats count a sequence of zero-sized elements up to its claimed length. The guard
-//! therefore
+//! and both formats iterate over a sequence of zero-sized elements up to its claimed length. The
+//! guard therefore
 //!
 //! - requests strings and bytes as slices of the input,
-//! - hides claimed lengths, so that no collection reserves room for them,
-//! - refuses a sequence or map that claims more elements than the input has bytes.
+//! - hides size hints, so that collections do not preallocate,
+//! - rejects a sequence or map that claims more elements than the input has bytes.
 //!
-//! Everything else is up to the format.
+//! Everything else is delegated to the format.
 
 use core::fmt;
 
@@ -16,7 +16,7 @@ use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor,
 };
 
-/// A part of the format (deserializer, visitor, access or seed) behind the guard.
+/// A serde deserializer, visitor, accessor or seed, wrapped to check length prefixes.
 pub(crate) struct Guard<T> {
     inner: T,
     /// Maximum number of elements that a sequence or map may claim.
@@ -24,7 +24,7 @@ pub(crate) struct Guard<T> {
 }
 
 impl<T> Guard<T> {
-    /// Guards a deserializer whose input has this many bytes.
+    /// Wraps a deserializer whose input is `input_bytes` long.
     pub(crate) const fn new(inner: T, input_bytes: usize) -> Self {
         Self {
             inner,
@@ -32,15 +32,15 @@ impl<T> Guard<T> {
         }
     }
 
-    /// The same guard around another part.
-    const fn around<U>(&self, inner: U) -> Guard<U> {
+    /// Wraps `inner` in a guard with the same limit.
+    const fn wrap<U>(&self, inner: U) -> Guard<U> {
         Guard {
             inner,
             elements_max: self.elements_max,
         }
     }
 
-    /// Refuses a claim of more elements than the input can hold, and an unstated number.
+    /// Rejects a claimed length that is missing or exceeds the size of the input.
     fn check_claim<E: Error>(&self, claim: Option<usize>) -> Result<(), E> {
         match claim {
             Some(elements) if elements <= self.elements_max => Ok(()),
@@ -49,11 +49,11 @@ impl<T> Guard<T> {
     }
 }
 
-/// Methods for values without inner values: their visitor needs no guard.
-macro_rules! ask_for_plain {
-    ($($method:ident as $asked:ident),+ $(,)?) => {$(
+/// Forwards the methods for scalar values, whose visitors need no guard.
+macro_rules! forward_scalars {
+    ($($method:ident as $target:ident),+ $(,)?) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-            self.inner.$asked(visitor)
+            self.inner.$target(visitor)
         }
     )+};
 }
@@ -61,7 +61,7 @@ macro_rules! ask_for_plain {
 impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
     type Error = D::Error;
 
-    ask_for_plain! {
+    forward_scalars! {
         deserialize_any as deserialize_any,
         deserialize_bool as deserialize_bool,
         deserialize_i8 as deserialize_i8,
@@ -95,7 +95,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.deserialize_option(visitor)
     }
 
@@ -104,12 +104,12 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.deserialize_newtype_struct(name, visitor)
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Claimed(visitor));
+        let visitor = self.wrap(Claimed(visitor));
         self.inner.deserialize_seq(visitor)
     }
 
@@ -118,7 +118,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
         len: usize,
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.deserialize_tuple(len, visitor)
     }
 
@@ -128,12 +128,12 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
         len: usize,
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.deserialize_tuple_struct(name, len, visitor)
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Claimed(visitor));
+        let visitor = self.wrap(Claimed(visitor));
         self.inner.deserialize_map(visitor)
     }
 
@@ -143,7 +143,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.deserialize_struct(name, fields, visitor)
     }
 
@@ -153,7 +153,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
         variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.deserialize_enum(name, variants, visitor)
     }
 
@@ -162,7 +162,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Guard<D> {
     }
 }
 
-/// Visitor of a type with a fixed number of parts.
+/// A visitor for a type with a fixed number of fields.
 struct Fixed<V>(V);
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for Guard<Fixed<V>> {
@@ -177,7 +177,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Guard<Fixed<V>> {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<V::Value, D::Error> {
-        let deserializer = self.around(deserializer);
+        let deserializer = self.wrap(deserializer);
         self.inner.0.visit_some(deserializer)
     }
 
@@ -185,22 +185,22 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Guard<Fixed<V>> {
         self,
         deserializer: D,
     ) -> Result<V::Value, D::Error> {
-        let deserializer = self.around(deserializer);
+        let deserializer = self.wrap(deserializer);
         self.inner.0.visit_newtype_struct(deserializer)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
-        let access = self.around(access);
+        let access = self.wrap(access);
         self.inner.0.visit_seq(access)
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
-        let access = self.around(access);
+        let access = self.wrap(access);
         self.inner.0.visit_enum(access)
     }
 }
 
-/// Visitor of a type whose number of parts the input claims.
+/// A visitor for a sequence or map, whose length comes from the input.
 struct Claimed<V>(V);
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for Guard<Claimed<V>> {
@@ -212,18 +212,18 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Guard<Claimed<V>> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
         self.check_claim(access.size_hint())?;
-        let access = self.around(access);
+        let access = self.wrap(access);
         self.inner.0.visit_seq(access)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, access: A) -> Result<V::Value, A::Error> {
         self.check_claim(access.size_hint())?;
-        let access = self.around(access);
+        let access = self.wrap(access);
         self.inner.0.visit_map(access)
     }
 }
 
-// No `size_hint`, so that no collection reserves room for elements that may be missing.
+// `size_hint` is not forwarded, so that collections do not preallocate for missing elements.
 impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Guard<A> {
     type Error = A::Error;
 
@@ -231,12 +231,12 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Guard<A> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, A::Error> {
-        let seed = self.around(seed);
+        let seed = self.wrap(seed);
         self.inner.next_element_seed(seed)
     }
 }
 
-// No `size_hint`, as above.
+// `size_hint` is not forwarded here either.
 impl<'de, A: MapAccess<'de>> MapAccess<'de> for Guard<A> {
     type Error = A::Error;
 
@@ -244,12 +244,12 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Guard<A> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, A::Error> {
-        let seed = self.around(seed);
+        let seed = self.wrap(seed);
         self.inner.next_key_seed(seed)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
-        let seed = self.around(seed);
+        let seed = self.wrap(seed);
         self.inner.next_value_seed(seed)
     }
 }
@@ -282,12 +282,12 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Guard<A> {
     }
 
     fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, A::Error> {
-        let seed = self.around(seed);
+        let seed = self.wrap(seed);
         self.inner.newtype_variant_seed(seed)
     }
 
     fn tuple_variant<V: Visitor<'de>>(self, len: usize, visitor: V) -> Result<V::Value, A::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.tuple_variant(len, visitor)
     }
 
@@ -296,7 +296,7 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Guard<A> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, A::Error> {
-        let visitor = self.around(Fixed(visitor));
+        let visitor = self.wrap(Fixed(visitor));
         self.inner.struct_variant(fields, visitor)
     }
 }
@@ -305,7 +305,7 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Guard<S> {
     type Value = S::Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<S::Value, D::Error> {
-        let deserializer = self.around(deserializer);
+        let deserializer = self.wrap(deserializer);
         self.inner.deserialize(deserializer)
     }
 }

@@ -1,10 +1,11 @@
 #![cfg_attr(feature = "postcard", doc = include_str!("../README.md"))]
 #![cfg_attr(
     not(feature = "postcard"),
-    doc = "Codecs and envelopes for `foca-core`. The README has the rest."
+    doc = "Identity codecs and datagram envelopes for `foca-core`. See the README for an example."
 )]
 #![no_std]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 #![warn(clippy::std_instead_of_core, clippy::alloc_instead_of_core)]
 
 #[cfg(feature = "sealed")]

@@ -1,9 +1,11 @@
-//! The identity of the agents, for every program.
+//! The default member identity, as a macro for `no_std` applications.
 
-/// Defines `NodeId`, the identity of the agents: a socket address and a generation.
+/// Defines `NodeId`, the identity that `foca-agent` and the runtimes use: a socket address and a
+/// generation.
 ///
-/// `foca-runtime` has it already. A program without `std` defines its own with this macro, and needs `foca-core` and
-/// `serde` with the feature `derive`. It is a macro because `foca-runtime` adds a constructor that reads the clock.
+/// `foca-runtime` already exports this type. Use the macro in `no_std` applications; it requires
+/// `foca-core`, and `serde` with the `derive` feature. It is a macro so that `foca-runtime` can add
+/// a constructor that reads the clock.
 ///
 /// ```
 /// foca_codec::node_id!();
@@ -14,10 +16,11 @@
 #[macro_export]
 macro_rules! node_id {
     () => {
-        /// A socket address, and a generation that tells successive processes at that address apart.
+        /// A member's identity: a socket address, and a generation that distinguishes successive
+        /// processes at that address.
         ///
-        /// An IPv6 address is kept without flow label and scope, because datagrams do not carry them.
-        /// Link-local addresses therefore do not work.
+        /// The flow label and scope of an IPv6 address are dropped, because datagrams do not carry
+        /// them. Link-local addresses are therefore not supported.
         #[derive(
             Clone,
             Copy,
@@ -36,9 +39,9 @@ macro_rules! node_id {
             generation: u64,
         }
 
-        #[allow(dead_code, reason = "a program may not need all of it")]
+        #[allow(dead_code, reason = "callers may not use every method")]
         impl NodeId {
-            /// The identity with this generation at `addr`. A later process at the address needs a higher
+            /// Creates an identity. Each later process at the same address needs a higher
             /// generation.
             #[must_use]
             pub const fn new(addr: ::core::net::SocketAddr, generation: u64) -> Self {
@@ -48,7 +51,7 @@ macro_rules! node_id {
                 }
             }
 
-            /// Without flow label and scope.
+            /// Clears the flow label and scope of an IPv6 address.
             const fn normalised(addr: ::core::net::SocketAddr) -> ::core::net::SocketAddr {
                 match addr {
                     ::core::net::SocketAddr::V4(_) => addr,
@@ -58,13 +61,13 @@ macro_rules! node_id {
                 }
             }
 
-            /// The address at which this member receives.
+            /// Returns the address on which the member receives datagrams.
             #[must_use]
             pub const fn socket_addr(&self) -> ::core::net::SocketAddr {
                 self.addr
             }
 
-            /// The generation: higher for each later process at the address.
+            /// Returns the generation, which is higher for each later process at the address.
             #[must_use]
             pub const fn generation(&self) -> u64 {
                 self.generation
@@ -99,7 +102,7 @@ macro_rules! node_id {
             }
         }
 
-        /// Input from outside, where an IPv6 address can have a scope.
+        /// A deserialized identity whose IPv6 address has not been normalised yet.
         #[derive(::serde::Deserialize)]
         #[serde(rename = "NodeId")]
         struct UncheckedNodeId {

@@ -43,7 +43,7 @@ impl Format for PostcardCodec {
         value
     }
 
-    fn is_written_as<T: Serialize>(&self, value: &T, bytes: &[u8]) -> bool {
+    fn encodes_to<T: Serialize>(&self, value: &T, bytes: &[u8]) -> bool {
         postcard::serialize_with_flavor(value, Expected(bytes)).is_ok_and(<[u8]>::is_empty)
     }
 }
@@ -73,7 +73,7 @@ impl<'a> Flavor for Expected<'a> {
     }
 }
 
-/// Reported when the expected bytes end or differ.
+/// The error that signals a mismatch with the expected bytes.
 const FULL: postcard::Error = postcard::Error::SerializeBufferFull;
 
 #[cfg(test)]
@@ -84,8 +84,8 @@ mod tests {
 
     use super::*;
 
-    /// 10.0.0.2:5, with the port in one byte, as postcard encodes it.
-    const SHORTEST: [u8; 6] = [0, 10, 0, 0, 2, 5];
+    /// 10.0.0.2:5 in postcard's canonical encoding, with a one-byte port.
+    const CANONICAL: [u8; 6] = [0, 10, 0, 0, 2, 5];
     /// The same address with the port in an overlong encoding of two bytes.
     const OVERLONG: [u8; 7] = [0, 10, 0, 0, 2, 0x85, 0];
 
@@ -96,12 +96,12 @@ mod tests {
     #[test]
     fn identities_and_addresses_have_one_encoding() {
         let addr: SocketAddr = "10.0.0.2:5".parse().unwrap();
-        assert_eq!(codec().decode_identity(&mut &SHORTEST[..]), Some(addr));
-        assert_eq!(codec().decode_addr(&mut &SHORTEST[..]), Some(addr));
+        assert_eq!(codec().decode_identity(&mut &CANONICAL[..]), Some(addr));
+        assert_eq!(codec().decode_addr(&mut &CANONICAL[..]), Some(addr));
         let mut input = &OVERLONG[..];
         assert_eq!(codec().decode_identity(&mut input), None);
         assert_eq!(codec().decode_addr(&mut input), None);
-        assert_eq!(input, OVERLONG, "refused input stays where it is");
+        assert_eq!(input, OVERLONG, "rejected input is not consumed");
     }
 
     #[test]
@@ -128,9 +128,9 @@ mod tests {
 
     #[test]
     fn comparison_needs_exactly_the_expected_bytes() {
-        assert!(PostcardCodec.is_written_as(&300_u16, &[0xAC, 2]));
-        assert!(!PostcardCodec.is_written_as(&300_u16, &[0xAC]));
-        assert!(!PostcardCodec.is_written_as(&300_u16, &[0xAC, 2, 0]));
-        assert!(!PostcardCodec.is_written_as(&300_u16, &[0xAC, 3]));
+        assert!(PostcardCodec.encodes_to(&300_u16, &[0xAC, 2]));
+        assert!(!PostcardCodec.encodes_to(&300_u16, &[0xAC]));
+        assert!(!PostcardCodec.encodes_to(&300_u16, &[0xAC, 2, 0]));
+        assert!(!PostcardCodec.encodes_to(&300_u16, &[0xAC, 3]));
     }
 }

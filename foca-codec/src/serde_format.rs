@@ -1,20 +1,19 @@
-//! What a serde format must provide to become a codec.
+//! The adapter that turns a serde format into a `Codec`.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Encodes and decodes values.
+/// A serde data format, such as postcard or bincode.
 pub(crate) trait Format {
-    /// Encodes `value` at the front of `out`. Returns the number of bytes, or `None` if there is no
-    /// room.
+    /// Encodes `value` at the start of `out`. Returns its length, or `None` if it does not fit.
     fn write<T: Serialize>(&self, value: &T, out: &mut [u8]) -> Option<usize>;
 
     /// Decodes a value from the front of `input`, in any valid encoding. Leaves `input` unchanged
     /// on failure.
     fn take<T: DeserializeOwned>(&self, input: &mut &[u8]) -> Option<T>;
 
-    /// Whether `value` encodes to exactly these bytes. Needs no buffer.
-    fn is_written_as<T: Serialize>(&self, value: &T, bytes: &[u8]) -> bool;
+    /// Returns whether `value` encodes to exactly `bytes`, without using a buffer.
+    fn encodes_to<T: Serialize>(&self, value: &T, bytes: &[u8]) -> bool;
 
     /// Decodes a value from the front of `input` if it is in the canonical encoding, the one that
     /// `write` produces.
@@ -25,7 +24,7 @@ pub(crate) trait Format {
         let mut rest = *input;
         let value = self.take(&mut rest);
         let taken = input.get(..input.len().checked_sub(rest.len())?)?;
-        if !self.is_written_as(value.as_ref()?, taken) {
+        if !self.encodes_to(value.as_ref()?, taken) {
             return None;
         }
         *input = rest;
@@ -33,7 +32,7 @@ pub(crate) trait Format {
     }
 }
 
-/// Makes a codec of a format. An `impl` for all formats would have to be in `foca-core`.
+/// Implements `Codec` for a [`Format`]. The orphan rule forbids a blanket impl outside `foca-core`.
 macro_rules! codec {
     ($codec:ty $(, $parameter:ident: $bound:ident)?) => {
         impl<I $(, $parameter: $bound)?> foca_core::Codec<I> for $codec
@@ -58,7 +57,7 @@ macro_rules! codec {
             }
 
             fn encode_header(&self, header: &foca_core::Header<&I>, out: &mut [u8]) -> Option<usize> {
-                self.write(&$crate::foca2::Foca2Header::of(header)?, out)
+                self.write(&$crate::foca2::Foca2Header::from_core(header)?, out)
             }
 
             fn decode_header(&self, input: &mut &[u8]) -> Option<foca_core::Header<I>> {
@@ -66,7 +65,7 @@ macro_rules! codec {
             }
 
             fn encode_member(&self, member: foca_core::Member<&I>, out: &mut [u8]) -> Option<usize> {
-                self.write(&$crate::foca2::Foca2Member::of(member), out)
+                self.write(&$crate::foca2::Foca2Member::from_core(member), out)
             }
 
             fn decode_member(&self, input: &mut &[u8]) -> Option<foca_core::Member<I>> {
@@ -77,10 +76,10 @@ macro_rules! codec {
 }
 pub(crate) use codec;
 
-/// Removes `bytes` from the front of `expected`, if it begins with them.
+/// Strips the prefix `bytes` from `expected`. Returns `None` if it does not match.
 #[inline]
 pub(crate) fn expect(expected: &mut &[u8], bytes: &[u8]) -> Option<()> {
-    // Integers take a few bytes, where a call of `memcmp` would cost more than comparing inline.
+    // Integers are only a few bytes long, so comparing inline is cheaper than calling `memcmp`.
     let (equal, rest) = match (*expected, bytes) {
         ([a, rest @ ..], [x]) => (a == x, rest),
         ([a, b, rest @ ..], [x, y]) => ((a, b) == (x, y), rest),

@@ -1,4 +1,4 @@
-//! Counts what decoding allocates.
+//! Limits on the memory that decoding allocates.
 
 #![allow(
     unsafe_code,
@@ -22,12 +22,12 @@ static COUNTING: Counting = Counting;
 struct Counting;
 
 thread_local! {
-    static ASKED_BYTES: Cell<usize> = const { Cell::new(0) };
+    static ALLOCATED_BYTES: Cell<usize> = const { Cell::new(0) };
 }
 
 fn note(bytes: usize) {
-    // A thread that ends may allocate after its thread-local counter is gone.
-    let _ = ASKED_BYTES.try_with(|asked| asked.set(asked.get() + bytes));
+    // An exiting thread may allocate after its thread-local counter is destroyed.
+    let _ = ALLOCATED_BYTES.try_with(|allocated| allocated.set(allocated.get() + bytes));
 }
 
 // SAFETY: every call is forwarded unchanged to the system allocator.
@@ -54,12 +54,12 @@ unsafe impl GlobalAlloc for Counting {
 
 /// Runs `run` and counts the bytes that it requests from the allocator.
 fn counted<T>(run: impl FnOnce() -> T) -> (T, usize) {
-    let before = ASKED_BYTES.get();
+    let before = ALLOCATED_BYTES.get();
     let result = run();
-    (result, ASKED_BYTES.get() - before)
+    (result, ALLOCATED_BYTES.get() - before)
 }
 
-/// An identity that begins with a value of claimed length.
+/// An identity that starts with a length-prefixed value.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 struct Claiming<T> {
     claimed: T,
@@ -85,7 +85,7 @@ impl<T: Clone + Eq + Default + std::fmt::Debug> Identity for Claiming<T> {
     }
 }
 
-/// A length in postcard's encoding.
+/// Encodes a length prefix as postcard does.
 fn postcard_length(mut length: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     while length >= 0x80 {
@@ -96,7 +96,7 @@ fn postcard_length(mut length: u64) -> Vec<u8> {
     bytes
 }
 
-/// A length in bincode's standard configuration, in its widest encoding.
+/// Encodes a length prefix in the widest form of bincode's standard configuration.
 fn bincode_length(length: u64) -> Vec<u8> {
     let mut bytes = vec![0xFD];
     bytes.extend(length.to_le_bytes());
@@ -119,8 +119,9 @@ const CLAIMS: [u64; 9] = [
     u64::MAX,
 ];
 
-/// Checks that every decoder refuses `bytes`. Returns the most that one of them allocated.
-fn refused<I>(codec: &dyn Codec<I>, bytes: &[u8]) -> usize
+/// Checks that every decoder rejects `bytes`, and returns the most bytes that any of them
+/// allocated.
+fn assert_rejected<I>(codec: &dyn Codec<I>, bytes: &[u8]) -> usize
 where
     I: Identity,
 {
@@ -135,8 +136,11 @@ where
     for_identity.max(for_member).max(for_header)
 }
 
-/// Gives claimed lengths to both codecs. `multiple` is the size of an element in memory per byte on
-/// the wire, times four, because collections double as they grow.
+/// Checks that oversized length prefixes cause at most `multiple` bytes of allocation per input
+/// byte.
+///
+/// `multiple` is an element's size in memory per byte on the wire, times four because collections
+/// double as they grow.
 fn check_claims<T>(multiple: usize)
 where
     T: Clone + Eq + Default + std::fmt::Debug + Serialize + DeserializeOwned,
@@ -150,10 +154,10 @@ where
             (&BincodeCodec::default(), bincode_length(claim)),
         ] {
             bytes.extend([1; REST_BYTES]);
-            let asked = refused(codec, &bytes);
+            let allocated = assert_rejected(codec, &bytes);
             assert!(
-                asked <= multiple * bytes.len() + 512,
-                "{asked} for a claim of {claim}"
+                allocated <= multiple * bytes.len() + 512,
+                "{allocated} for a claim of {claim}"
             );
         }
     }
@@ -163,12 +167,12 @@ where
 fn counting_allocator_counts() {
     let mut bytes = bincode_length(1 << 20);
     bytes.extend([1; REST_BYTES]);
-    let (result, asked) =
+    let (result, allocated) =
         counted(|| bincode::serde::decode_from_slice::<String, _>(&bytes, config::standard()));
     assert!(result.is_err());
     assert!(
-        asked >= 1 << 20,
-        "bincode by itself believes the length, but asked for {asked}"
+        allocated >= 1 << 20,
+        "unguarded bincode should trust the length, but allocated {allocated}"
     );
 }
 
@@ -188,7 +192,7 @@ fn claimed_sequence_lengths_are_not_trusted() {
     check_claims::<std::collections::BTreeMap<u8, u8>>(16);
 }
 
-/// A plausible claim must not reserve room either.
+/// Even a plausible length prefix must not cause preallocation.
 #[test]
 fn claimed_lengths_reserve_no_memory() {
     // 16 integers take 16 bytes on the wire and 128 in memory, so the input holds six of these.
@@ -199,21 +203,21 @@ fn claimed_lengths_reserve_no_memory() {
         &PostcardCodec as &dyn Codec<Claiming<Vec<Wide>>>,
         &BincodeCodec::default(),
     ] {
-        let asked = refused(codec, &bytes);
+        let allocated = assert_rejected(codec, &bytes);
         assert!(
-            asked < usize::from(CLAIM) * size_of::<Wide>() / 4,
-            "{asked}"
+            allocated < usize::from(CLAIM) * size_of::<Wide>() / 4,
+            "{allocated}"
         );
     }
 }
 
-/// Without the guard, elements that take no bytes are counted up to the claim.
+/// Without the guard, the decoder would iterate over all the claimed zero-sized elements.
 #[test]
-fn sequences_of_empty_elements_are_refused() {
+fn sequences_of_zero_sized_elements_are_rejected() {
     let codec: &dyn Codec<Claiming<Vec<()>>> = &PostcardCodec;
-    refused(codec, &[postcard_length(1_000_000), vec![1; 8]].concat());
+    assert_rejected(codec, &[postcard_length(1_000_000), vec![1; 8]].concat());
     let codec: &dyn Codec<Claiming<Vec<()>>> = &BincodeCodec::default();
-    refused(
+    assert_rejected(
         codec,
         &[vec![0xFC, 0x40, 0x42, 0x0F, 0], vec![1; 8]].concat(),
     );
@@ -238,7 +242,7 @@ fn socket_addresses_allocate_nothing() {
         &BincodeCodec::default(),
     ] {
         let mut out = [0; 128];
-        let ((), asked) = counted(|| {
+        let ((), allocated) = counted(|| {
             let length = codec.encode_header(&header, &mut out).expect("room");
             assert!(codec.decode_header(&mut &out[..length]).is_some());
             let length = codec.encode_member(member, &mut out).expect("room");
@@ -247,17 +251,17 @@ fn socket_addresses_allocate_nothing() {
             assert!(codec.decode_identity(&mut &out[..length]).is_some());
             assert!(codec.decode_addr(&mut &out[..length]).is_some());
         });
-        assert_eq!(asked, 0);
+        assert_eq!(allocated, 0);
     }
 }
 
 /// Bincode allocates an error message for an unknown variant; postcard does not.
 #[test]
-fn refusals_allocate_at_most_a_message() {
+fn rejection_allocates_at_most_an_error_message() {
     let postcard: &dyn Codec<SocketAddr> = &PostcardCodec;
     let bincode: &dyn Codec<SocketAddr> = &BincodeCodec::default();
     for bytes in [&[][..], &[2; 40], &[0; 3], &[0xFF; 40]] {
-        assert_eq!(refused(postcard, bytes), 0);
-        assert!(refused(bincode, bytes) <= 512);
+        assert_eq!(assert_rejected(postcard, bytes), 0);
+        assert!(assert_rejected(bincode, bytes) <= 512);
     }
 }

@@ -1,4 +1,4 @@
-//! All tests in one program, so that each codec is compiled once.
+//! All integration tests in one binary, so that each codec is compiled once.
 
 mod allocation;
 mod golden_bincode;

@@ -46,7 +46,7 @@ const MEMBERS: [&str; 3] = [
 
 /// Rule: 3.1
 #[test]
-fn headers_are_the_written_down_bytes() {
+fn headers_match_the_test_vectors() {
     for (header, bytes) in headers().iter().zip(HEADERS.map(hex)) {
         let read = Some((header.clone(), bytes.len()));
         assert_eq!(header_bytes(OURS, header), bytes, "{header:?}");
@@ -58,7 +58,7 @@ fn headers_are_the_written_down_bytes() {
 
 /// Rule: 3.1
 #[test]
-fn members_are_the_written_down_bytes() {
+fn members_match_the_test_vectors() {
     for (member, bytes) in members().iter().zip(MEMBERS.map(hex)) {
         let read = Some((*member, bytes.len()));
         assert_eq!(member_bytes(OURS, member), bytes, "{member:?}");
@@ -69,7 +69,7 @@ fn members_are_the_written_down_bytes() {
 }
 
 #[test]
-fn what_the_wire_cannot_tell_is_written_as_the_nearest() {
+fn unrepresentable_values_encode_as_the_nearest() {
     let [a, _, c] = members();
     let left = Member {
         state: State::Left,
@@ -106,7 +106,7 @@ fn unusual_members_decode_as_in_foca() {
             state: State::Suspect,
         })
     };
-    for (what, bytes, member) in [
+    for (case, bytes, member) in [
         (
             "overlong incarnation",
             "00 0a 00 00 02 fb 0a 1f fb 01 00 01",
@@ -129,13 +129,13 @@ fn unusual_members_decode_as_in_foca() {
     ] {
         let bytes = hex(bytes);
         let read = member.map(|member| (member, bytes.len()));
-        assert_eq!(read_member(OURS, &bytes), read, "{what}");
-        assert_eq!(theirs::read_member(&bytes), read, "{what}");
+        assert_eq!(read_member(OURS, &bytes), read, "{case}");
+        assert_eq!(theirs::read_member(&bytes), read, "{case}");
     }
 }
 
 #[test]
-fn truncated_input_is_refused_and_a_tail_is_kept() {
+fn truncated_input_is_rejected_and_trailing_bytes_are_kept() {
     for bytes in HEADERS.map(hex) {
         for length in 0..bytes.len() {
             assert_eq!(read_header(OURS, &bytes[..length]), None);
@@ -147,7 +147,7 @@ fn truncated_input_is_refused_and_a_tail_is_kept() {
     }
 }
 
-/// The configuration of bincode 1: integers and variants in their full width.
+/// Bincode 1's configuration, with fixed-width integers and variant tags.
 mod fixed_width {
     use foca_codec::bincode::config;
 

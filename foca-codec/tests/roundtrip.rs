@@ -5,13 +5,13 @@ use crate::support::{identities, strategies};
 use std::fmt::Debug;
 
 use foca_core::{Header, Identity, Member};
-use identities::{Mixed, Named, NamedCodec, Shape, SocketId, Wrapper, all_codecs, usual_codecs};
+use identities::{Mixed, Named, NamedCodec, Shape, SocketId, Wrapper, all_codecs, default_codecs};
 use proptest::prelude::*;
 use strategies::borrowed;
 
-// Strategies are boxed: the compiler needs much longer for their own types.
+// Strategies are boxed because their concrete types are slow to compile.
 
-/// Room for the longest header of these tests.
+/// A buffer size that fits the longest header in these tests.
 const OUT_BYTES: usize = 4_096;
 
 fn socket_id() -> BoxedStrategy<SocketId> {
@@ -68,8 +68,8 @@ fn mixed() -> BoxedStrategy<Mixed> {
     mixed.boxed()
 }
 
-/// Checks encoding into exactly enough room and into too little. Checks decoding of the whole, of
-/// its truncations, and with trailing bytes.
+/// Checks encoding into an exact and an undersized buffer, and decoding of complete, truncated and
+/// overlong input.
 fn check<T: PartialEq + Debug>(
     codec: &str,
     value: &T,
@@ -84,7 +84,7 @@ fn check<T: PartialEq + Debug>(
     let mut input = &out[..];
     let read = decode(&mut input);
     prop_assert_eq!(read.as_ref(), Some(value), "{}", codec);
-    prop_assert_eq!(input, tail, "{} takes what it wrote", codec);
+    prop_assert_eq!(input, tail, "{} consumes exactly what it wrote", codec);
 
     let mut exact = vec![0; length];
     prop_assert_eq!(encode(&mut exact), Some(length), "{}", codec);
@@ -94,7 +94,12 @@ fn check<T: PartialEq + Debug>(
         prop_assert_eq!(encode(&mut vec![0; short]), None, "{} has {}", codec, short);
         let mut input = &written[..short];
         prop_assert_eq!(decode(&mut input), None, "{} reads {}", codec, short);
-        prop_assert_eq!(input.len(), short, "{} leaves what it refuses", codec);
+        prop_assert_eq!(
+            input.len(),
+            short,
+            "{} does not consume rejected input",
+            codec
+        );
     }
     Ok(())
 }
@@ -134,8 +139,8 @@ fn check_all<I: Identity>(
     Ok(())
 }
 
-/// Gives bytes to every decoder. Identities and addresses must encode to the bytes that they were
-/// decoded from; members and headers must survive another round trip.
+/// Feeds `bytes` to every decoder. Identities and addresses must re-encode to the same bytes;
+/// members and headers must survive another round trip.
 fn read_anything<I: Identity>(codecs: &[NamedCodec<I>], bytes: &[u8]) -> Result<(), TestCaseError> {
     let mut out = vec![0; OUT_BYTES];
     for (name, codec) in codecs {
@@ -187,7 +192,7 @@ fn read_anything<I: Identity>(codecs: &[NamedCodec<I>], bytes: &[u8]) -> Result<
     Ok(())
 }
 
-/// Gives damaged valid bytes to every decoder.
+/// Feeds a corrupted header to every decoder.
 fn read_damaged<I: Identity>(
     codecs: &[NamedCodec<I>],
     header: &Header<I>,
@@ -215,7 +220,7 @@ proptest! {
         header in strategies::header(socket_id()),
         member in strategies::member(socket_id()),
     ) {
-        check_all(&usual_codecs(), &header, &member)?;
+        check_all(&default_codecs(), &header, &member)?;
     }
 
     #[test]
@@ -223,7 +228,7 @@ proptest! {
         header in strategies::header(named()),
         member in strategies::member(named()),
     ) {
-        check_all(&usual_codecs(), &header, &member)?;
+        check_all(&default_codecs(), &header, &member)?;
     }
 
     #[test]
@@ -241,8 +246,8 @@ proptest! {
         mixed in strategies::header(mixed()),
         damage in prop::collection::vec(any::<Damage>(), 1..5),
     ) {
-        read_damaged(&usual_codecs(), &socket, &damage)?;
-        read_damaged(&usual_codecs(), &named, &damage)?;
+        read_damaged(&default_codecs(), &socket, &damage)?;
+        read_damaged(&default_codecs(), &named, &damage)?;
         read_damaged(&all_codecs(), &mixed, &damage)?;
     }
 }
@@ -254,8 +259,8 @@ proptest! {
     fn random_input_never_panics(
         bytes in prop::collection::vec(prop_oneof![0..4_u8, 250..=255_u8, any::<u8>()], 0..160),
     ) {
-        read_anything::<SocketId>(&usual_codecs(), &bytes)?;
-        read_anything::<Named>(&usual_codecs(), &bytes)?;
+        read_anything::<SocketId>(&default_codecs(), &bytes)?;
+        read_anything::<Named>(&default_codecs(), &bytes)?;
         read_anything(&all_codecs(), &bytes)?;
     }
 }

@@ -1,4 +1,4 @@
-//! Sealed datagrams: their bytes, and what is refused.
+//! Encrypted datagrams: wire format, key rotation and replay protection.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,25 +9,26 @@ use foca_codec::{
 use foca_core::{Envelope, Instant, Opened, Reject};
 
 const MINUTE: u32 = 29_000_000;
-const NUMBER: [u8; 12] = [0xA0, 1, 2, 3, 4, 5, 6, 7, 0, 0, 0, 7];
+const NONCE_SEED: [u8; 12] = [0xA0, 1, 2, 3, 4, 5, 6, 7, 0, 0, 0, 7];
 
 const fn at(seconds: u64) -> Instant {
     Instant::from_micros(seconds * 1_000_000)
 }
 
-/// The secret `first, first + 1, ...`.
+/// Returns the key derived from the secret `first, first + 1, ...`.
 fn key(first: u8) -> SealingKey {
     let secret = core::array::from_fn(|index| first.wrapping_add(index as u8));
     SealingKey::new(&secret, ClusterTag::DEFAULT)
 }
 
 fn envelope(keys: impl IntoIterator<Item = u8>, minute: u32) -> SealedEnvelope {
-    SealedEnvelope::new(keys.into_iter().map(key), at(0), minute, NUMBER).expect("valid keys")
+    SealedEnvelope::new(keys.into_iter().map(key), at(0), minute, NONCE_SEED).expect("valid keys")
 }
 
 fn sealed(envelope: &mut SealedEnvelope, now: Instant, payload: &[u8]) -> Vec<u8> {
-    let room = (envelope.prefix_bytes(), envelope.suffix_bytes());
-    let mut datagram = [&vec![0; room.0][..], payload, &vec![0; room.1]].concat();
+    let prefix = vec![0; envelope.prefix_bytes()];
+    let suffix = vec![0; envelope.suffix_bytes()];
+    let mut datagram = [&prefix[..], payload, &suffix].concat();
     envelope.seal_at(now, &mut datagram);
     datagram
 }
@@ -38,12 +39,12 @@ fn fresh(payload: &[u8]) -> Result<Opened<'_>, Reject> {
 }
 
 fn bytes(hex: &str) -> Vec<u8> {
-    let digits: Vec<char> = hex.chars().filter(|it| !it.is_whitespace()).collect();
+    let digits: Vec<char> = hex.chars().filter(|digit| !digit.is_whitespace()).collect();
     let byte = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).expect("hex");
     digits.chunks(2).map(byte).collect()
 }
 
-/// The bytes were computed by another implementation.
+/// The expected bytes come from an independent implementation.
 ///
 /// Rule: 2.4
 #[test]
@@ -73,11 +74,11 @@ fn seals_and_opens_the_documented_bytes() {
 
 /// Rule: 2.4
 #[test]
-fn every_length_arrives_and_no_changed_bit_does() {
+fn all_lengths_round_trip_and_bit_flips_are_rejected() {
     let mut theirs = envelope([0], MINUTE);
     let mut ours = envelope([0], MINUTE);
     for length in 0..300 {
-        let payload: Vec<u8> = (0..length).map(|it| it as u8).collect();
+        let payload: Vec<u8> = (0..length).map(|index| index as u8).collect();
         let datagram = sealed(&mut ours, at(0), &payload);
         assert_eq!(theirs.open_at(at(0), &datagram), fresh(&payload));
     }
@@ -87,7 +88,7 @@ fn every_length_arrives_and_no_changed_bit_does() {
         changed[bit / 8] ^= 1 << (bit % 8);
         let expected = match bit / 8 {
             0 | 1 => Reject::WrongWire,
-            // One bit makes no 1 of the 2.
+            // No single bit flip turns version 2 into version 1.
             2 => Reject::UnknownVersion,
             3..7 => Reject::UnknownKey,
             _ => Reject::Forged,
@@ -116,15 +117,15 @@ fn datagram_is_accepted_once() {
         assert_eq!(again, Err(Reject::Replayed), "{seconds}");
     }
     for seconds in [180, 400, 100_000] {
-        let opened = theirs.open_at(at(seconds), &datagram).expect("an answer");
+        let opened = theirs.open_at(at(seconds), &datagram).expect("authentic");
         assert!(opened.is_old, "{seconds}");
-        // Without a way to say that it is old.
+        // `open` cannot mark a datagram as stale, so it rejects it.
         assert_eq!(theirs.open(&datagram), Err(Reject::Replayed));
     }
     let [used] = theirs.keys(at(100_000)).collect::<Vec<_>>()[..] else {
         panic!("one key");
     };
-    assert_eq!(used.accepted, 1, "recordings do not count");
+    assert_eq!(used.accepted, 1, "replays are not counted");
     assert_eq!(used.idle, Some(Duration::from_secs(99_995)));
 }
 
@@ -132,23 +133,24 @@ fn datagram_is_accepted_once() {
 #[test]
 fn members_share_the_latest_minute() {
     let minute_of = |datagram: &[u8]| u32::from_be_bytes(datagram[7..11].try_into().expect("four"));
-    let (mut ahead, mut behind) = (envelope([0], MINUTE), envelope([0], 0));
+    let mut ahead = envelope([0], MINUTE);
+    let mut behind = envelope([0], 0);
     assert_eq!(minute_of(&sealed(&mut behind, at(59), b"")), 0);
     assert_eq!(minute_of(&sealed(&mut behind, at(60), b"")), 1);
 
     let old = sealed(&mut behind, at(60), b"I am new");
-    let opened = ahead.open_at(at(60), &old).expect("an answer");
+    let opened = ahead.open_at(at(60), &old).expect("authentic");
     assert!(opened.is_old);
-    let answer = sealed(&mut ahead, at(70), b"welcome");
-    assert_eq!(behind.open_at(at(70), &answer), fresh(b"welcome"));
-    // The minute begins when it is heard.
+    let response = sealed(&mut ahead, at(70), b"welcome");
+    assert_eq!(behind.open_at(at(70), &response), fresh(b"welcome"));
+    // An adopted minute starts when it is received.
     assert_eq!(minute_of(&sealed(&mut behind, at(129), b"")), MINUTE + 1);
     assert_eq!(minute_of(&sealed(&mut behind, at(130), b"")), MINUTE + 2);
 }
 
 #[test]
-fn numbers_do_not_repeat_when_the_counter_wraps() {
-    let mut random = NUMBER;
+fn nonces_do_not_repeat_when_the_counter_wraps() {
+    let mut random = NONCE_SEED;
     random[8..].fill(0xFF);
     let mut ours = SealedEnvelope::new([key(0)], at(0), MINUTE, random).expect("a key");
     let numbers = (0..1_000).map(|_| sealed(&mut ours, at(0), b"")[7..23].to_vec());
@@ -159,7 +161,8 @@ fn numbers_do_not_repeat_when_the_counter_wraps() {
 
 #[test]
 fn first_key_seals_and_all_open() {
-    let (mut old, mut new) = (envelope([1, 2], MINUTE), envelope([2, 1], MINUTE));
+    let mut old = envelope([1, 2], MINUTE);
+    let mut new = envelope([2, 1], MINUTE);
     let from_old = sealed(&mut old, at(0), b"old");
     let from_new = sealed(&mut new, at(0), b"new");
     assert_eq!(KeyId::of(&from_old), Some(key(1).id()));
@@ -167,20 +170,23 @@ fn first_key_seals_and_all_open() {
     assert_eq!(new.open_at(at(0), &from_old), fresh(b"old"));
     assert_eq!(old.open_at(at(0), &from_new), fresh(b"new"));
 
-    // What is known goes on in the next envelope.
+    // The next envelope inherits the clock, the replay cache and the counters.
     let mut next = envelope([3, 1], 0);
     next.take_over(&mut new);
     assert_eq!(sealed(&mut next, at(0), b"")[7..11], MINUTE.to_be_bytes());
     assert_eq!(next.open_at(at(1), &from_old), Err(Reject::Replayed));
     assert_eq!(next.open_at(at(1), &from_new), Err(Reject::UnknownKey));
-    let uses: Vec<_> = next.keys(at(1)).map(|it| (it.id, it.accepted)).collect();
+    let uses: Vec<_> = next
+        .keys(at(1))
+        .map(|usage| (usage.id, usage.accepted))
+        .collect();
     assert_eq!(uses, [(Some(key(3).id()), 0), (Some(key(1).id()), 1)]);
 }
 
 #[test]
-fn unusable_keys_are_refused() {
+fn invalid_keyrings_are_rejected() {
     let new = |keys: Vec<u8>| {
-        let made = SealedEnvelope::new(keys.into_iter().map(key), at(0), 0, NUMBER);
+        let made = SealedEnvelope::new(keys.into_iter().map(key), at(0), 0, NONCE_SEED);
         made.map(|_| ())
     };
     assert_eq!(new(vec![]), Err(KeysError::None));
@@ -199,12 +205,16 @@ fn plaintext_is_accepted_only_where_it_is_allowed() {
     assert!(!strict.accepts_foca2() && !strict.sends_foca2());
 
     let other = |plaintext| envelope([0], MINUTE).with_plaintext(plaintext, cluster);
-    let (mut accepts, mut sends) = (other(Plaintext::Accept), other(Plaintext::Send));
+    let mut accepts = other(Plaintext::Accept);
+    let mut sends = other(Plaintext::Send);
     let secret = sealed(&mut accepts, at(0), b"secret");
     for member in [&mut accepts, &mut sends] {
         assert_eq!(member.open_at(at(0), &plain), fresh(b"hello"));
         assert_eq!(member.open_at(at(0), &secret), fresh(b"secret"));
-        let uses: Vec<_> = member.keys(at(0)).map(|it| (it.id, it.accepted)).collect();
+        let uses: Vec<_> = member
+            .keys(at(0))
+            .map(|usage| (usage.id, usage.accepted))
+            .collect();
         assert_eq!(uses, [(Some(key(0).id()), 1), (None, 1)]);
         assert!(member.accepts_foca2());
     }
@@ -217,7 +227,7 @@ fn plaintext_is_accepted_only_where_it_is_allowed() {
 }
 
 #[test]
-fn nothing_that_prints_has_a_byte_of_the_key() {
+fn debug_output_omits_key_material() {
     let shown = format!("{:?} {:?}", envelope([0], MINUTE), key(0));
     assert_eq!(
         shown,
@@ -226,13 +236,14 @@ fn nothing_that_prints_has_a_byte_of_the_key() {
 }
 
 #[test]
-fn clock_has_no_end() {
-    let (mut ours, mut pushed) = (envelope([0], MINUTE), envelope([0], MINUTE + (1 << 31) - 1));
+fn clock_wraps_around() {
+    let mut ours = envelope([0], MINUTE);
+    let mut pushed = envelope([0], MINUTE + (1 << 31) - 1);
     assert_eq!(
         ours.open_at(at(0), &sealed(&mut pushed, at(0), b"x")),
         fresh(b"x")
     );
-    // A minute later the right clock of a new member counts as later, and all follow it.
+    // A minute later, a new member's correct clock compares as ahead, and the others adopt it.
     let mut new = envelope([0], MINUTE + 1);
     assert_eq!(
         ours.open_at(at(120), &sealed(&mut new, at(0), b"y")),
@@ -245,7 +256,7 @@ fn clock_has_no_end() {
 }
 
 #[test]
-fn datagrams_beyond_the_bound_are_counted() {
+fn early_evictions_are_counted() {
     let mut theirs = envelope([0], MINUTE).with_recent_max(5);
     let mut ours = envelope([0], MINUTE);
     let first = sealed(&mut ours, at(0), b"");
@@ -261,7 +272,7 @@ fn datagrams_beyond_the_bound_are_counted() {
     assert_eq!(theirs.forgotten(), 5);
     assert!(theirs.open_at(at(0), &first).is_ok());
 
-    // The one that takes its place has a bound of its own.
+    // The replacement envelope keeps its own cache size.
     let mut next = envelope([0], MINUTE);
     next.take_over(&mut theirs);
     for _ in 0..20 {

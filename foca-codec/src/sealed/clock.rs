@@ -1,24 +1,26 @@
-//! The clock that all members with a secret share.
+//! The coarse cluster-wide clock that timestamps encrypted datagrams.
 
 use core::time::Duration;
 
 use foca_core::Instant;
 
-/// Minutes since 1970, or any other number that some member began with: all follow the one that is ahead.
+/// A clock that counts minutes, usually since 1970. All members adopt the reading that is furthest
+/// ahead.
 ///
-/// They are compared in a circle (RFC 1982), so nobody can move them to an end after which they stand still.
+/// Readings are compared with serial number arithmetic (RFC 1982), so there is no maximum at which
+/// a peer could stop the clock.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Minute {
+pub(super) struct MinuteClock {
     value: u32,
     since: Instant,
 }
 
-impl Minute {
+impl MinuteClock {
     pub(super) const fn new(now: Instant, value: u32) -> Self {
         Self { value, since: now }
     }
 
-    /// The present minute.
+    /// Advances the clock to `now` and returns the current minute.
     pub(super) fn at(&mut self, now: Instant) -> u32 {
         let passed = now.duration_since(self.since).as_secs() / 60;
         if passed > 0 {
@@ -28,9 +30,11 @@ impl Minute {
         self.value
     }
 
-    /// Takes over the minute of another member if it is later. It begins now: with the phase of our own clock the
-    /// members would push each other ahead. Returns by how much the other one is behind.
-    pub(super) fn follow(&mut self, now: Instant, other: u32) -> u32 {
+    /// Adopts a peer's minute if it is ahead. Returns how many minutes the peer is behind, or 0.
+    ///
+    /// An adopted minute starts at `now`, because members that kept their own phase would keep
+    /// pushing each other ahead.
+    pub(super) fn observe(&mut self, now: Instant, other: u32) -> u32 {
         let behind = self.at(now).wrapping_sub(other);
         if behind <= u32::MAX / 2 {
             return behind;

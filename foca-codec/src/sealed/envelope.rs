@@ -1,41 +1,42 @@
-//! The sealed envelope.
+//! The encrypted envelope.
 
 use alloc::vec::Vec;
 
 use foca_core::{Envelope, Instant, MAGIC, Opened, Reject, VERSION};
 
-use super::clock::Minute;
+use super::clock::MinuteClock;
 use super::key::{KeyId, PREFIX_BYTES, SUFFIX_BYTES, SealingKey};
-use super::keyring::{Entry, KeyUse, Keyring, KeysError, Tally};
-use super::replay::{FRESH_MINUTES, RECENT_MAX_DEFAULT, Recent};
+use super::keyring::{Entry, KeyUse, Keyring, KeysError, Usage};
+use super::replay::{FRESH_MINUTES, RECENT_MAX_DEFAULT, ReplayCache};
 use crate::envelope::SEALED_VERSION;
 use crate::{CheckedEnvelope, ClusterTag};
 
-/// Which datagrams without a seal a member with a secret sends and accepts.
+/// The policy for unencrypted datagrams on a node that has a secret.
 ///
-/// Anything but the default is for the time in which a running cluster begins to use a secret.
+/// Use anything but the default only while rolling out encryption to a running cluster.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Plaintext {
-    /// None.
+    /// Rejects unencrypted datagrams, and sends encrypted ones.
     #[default]
     Refuse,
-    /// Accepts them, and seals what it sends.
+    /// Accepts unencrypted datagrams too, and sends encrypted ones.
     Accept,
-    /// Accepts them, and does not seal what it sends.
+    /// Accepts both kinds of datagram, and sends unencrypted ones.
     Send,
 }
 
-/// Encrypts and authenticates datagrams with XChaCha20-Poly1305, and recognises those that are played back.
+/// An envelope that encrypts and authenticates datagrams with XChaCha20-Poly1305, and detects
+/// replays.
 ///
 /// | bytes | content |
 /// |---|---|
 /// | 2 | magic `F0 CA` |
 /// | 1 | version 2 |
-/// | 4 | key id |
-/// | 4 | minute: a clock that all members share |
-/// | 12 | a number that does not repeat within a minute |
-/// | n | payload, encrypted |
-/// | 16 | tag |
+/// | 4 | key ID |
+/// | 4 | timestamp in minutes, from a clock that all members share |
+/// | 12 | nonce, unique within that minute |
+/// | n | encrypted payload |
+/// | 16 | authentication tag |
 ///
 /// ```
 /// # use foca_codec::{ClusterTag, KeysError, SealedEnvelope, SealingKey};
@@ -46,32 +47,33 @@ pub enum Plaintext {
 /// ```
 pub struct SealedEnvelope {
     keyring: Keyring,
-    minute: Minute,
-    recent: Recent,
+    minute: MinuteClock,
+    replay_cache: ReplayCache,
     plaintext: Plaintext,
-    /// For datagrams without a seal.
+    /// The envelope for unencrypted datagrams.
     checked: CheckedEnvelope,
-    unsealed: Tally,
+    unsealed: Usage,
     session: [u8; 8],
     counter: u32,
-    /// The latest time.
+    /// The latest time passed in by the caller.
     now: Instant,
-    /// The last payload.
+    /// The buffer that holds the last decrypted payload.
     opened: Vec<u8>,
 }
 
 impl SealedEnvelope {
-    /// Makes an envelope that seals with the first key and opens datagrams of all.
+    /// Creates an envelope that encrypts with the first key and decrypts with any of them.
     ///
-    /// `minute` is the number of minutes since 1970, or 0 without a clock. The first datagram of another member corrects
-    /// it.
+    /// `minute` is the number of minutes since 1970, or 0 without a clock. The first datagram from
+    /// a peer corrects it.
     ///
-    /// `random` must differ between members, and between successive runs of one member. Otherwise datagrams can be read
-    /// and forged. Take it from the system's random source, never from a seed that was chosen to repeat a run.
+    /// `random` seeds the nonces. It must differ between members and between runs of one member, or
+    /// datagrams can be decrypted and forged. Take it from the system's random source, never from a
+    /// reproducible seed.
     ///
     /// # Errors
     ///
-    /// If there are no keys, too many, or two with the same id.
+    /// Fails if there are no keys, too many, or two with the same ID.
     pub fn new(
         keys: impl IntoIterator<Item = SealingKey>,
         now: Instant,
@@ -80,11 +82,11 @@ impl SealedEnvelope {
     ) -> Result<Self, KeysError> {
         let mut envelope = Self {
             keyring: Keyring::new(keys)?,
-            minute: Minute::new(now, minute),
-            recent: Recent::new(RECENT_MAX_DEFAULT),
+            minute: MinuteClock::new(now, minute),
+            replay_cache: ReplayCache::new(RECENT_MAX_DEFAULT),
             plaintext: Plaintext::Refuse,
             checked: CheckedEnvelope::default(),
-            unsealed: Tally::default(),
+            unsealed: Usage::default(),
             session: [0; 8],
             counter: 0,
             now,
@@ -94,7 +96,7 @@ impl SealedEnvelope {
         Ok(envelope)
     }
 
-    /// Lets datagrams without a seal through, if they have the tag of this cluster.
+    /// Sets the policy for unencrypted datagrams, and the cluster tag that they must carry.
     #[must_use]
     pub const fn with_plaintext(mut self, plaintext: Plaintext, cluster: ClusterTag) -> Self {
         self.plaintext = plaintext;
@@ -102,46 +104,54 @@ impl SealedEnvelope {
         self
     }
 
-    /// Sets how many datagrams are remembered for at least three minutes. Up to twice as many take some 16 bytes each.
+    /// Sets how many datagrams the replay cache keeps for at least three minutes. It holds up to
+    /// twice as many, at about 16 bytes each.
     ///
-    /// If more come, the earliest are forgotten before, and could be played back. [`forgotten`](Self::forgotten) counts
-    /// them.
+    /// At a higher rate the oldest are evicted early and could be replayed.
+    /// [`forgotten`](Self::forgotten) counts them.
     #[must_use]
+    #[doc(alias = "replay_cache_size")]
     pub const fn with_recent_max(mut self, recent_max: usize) -> Self {
-        self.recent.max = recent_max;
+        self.replay_cache.max = recent_max;
         self
     }
 
-    /// Continues with other random numbers, under the conditions of [`new`](Self::new). Do so where a running member can
-    /// be copied, as a virtual machine can: its copy would seal with the same numbers.
+    /// Reseeds the nonces. `random` has the same requirements as in [`new`](Self::new).
+    ///
+    /// Call this if the running process may have been cloned, for example with a virtual machine
+    /// snapshot, because the clone would reuse the same nonces.
+    #[doc(alias = "reseed")]
     pub fn restart(&mut self, random: [u8; 12]) {
         let [session @ .., a, b, c, d] = random;
         self.session = session;
         self.counter = u32::from_be_bytes([a, b, c, d]);
     }
 
-    /// Takes over the minute, the memory and the counts of the envelope that this one replaces. Without it, recordings of
-    /// the last three minutes could be played back.
+    /// Inherits the clock, replay cache and counters of the envelope that this one replaces.
+    ///
+    /// Otherwise datagrams from the last three minutes could be replayed.
     pub fn take_over(&mut self, former: &mut Self) {
         self.keyring.take_over(&mut former.keyring);
         self.minute = former.minute;
-        core::mem::swap(&mut self.recent, &mut former.recent);
-        core::mem::swap(&mut self.recent.max, &mut former.recent.max);
+        core::mem::swap(&mut self.replay_cache, &mut former.replay_cache);
+        core::mem::swap(&mut self.replay_cache.max, &mut former.replay_cache.max);
         self.unsealed = former.unsealed;
     }
 
-    /// Datagrams that were forgotten because there were too many. The latest of them could be played back.
+    /// Returns the number of datagrams evicted early from the replay cache. The most recent of them
+    /// could be replayed.
     #[must_use]
+    #[doc(alias = "evicted")]
     pub const fn forgotten(&self) -> u64 {
-        self.recent.forgotten
+        self.replay_cache.forgotten
     }
 
-    /// What each key was used for, in their order. Datagrams without a seal follow as the last entry, unless they are
-    /// refused.
+    /// Returns usage statistics for each key, in keyring order. If unencrypted datagrams are
+    /// accepted, a last entry covers them.
     pub fn keys(&self, now: Instant) -> impl Iterator<Item = KeyUse> {
         let unsealed = self.unsealed.report(now, None);
         let unsealed = (self.plaintext != Plaintext::Refuse).then_some(unsealed);
-        let report = move |entry: &Entry| entry.tally.report(now, Some(entry.key.id()));
+        let report = move |entry: &Entry| entry.usage.report(now, Some(entry.key.id()));
         let sealed = self.keyring.iter().map(report);
         sealed.chain(unsealed)
     }
@@ -163,16 +173,17 @@ impl SealedEnvelope {
             .open(prefix, &mut self.opened, tag)
             .ok_or(Reject::Forged)?;
         let sealed_at = u32::from_be_bytes([m0, m1, m2, m3]);
-        let behind = self.minute.follow(self.now, sealed_at);
-        // Where anybody can send plaintext, recordings are no danger, and members that send it tell no minute.
+        let behind = self.minute.observe(self.now, sealed_at);
+        // Replays add no risk while anyone can send plaintext, and peers that send plaintext do not
+        // share their clock.
         let is_old = behind >= FRESH_MINUTES && self.plaintext == Plaintext::Refuse;
         if !is_old {
             let [first @ .., _, _, _, _, _, _, _, _] = *tag;
             let minute = self.minute.at(self.now);
-            if !self.recent.remember(minute, u64::from_be_bytes(first)) {
+            if !self.replay_cache.insert(minute, u64::from_be_bytes(first)) {
                 return Err(Reject::Replayed);
             }
-            entry.tally.count(self.now);
+            entry.usage.count(self.now);
         }
         Ok(Opened {
             payload: &self.opened,
@@ -196,13 +207,13 @@ impl Envelope for SealedEnvelope {
         }
     }
 
-    /// Seals at the latest time that is known.
+    /// Seals a datagram at the latest time passed to this envelope.
     fn seal(&mut self, datagram: &mut [u8]) {
         self.seal_at(self.now, datagram);
     }
 
-    /// Opens at the latest time that is known. Rejects old datagrams as [`Reject::Replayed`], because the result cannot
-    /// say that they are old.
+    /// Opens a datagram at the latest time passed to this envelope. Stale datagrams are rejected as
+    /// [`Reject::Replayed`], because the result cannot mark them as stale.
     fn open<'a>(&'a mut self, datagram: &'a [u8]) -> Result<&'a [u8], Reject> {
         match self.open_at(self.now, datagram)? {
             Opened { is_old: true, .. } => Err(Reject::Replayed),
@@ -210,7 +221,7 @@ impl Envelope for SealedEnvelope {
         }
     }
 
-    /// Leaves a datagram unchanged that is too short for prefix and suffix.
+    /// Seals a datagram. One that is too short for the prefix and suffix is left unchanged.
     fn seal_at(&mut self, now: Instant, datagram: &mut [u8]) {
         self.now = self.now.max(now);
         if self.plaintext == Plaintext::Send {
@@ -228,7 +239,7 @@ impl Envelope for SealedEnvelope {
         datagram[7..11].copy_from_slice(&minute.to_be_bytes());
         datagram[11..19].copy_from_slice(&self.session);
         datagram[19..23].copy_from_slice(&self.counter.to_be_bytes());
-        // It may wrap: nobody sends 2^32 datagrams in a minute.
+        // Wrapping is safe, because no node sends 2^32 datagrams in a minute.
         self.counter = self.counter.wrapping_add(1);
         key.seal(datagram);
     }
@@ -238,8 +249,8 @@ impl Envelope for SealedEnvelope {
     /// # Errors
     ///
     /// Checked in this order: [`Reject::WrongWire`] without the magic, [`Reject::Unsealed`] or
-    /// [`Reject::UnknownVersion`], [`Reject::TooShort`] below 39 bytes, [`Reject::UnknownKey`], [`Reject::Forged`],
-    /// [`Reject::Replayed`].
+    /// [`Reject::UnknownVersion`], [`Reject::TooShort`] below 39 bytes, [`Reject::UnknownKey`],
+    /// [`Reject::Forged`], [`Reject::Replayed`].
     fn open_at<'a>(&'a mut self, now: Instant, datagram: &'a [u8]) -> Result<Opened<'a>, Reject> {
         self.now = self.now.max(now);
         if !datagram.starts_with(&MAGIC) {

@@ -1,4 +1,4 @@
-//! A key: how it is derived from a secret, and how it seals one datagram.
+//! Key derivation, and the encryption of a single datagram.
 
 use core::fmt;
 
@@ -8,21 +8,23 @@ use zeroize::Zeroize as _;
 
 use crate::ClusterTag;
 
-/// Magic (2 bytes), version (1), key id (4), minute (4), session (8), counter (4).
+/// Magic (2 bytes), version (1), key ID (4), minute (4), session (8), counter (4).
 pub(super) const PREFIX_BYTES: usize = 23;
 
-/// Poly1305.
+/// The size of the Poly1305 tag.
 pub(super) const SUFFIX_BYTES: usize = 16;
 
-/// The bytes of the prefix that go into the nonce: minute, session and counter.
+/// The offset of the prefix bytes that form the nonce: minute, session and counter.
 const NONCE_START: usize = 7;
 
-/// Names a key without telling it. Every sealed datagram begins with the id of its key.
+/// A public identifier of a key, which does not reveal the key. Every encrypted datagram carries
+/// one.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct KeyId(pub u32);
 
 impl KeyId {
-    /// The key that a datagram says it is sealed with. `None` if it is not sealed.
+    /// Returns the key ID in a datagram's header without verifying it, or `None` if the datagram is
+    /// not encrypted.
     #[must_use]
     pub fn of(datagram: &[u8]) -> Option<Self> {
         let is_sealed = datagram.len() >= PREFIX_BYTES + SUFFIX_BYTES
@@ -33,14 +35,14 @@ impl KeyId {
     }
 }
 
-/// Eight hexadecimal digits.
+/// Formats the ID as eight hexadecimal digits.
 impl fmt::Display for KeyId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:08x}", self.0)
     }
 }
 
-/// A key that seals and opens datagrams. Its memory is overwritten when it is dropped.
+/// A key that encrypts and authenticates datagrams. It is zeroed on drop.
 #[derive(Clone)]
 pub struct SealingKey {
     id: KeyId,
@@ -48,9 +50,9 @@ pub struct SealingKey {
 }
 
 impl SealingKey {
-    /// Derives the key of this cluster from a secret of 32 random bytes.
+    /// Derives a cluster's key from a secret of 32 random bytes.
     ///
-    /// One secret gives clusters with different tags different keys.
+    /// The same secret yields different keys for different cluster tags.
     #[must_use]
     pub fn new(secret: &[u8; 32], cluster: ClusterTag) -> Self {
         let mut key = derive(secret, b"foca sealing", cluster);
@@ -63,13 +65,14 @@ impl SealingKey {
         }
     }
 
-    /// The public name of this key.
+    /// Returns the key's public ID.
     #[must_use]
     pub const fn id(&self) -> KeyId {
         self.id
     }
 
-    /// Encrypts a datagram whose prefix is complete, and writes its tag. `None` if it is too short.
+    /// Encrypts a datagram in place and writes its tag. The prefix must already be filled in.
+    /// Returns `None` if the datagram is too short.
     pub(super) fn seal(&self, datagram: &mut [u8]) -> Option<()> {
         let (sealed, tag) = datagram.split_last_chunk_mut::<SUFFIX_BYTES>()?;
         let (prefix, payload) = sealed.split_first_chunk_mut::<PREFIX_BYTES>()?;
@@ -101,7 +104,7 @@ impl fmt::Debug for SealingKey {
     }
 }
 
-/// The key derivation of the cipher itself, with a purpose and a cluster as its input.
+/// Derives 32 bytes from the secret with HChaCha20, separated by purpose and cluster.
 fn derive(secret: &[u8; 32], purpose: &[u8; 12], ClusterTag(tag): ClusterTag) -> [u8; 32] {
     let mut input = [0; 16];
     input[..12].copy_from_slice(purpose);

@@ -1,4 +1,4 @@
-//! The keys of a member, and what each was used for.
+//! The keyring, with usage statistics for each key.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -11,50 +11,51 @@ use super::key::{KeyId, SealingKey};
 /// Maximum number of keys that a member can have at a time.
 pub const KEYS_MAX: usize = 8;
 
-/// Why keys cannot be used together.
+/// An error indicating that a list of keys is not a valid keyring.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum KeysError {
-    /// There is none.
+    /// The list is empty.
     None,
-    /// There are more than [`KEYS_MAX`].
+    /// The list has more than [`KEYS_MAX`] keys.
     TooMany,
-    /// Two have the same id. Usually they are the same key.
+    /// Two keys have the same ID, usually because a key is listed twice.
+    #[doc(alias = "Duplicate")]
     Twice(KeyId),
 }
 
 impl fmt::Display for KeysError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::None => f.write_str("there is no key"),
-            Self::TooMany => write!(f, "there are more than {KEYS_MAX} keys"),
-            Self::Twice(id) => write!(f, "key {id} is there twice"),
+            Self::None => f.write_str("at least one key is required"),
+            Self::TooMany => write!(f, "too many keys (limit {KEYS_MAX})"),
+            Self::Twice(id) => write!(f, "duplicate key {id}"),
         }
     }
 }
 
 impl core::error::Error for KeysError {}
 
-/// What one key of a member was used for.
+/// Usage statistics of one key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct KeyUse {
-    /// The key, or `None` for datagrams that were accepted without a seal.
+    /// The key's ID, or `None` for unencrypted datagrams.
     pub id: Option<KeyId>,
-    /// Datagrams accepted under it. Recordings do not count.
+    /// The number of datagrams accepted with this key, excluding replays.
     pub accepted: u64,
-    /// Time since the last of them.
+    /// The time since the last accepted datagram, or `None` if there was none.
     pub idle: Option<Duration>,
 }
 
-/// How many datagrams were accepted, and when the last one was.
+/// The number of accepted datagrams and the time of the last one.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct Usage {
     accepted: u64,
     last: Option<Instant>,
 }
 
-impl Tally {
+impl Usage {
     pub(super) fn count(&mut self, now: Instant) {
         self.accepted += 1;
         self.last = Some(now);
@@ -69,20 +70,20 @@ impl Tally {
     }
 }
 
-/// A key and its use.
+/// A key and its usage statistics.
 pub(super) struct Entry {
     pub(super) key: SealingKey,
-    pub(super) tally: Tally,
+    pub(super) usage: Usage,
 }
 
-/// All keys, in the order of their owner: the first one seals, all open.
+/// A nonempty list of keys. The first encrypts, and all decrypt.
 pub(super) struct Keyring(Vec<Entry>);
 
 impl Keyring {
     pub(super) fn new(keys: impl IntoIterator<Item = SealingKey>) -> Result<Self, KeysError> {
         let mut entries: Vec<Entry> = Vec::new();
         for key in keys {
-            if entries.iter().any(|it| it.key.id() == key.id()) {
+            if entries.iter().any(|entry| entry.key.id() == key.id()) {
                 return Err(KeysError::Twice(key.id()));
             }
             if entries.len() == KEYS_MAX {
@@ -90,7 +91,7 @@ impl Keyring {
             }
             entries.push(Entry {
                 key,
-                tally: Tally::default(),
+                usage: Usage::default(),
             });
         }
         match entries.is_empty() {
@@ -99,22 +100,22 @@ impl Keyring {
         }
     }
 
-    /// Goes on counting for the keys that another keyring has as well.
+    /// Inherits the usage statistics of the keys that `former` also has.
     pub(super) fn take_over(&mut self, former: &mut Self) {
         for entry in &mut self.0 {
             if let Some(known) = former.find(entry.key.id()) {
-                entry.tally = known.tally;
+                entry.usage = known.usage;
             }
         }
     }
 
-    /// The key that seals.
+    /// Returns the primary key, which encrypts outgoing datagrams.
     pub(super) fn first(&self) -> &SealingKey {
         &self.0[0].key
     }
 
     pub(super) fn find(&mut self, id: KeyId) -> Option<&mut Entry> {
-        self.0.iter_mut().find(|it| it.key.id() == id)
+        self.0.iter_mut().find(|entry| entry.key.id() == id)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Entry> {
@@ -122,7 +123,7 @@ impl Keyring {
     }
 }
 
-/// The ids of the keys.
+/// Prints only the key IDs.
 impl fmt::Debug for Keyring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list()

@@ -1,4 +1,4 @@
-//! Sealed datagrams: encrypted, authenticated and protected against being played back.
+//! Authenticated encryption of datagrams, with replay protection.
 
 mod clock;
 mod envelope;

@@ -1,4 +1,4 @@
-//! Identities of every shape that serde knows.
+//! Test identities that cover every serde data type.
 
 use std::collections::BTreeMap;
 use std::ffi::CString;
@@ -120,8 +120,8 @@ impl Identity for Mixed {
 /// A codec and its name.
 pub(crate) type NamedCodec<I> = (&'static str, Box<dyn Codec<I>>);
 
-/// Both codecs with their usual settings.
-pub(crate) fn usual_codecs<I>() -> Vec<NamedCodec<I>>
+/// Returns both codecs with their default settings.
+pub(crate) fn default_codecs<I>() -> Vec<NamedCodec<I>>
 where
     I: Identity + Serialize + DeserializeOwned,
     I::Addr: Serialize + DeserializeOwned,
@@ -133,10 +133,11 @@ where
     ]
 }
 
-/// All codecs. For the identity that has every type: each of them costs the compiler seconds for each identity.
+/// Returns all codec configurations. Only for `Mixed`, because each combination of codec and
+/// identity takes seconds to compile.
 pub(crate) fn all_codecs() -> Vec<NamedCodec<Mixed>> {
     let standard = config::standard();
-    let mut all = usual_codecs();
+    let mut all = default_codecs();
     all.extend([
         (
             "bincode, big endian",

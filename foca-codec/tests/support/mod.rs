@@ -1,4 +1,4 @@
-//! Shared by the tests.
+//! Test helpers.
 
 pub(crate) mod identities;
 pub(crate) mod peers;

@@ -1,4 +1,4 @@
-//! Shared by the golden tests: the values of the test vectors, and the published crates as peers.
+//! Test vectors, and adapters for the published `foca` crates as reference implementations.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use super::strategies::borrowed;
 
 pub(crate) type Ours = dyn Codec<SocketAddr>;
 
-/// Bytes from pairs of hexadecimal digits.
+/// Parses whitespace-separated hexadecimal bytes.
 pub(crate) fn hex(digits: &str) -> Vec<u8> {
     digits
         .split_whitespace()
@@ -20,7 +20,7 @@ pub(crate) fn addr(text: &str) -> SocketAddr {
     text.parse().expect("an address and a port")
 }
 
-/// The headers of the test vectors, in the order of their variants.
+/// Returns the headers of the test vectors, in variant order.
 pub(crate) fn headers() -> [Header<SocketAddr>; 11] {
     let c = addr("[2001:db8::1]:9000");
     [
@@ -56,7 +56,7 @@ pub(crate) fn headers() -> [Header<SocketAddr>; 11] {
     })
 }
 
-/// The members of the test vectors.
+/// Returns the members of the test vectors.
 pub(crate) fn members() -> [Member<SocketAddr>; 3] {
     [
         Member {
@@ -109,7 +109,8 @@ pub(crate) fn read_member(codec: &Ours, bytes: &[u8]) -> Option<(Member<SocketAd
     Some((member, bytes.len() - rest.len()))
 }
 
-/// A module `theirs` that does the same with the codec `$codec` of the published crate `$peer`.
+/// Defines a module `theirs` with the same helpers for the codec `$codec` of the published crate
+/// `$peer`.
 macro_rules! peer {
     ($peer:ident, $codec:expr) => {
         mod theirs {
@@ -118,7 +119,7 @@ macro_rules! peer {
             use foca_core::{Header, Member, Message, State};
             use $peer::Codec as _;
 
-            /// Converts a header to their type.
+            /// Converts a header to the reference crate's type.
             fn header(header: &Header<SocketAddr>) -> $peer::Header<SocketAddr> {
                 let byte = |number: u32| u8::try_from(number).expect("a byte");
                 $peer::Header {
@@ -157,8 +158,8 @@ macro_rules! peer {
                 }
             }
 
-            /// Converts a header from their type.
-            fn header_back(header: $peer::Header<SocketAddr>) -> Header<SocketAddr> {
+            /// Converts a header from the reference crate's type.
+            fn header_from_theirs(header: $peer::Header<SocketAddr>) -> Header<SocketAddr> {
                 Header {
                     src: header.src,
                     incarnation: header.src_incarnation.into(),
@@ -232,7 +233,7 @@ macro_rules! peer {
             pub(crate) fn read_header(bytes: &[u8]) -> Option<(Header<SocketAddr>, usize)> {
                 let mut rest = bytes;
                 let header = $codec.decode_header(&mut rest).ok()?;
-                Some((header_back(header), bytes.len() - rest.len()))
+                Some((header_from_theirs(header), bytes.len() - rest.len()))
             }
 
             pub(crate) fn read_member(bytes: &[u8]) -> Option<(Member<SocketAddr>, usize)> {

@@ -1,11 +1,11 @@
-//! Random identities, members and headers.
+//! Proptest strategies for identities, members and headers.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
 use foca_core::{Header, Member, Message, State};
 use proptest::prelude::*;
 
-/// Addresses of both families, without scope and flow label, which no codec encodes.
+/// Generates IPv4 and IPv6 addresses without scope or flow label, which no codec encodes.
 pub(crate) fn socket_addr() -> impl Strategy<Value = SocketAddr> + Clone {
     prop_oneof![
         (any::<u32>(), any::<u16>()).prop_map(|(ip, port)| SocketAddrV4::new(
@@ -23,7 +23,7 @@ pub(crate) fn socket_addr() -> impl Strategy<Value = SocketAddr> + Clone {
     ]
 }
 
-/// Members that `Wire::Foca2` can express.
+/// Generates members that `Wire::Foca2` can express.
 pub(crate) fn member<I: Clone + std::fmt::Debug + 'static>(
     id: impl Strategy<Value = I> + 'static,
 ) -> BoxedStrategy<Member<I>> {
@@ -36,7 +36,7 @@ pub(crate) fn member<I: Clone + std::fmt::Debug + 'static>(
     member.boxed()
 }
 
-/// Headers that `Wire::Foca2` can express.
+/// Generates headers that `Wire::Foca2` can express.
 pub(crate) fn header<I: Clone + std::fmt::Debug + 'static>(
     id: impl Strategy<Value = I> + Clone + 'static,
 ) -> BoxedStrategy<Header<I>> {
@@ -52,7 +52,7 @@ pub(crate) fn header<I: Clone + std::fmt::Debug + 'static>(
     header.boxed()
 }
 
-/// The message with this number on `Wire::Foca2`.
+/// Returns the message with the tag `variant` on `Wire::Foca2`.
 fn message<I>(variant: u8, third_party: I, number: u8) -> Message<I> {
     let number = number.into();
     match variant {
@@ -83,7 +83,7 @@ fn message<I>(variant: u8, third_party: I, number: u8) -> Message<I> {
     }
 }
 
-/// The same header with borrowed identities, as encoders take it.
+/// Returns a copy of the header with borrowed identities, as encoders require.
 pub(crate) fn borrowed<I>(header: &Header<I>) -> Header<&I> {
     let message = match &header.message {
         Message::Ping { number } => Message::Ping { number: *number },
