@@ -263,7 +263,7 @@ fn long_value_is_sent_in_the_requested_number_of_datagrams() {
 
 proptest! {
     #[test]
-    fn arbitrary_bytes_are_decoded_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_decode_or_fail(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let mut content = alloc::vec![0, 1];
         content.extend_from_slice(&bytes);
         let read = read::<SocketAddr, _>(&PostcardCodec, &content);

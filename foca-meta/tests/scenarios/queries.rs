@@ -221,7 +221,8 @@ proptest! {
             match result {
                 Ok(bytes) => prop_assert_eq!(bytes, payload),
                 Err(error) => {
-                    prop_assert!(matches!(error, QueryError::NoAnswer | QueryError::Down), "{}", error);
+                    let is_expected = matches!(error, QueryError::NoAnswer | QueryError::Down);
+                    prop_assert!(is_expected, "{}", error);
                     prop_assert!(loss + reordered > 0);
                 }
             }
