@@ -49,7 +49,7 @@ def test_questions_are_answered_in_asyncio() -> None:
                 await one.ask(other.addr, "colour")
             with pytest.raises(ValueError, match="1,024"):
                 await one.ask(other.addr, "load", bytes(2_000))
-            with pytest.raises(UnansweredError, match="nobody there answers"):
+            with pytest.raises(UnansweredError, match="no handler"):
                 await other.ask(one.addr, "load")
         await asyncio.wait_for(answering, 10)
 
@@ -70,7 +70,7 @@ def test_questions_are_answered_by_threads() -> None:
         questions = node.questions(timeout=0.05)
         assert next(questions) is None
         before = time.monotonic()
-        with pytest.raises(TimeoutError, match="no answer in time"):
+        with pytest.raises(TimeoutError, match="timed out"):
             node.ask(node.members[0], "load", timeout=0.2)
         assert time.monotonic() - before >= 0.2
         assert next(questions) is None, "nobody waits for the answer any more"
