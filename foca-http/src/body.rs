@@ -22,8 +22,11 @@ pub struct Body(Inner);
 enum Inner {
     Text(Bytes),
     Pieces(Pieces),
-    Stream(Pin<Box<dyn http_body::Body<Data = Bytes, Error = Infallible> + Send>>),
+    Finite(Frames),
+    Stream(Frames),
 }
+
+type Frames = Pin<Box<dyn http_body::Body<Data = Bytes, Error = Infallible> + Send>>;
 
 /// A long text, of which no more is made than its reader takes.
 struct Pieces {
@@ -52,6 +55,14 @@ impl Body {
         frames: impl http_body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
     ) -> Self {
         Self(Inner::Stream(Box::pin(frames)))
+    }
+
+    /// A body that is produced frame by frame, but ends soon by itself. The server treats it as an
+    /// ordinary response, so open [streams](Self::stream) cannot lock it out.
+    pub fn finite(
+        frames: impl http_body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
+    ) -> Self {
+        Self(Inner::Finite(Box::pin(frames)))
     }
 
     /// Whether it was made by [`stream`](Self::stream).
@@ -95,7 +106,7 @@ impl http_body::Body for Body {
         let piece = match &mut self.get_mut().0 {
             Inner::Text(text) => std::mem::take(text),
             Inner::Pieces(pieces) => pieces.next(),
-            Inner::Stream(stream) => return stream.as_mut().poll_frame(cx),
+            Inner::Finite(frames) | Inner::Stream(frames) => return frames.as_mut().poll_frame(cx),
         };
         Poll::Ready((!piece.is_empty()).then(|| Ok(Frame::data(piece))))
     }
@@ -107,7 +118,7 @@ impl http_body::Body for Body {
     fn size_hint(&self) -> SizeHint {
         match &self.0 {
             Inner::Text(text) => SizeHint::with_exact(text.len() as u64),
-            Inner::Pieces(_) | Inner::Stream(_) => SizeHint::default(),
+            Inner::Pieces(_) | Inner::Finite(_) | Inner::Stream(_) => SizeHint::default(),
         }
     }
 }

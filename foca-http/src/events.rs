@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use http::{HeaderMap, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use http_body::Frame;
 use serde::Serialize;
 
@@ -17,6 +17,9 @@ use crate::history::{History, unix_seconds};
 use crate::json::to_json;
 use crate::query::Query;
 use crate::{Filter, Problem};
+
+/// The media type of server-sent events.
+pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
 /// Most bytes that are written while nothing can be added to the history, but for one entry.
 const PIECE_BYTES: usize = 8_192;
@@ -74,7 +77,16 @@ pub(crate) fn events(
         lost,
         beats: None,
     };
-    Ok(answer("text/event-stream", Body::stream(stream)))
+    let body = match follows {
+        true => Body::stream(stream),
+        false => Body::finite(stream),
+    };
+    let mut response = answer(EVENT_STREAM, body);
+    // By default nginx holds a proxied response back until its buffer is full.
+    response
+        .headers_mut()
+        .insert("x-accel-buffering", HeaderValue::from_static("no"));
+    Ok(response)
 }
 
 /// A reader of the history. It keeps no entry.

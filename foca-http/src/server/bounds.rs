@@ -12,6 +12,9 @@ pub struct Bounds {
     /// Connections at a time: 64, and at least one. For another one, the oldest that is no stream is closed.
     pub connections_max: usize,
     /// Of these, [streams](crate::Body::stream): 16. Another one gets 503 `busy`.
+    ///
+    /// Server-sent events and other streams are counted separately, so neither can lock the other
+    /// out. A stream whose client has half-closed is not counted, and may be closed to make room.
     pub streams_max: usize,
     /// Bytes in the body of a request: 0, which means that bodies are not read. A longer one gets 413 `too_long`.
     pub body_bytes_max: usize,

@@ -5,10 +5,11 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use http::header::CONTENT_TYPE;
 use http::{Request, Response, StatusCode};
 use http_body::Body as _;
 use hyper::body::Incoming;
@@ -21,7 +22,33 @@ use tower_service::Service;
 
 use super::paced::Paced;
 use super::{Bounds, HEAD_BYTES_MAX};
+use crate::events::EVENT_STREAM;
 use crate::{Body, Problem, Refused, Why};
+
+/// The limits on concurrent streams, shared by all connections of a server.
+#[derive(Clone)]
+pub(super) struct StreamSlots {
+    events: Arc<Semaphore>,
+    other: Arc<Semaphore>,
+}
+
+impl StreamSlots {
+    pub(super) fn new(streams_max: usize) -> Self {
+        let slots = || Arc::new(Semaphore::new(streams_max.min(Semaphore::MAX_PERMITS)));
+        Self {
+            events: slots(),
+            other: slots(),
+        }
+    }
+
+    fn try_acquire(&self, response: &Response<Body>) -> Option<OwnedSemaphorePermit> {
+        let slots = match response.headers().get(CONTENT_TYPE) {
+            Some(media_type) if media_type == EVENT_STREAM => &self.events,
+            _ => &self.other,
+        };
+        Arc::clone(slots).try_acquire_owned().ok()
+    }
+}
 
 /// What the parts of a connection know of each other.
 pub(super) struct Connection {
@@ -29,20 +56,22 @@ pub(super) struct Connection {
     pub(super) refused: Refused,
     start: Instant,
     has_request: AtomicBool,
-    /// There as soon as the answer is a stream.
-    stream: OnceLock<OwnedSemaphorePermit>,
-    streams: Arc<Semaphore>,
+    is_stream: AtomicBool,
+    /// Held by a stream until the client stops sending.
+    slot: Mutex<Option<OwnedSemaphorePermit>>,
+    streams: StreamSlots,
 }
 
 impl Connection {
-    pub(super) fn new(bounds: &Bounds, refused: &Refused, streams: &Arc<Semaphore>) -> Self {
+    pub(super) fn new(bounds: &Bounds, refused: &Refused, streams: &StreamSlots) -> Self {
         Self {
             bounds: bounds.clone(),
             refused: refused.clone(),
             start: Instant::now(),
             has_request: AtomicBool::new(false),
-            stream: OnceLock::new(),
-            streams: Arc::clone(streams),
+            is_stream: AtomicBool::new(false),
+            slot: Mutex::new(None),
+            streams: streams.clone(),
         }
     }
 
@@ -51,8 +80,20 @@ impl Connection {
         self.has_request.load(Ordering::Relaxed)
     }
 
-    pub(super) fn is_stream(&self) -> bool {
-        self.stream.get().is_some()
+    fn is_stream(&self) -> bool {
+        self.is_stream.load(Ordering::Relaxed)
+    }
+
+    fn slot(&self) -> MutexGuard<'_, Option<OwnedSemaphorePermit>> {
+        self.slot.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn has_slot(&self) -> bool {
+        self.slot().is_some()
+    }
+
+    pub(super) fn release_slot(&self) {
+        *self.slot() = None;
     }
 
     /// Whether the answer takes too long.
@@ -100,12 +141,13 @@ impl Connection {
         if !response.body().is_stream() {
             return Ok(response);
         }
-        match Arc::clone(&self.streams).try_acquire_owned() {
-            Ok(permit) => {
-                let _ = self.stream.set(permit);
+        match self.streams.try_acquire(&response) {
+            Some(slot) => {
+                self.is_stream.store(true, Ordering::Relaxed);
+                *self.slot() = Some(slot);
                 Ok(response)
             }
-            Err(_) => {
+            None => {
                 self.refused.count(Why::Streams);
                 let message = "there are too many streams: try again later";
                 Ok(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message).into())
@@ -138,6 +180,8 @@ where
     let answer = service_fn(|request| connection.answer(request, service.clone()));
     let served = http1::Builder::new()
         .keep_alive(false)
+        // `nc -N` and `socat` shut down their sending side after the request.
+        .half_close(true)
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(stream, answer)
         .await;

@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, Response};
-use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 use tower_service::Service;
@@ -23,7 +22,7 @@ use tower_service::Service;
 use crate::{Body, Refused, Why};
 
 pub use bounds::{Bounds, HEAD_BYTES_MAX};
-use connection::Connection;
+use connection::{Connection, StreamSlots};
 pub use listener::Listener;
 
 /// Pause after the system refused to accept a connection.
@@ -42,8 +41,7 @@ where
     S: Clone + Send + Sync + 'static,
     S::Future: Send,
 {
-    let streams_max = bounds.streams_max.min(Semaphore::MAX_PERMITS);
-    let streams = Arc::new(Semaphore::new(streams_max));
+    let streams = StreamSlots::new(bounds.streams_max);
     let mut tasks = JoinSet::new();
     let mut open = VecDeque::new();
     loop {
@@ -72,8 +70,9 @@ fn make_room(
 ) {
     open.retain(|(_, state)| state.strong_count() > 0);
     while open.len() >= connections_max {
-        let is_stream = |state: &Weak<Connection>| state.upgrade().is_some_and(|it| it.is_stream());
-        let oldest = open.iter().position(|(_, state)| !is_stream(state));
+        let has_slot =
+            |state: &Weak<Connection>| state.upgrade().is_some_and(|state| state.has_slot());
+        let oldest = open.iter().position(|(_, state)| !has_slot(state));
         // If all are streams, it is one of them.
         if let Some((task, _)) = open.remove(oldest.unwrap_or_default()) {
             task.abort();

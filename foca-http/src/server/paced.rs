@@ -53,6 +53,29 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Paced<T> {
         self.sleep.as_mut().poll(cx)
     }
 
+    /// Frees the slot of a stream whose client has stopped sending. Fails if the client is gone.
+    ///
+    /// TCP does not tell a close from a half-close until data is written, so the stream continues,
+    /// but must not lock out other clients meanwhile.
+    fn watch_for_close(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        while self.connection.has_slot() {
+            let mut bytes = [0; READ_BYTES];
+            let mut read = ReadBuf::new(&mut bytes);
+            if Pin::new(&mut self.inner)
+                .poll_read(cx, &mut read)?
+                .is_pending()
+            {
+                break;
+            }
+            if read.filled().is_empty() {
+                self.connection.release_slot();
+                // On a Unix socket even an empty write fails after a full close.
+                let _ = Pin::new(&mut self.inner).poll_write(cx, &[])?;
+            }
+        }
+        Ok(())
+    }
+
     fn give_up<R>(&self, why: Why) -> Poll<io::Result<R>> {
         self.connection.refused.count(why);
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
@@ -102,7 +125,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Write for Paced<T> {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().inner).poll_flush(cx)
+        let this = self.get_mut();
+        // With half-close allowed, hyper no longer reads during a response, but it flushes whenever
+        // the task wakes.
+        this.watch_for_close(cx)?;
+        Pin::new(&mut this.inner).poll_flush(cx)
     }
 
     /// Says that the answer is complete, and waits until the reader has closed the connection.

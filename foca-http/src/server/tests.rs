@@ -70,6 +70,9 @@ impl Server {
 
     fn ask(&self, path: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.addr).expect("it listens");
+        stream
+            .set_read_timeout(Some(Duration::from_secs(60)))
+            .expect("a timeout");
         write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("it reads");
         stream
     }
@@ -160,8 +163,6 @@ fn lowest_and_highest_bounds_harm_nobody() {
     };
     let server = Server::new(bounds, long_list);
     let (mut reader, mut whole) = (server.ask("/"), Vec::new());
-    let limit = Some(Duration::from_secs(60));
-    reader.set_read_timeout(limit).expect("a limit");
     reader.read_to_end(&mut whole).expect("an answer");
     assert!(whole.len() > 6_000_000);
 }

@@ -1,12 +1,12 @@
 //! What others can make a server do.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
 use foca_http::{Bounds, Why};
 
-use crate::site::{Site, wait_for};
+use crate::site::{PATIENCE, Site, wait_for};
 
 fn bounds(change: impl FnOnce(&mut Bounds)) -> Bounds {
     let mut bounds = Bounds::default();
@@ -76,4 +76,37 @@ fn requests_are_short_and_come_in_time() {
         body.len()
     );
     assert_eq!(site.ask(&posted).code(), "read_only");
+}
+
+#[test]
+fn half_closed_clients_get_their_response() {
+    let site = Site::new(bounds(|bounds| bounds.streams_max = 1));
+    let request = |path: &str| {
+        let mut stream = site.connect();
+        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("it listens");
+        stream.shutdown(Shutdown::Write).expect("it is open");
+        BufReader::new(stream)
+            .lines()
+            .map(|line| line.expect("text"))
+    };
+    // The end of the input races with the response.
+    for _ in 0..50 {
+        assert_eq!(request("/livez").last().as_deref(), Some("ok"));
+    }
+    let subscribe = || {
+        let mut lines = request("/v1/events");
+        lines
+            .next()
+            .expect("a response")
+            .contains("200")
+            .then_some(lines)
+    };
+    let mut first = subscribe().expect("a free slot");
+    // Over TCP it may as well have gone, so it must not keep the only slot.
+    let _second = wait_for("a free slot", subscribe);
+    let _peer = site.join(&[]);
+    let deadline = Instant::now() + PATIENCE;
+    while !first.next().expect("it stays open").contains("\"up\"") {
+        assert!(Instant::now() < deadline, "no event");
+    }
 }

@@ -13,7 +13,7 @@ use http::{Request, Response};
 use tokio::net::UnixListener;
 use tower_service::Service;
 
-use crate::site::Site;
+use crate::site::{PATIENCE, Site};
 
 /// Answers how long the body of a request is.
 #[derive(Clone)]
@@ -50,6 +50,8 @@ fn service_around_a_board_gets_whole_bodies() {
     });
     let ask = |path_and_body: (&str, usize)| {
         let mut stream = UnixStream::connect(&path).expect("it listens");
+        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_write_timeout(Some(PATIENCE)).expect("a timeout");
         let (target, length) = path_and_body;
         let head = format!("POST {target} HTTP/1.1\r\nContent-Length: {length}\r\n\r\n");
         let _ = stream.write_all(format!("{head}{}", "x".repeat(length)).as_bytes());

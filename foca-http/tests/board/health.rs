@@ -9,7 +9,7 @@ use foca_http::{Board, Bounds, serve};
 use foca_runtime_tokio::{Config, Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, spawn};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::site::{Answer, get, wait_for};
+use crate::site::{Answer, PATIENCE, get, wait_for};
 
 /// A runtime with one worker, as the agent has for its member and for its HTTP server.
 fn runtime() -> Runtime {
@@ -96,7 +96,9 @@ fn stuck_node_lock_does_not_hang_the_server() {
             let _ = released.recv();
         });
     });
-    wait_for_lock.recv().expect("the lock is taken");
+    wait_for_lock
+        .recv_timeout(PATIENCE)
+        .expect("the lock is taken");
 
     // This request arrives before the stall timeout has passed.
     assert_eq!(server.get("/readyz").status, 503);

@@ -1,12 +1,13 @@
 //! What each route answers.
 
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::time::Instant;
 
 use foca_http::{Board, Bounds, Why};
 use foca_runtime_tokio::NamedEvent;
 use serde_json::{Value, json};
 
-use crate::site::{Answer, Site};
+use crate::site::{Answer, PATIENCE, Site};
 
 /// The names of the members in an answer.
 fn names(answer: &Answer) -> Vec<String> {
@@ -79,7 +80,10 @@ fn info_describes_the_node() {
 /// Reads events until one of this kind comes.
 fn next(lines: &mut impl Iterator<Item = std::io::Result<String>>, event: &str) -> (String, Value) {
     let mut id = String::new();
+    let deadline = Instant::now() + PATIENCE;
     loop {
+        // Heartbeats keep the read timeout from expiring.
+        assert!(Instant::now() < deadline, "no {event} event");
         let line = lines.next().expect("no end").expect("no error");
         if let Some(it) = line.strip_prefix("id: ") {
             id = it.to_owned();
@@ -114,6 +118,7 @@ fn events_are_a_stream_that_can_be_resumed() {
     let request = format!("GET /v1/events?follow=false HTTP/1.0\r\nLast-Event-ID: {id}\r\n\r\n");
     let answer = site.ask(&request);
     assert!(answer.head.contains("text/event-stream"));
+    assert!(answer.head.contains("x-accel-buffering: no"));
     let data = |it: &Answer| it.body.lines().filter(|it| it.starts_with("data")).count();
     assert!(
         data(&answer) >= 3 && answer.body.contains(&last),

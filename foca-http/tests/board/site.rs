@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
 /// Time-out of each condition in a test.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 const ANY_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
@@ -84,7 +84,8 @@ impl Site {
 
     /// Runs something in the runtime of the server.
     pub(crate) fn run(&self, begin: impl AsyncFnOnce()) {
-        self.runtime.block_on(begin());
+        let limited = async { tokio::time::timeout(PATIENCE, begin()).await };
+        self.runtime.block_on(limited).expect("timed out");
     }
 
     /// Sends a request as it is, and reads until the end.
@@ -109,6 +110,7 @@ impl Site {
 fn connect(addr: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(addr).expect("it listens");
     stream.set_read_timeout(Some(PATIENCE)).expect("a time");
+    stream.set_write_timeout(Some(PATIENCE)).expect("a time");
     stream
 }
 
