@@ -27,3 +27,12 @@ impl Tasks {
         while self.0.join_next().await.is_some() {}
     }
 }
+
+/// Awaits `future` in a test, and panics if that takes longer than 20 s.
+#[cfg(test)]
+pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
+    let deadline = std::time::Duration::from_secs(20);
+    tokio::time::timeout(deadline, future)
+        .await
+        .expect("timed out")
+}

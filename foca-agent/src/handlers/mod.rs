@@ -6,6 +6,7 @@ mod lines;
 mod members;
 mod option;
 mod process;
+mod reaper;
 mod runner;
 mod told;
 
@@ -21,6 +22,8 @@ use crate::reload::Reload;
 use crate::tasks::Tasks;
 use counts::{Shown, metrics};
 pub(crate) use option::{Handler, is_name, parse_handler};
+#[cfg(target_os = "linux")]
+pub(crate) use reaper::reap_orphans;
 use runner::Runner;
 use told::{Told, WAITING_MAX};
 

@@ -17,6 +17,8 @@ use tokio::process::{Child, ChildStdin};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
+use super::reaper::awaited;
+
 /// Time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -136,7 +138,8 @@ async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::R
 /// The reader is a process rather than a task, so that jobs survive a restart of the agent and cost it neither file
 /// descriptors nor CPU. It exits when the last writer closes the pipe, and tokio reaps it.
 fn spawn_drain(pipe: Stdio) -> io::Result<()> {
-    tokio::process::Command::new("cat")
+    let mut cat = Command::new("cat");
+    cat
         // The agent's environment can hold the secret.
         .env_clear()
         .envs(env::var_os("PATH").map(|path| ("PATH", path)))
@@ -144,9 +147,8 @@ fn spawn_drain(pipe: Stdio) -> io::Result<()> {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         // Ctrl-C in the agent's terminal does not reach the jobs, so it must not reach their reader.
-        .process_group(0)
-        .spawn()
-        .map(drop)
+        .process_group(0);
+    tokio::process::Command::from(cat).spawn().map(drop)
 }
 
 fn code(status: ExitStatus) -> i32 {
@@ -166,6 +168,8 @@ impl Group {
         let leader = tokio::process::Command::from(command).spawn()?;
         let id = leader.id().and_then(|id| i32::try_from(id).ok());
         let id = Pid::from_raw(id.ok_or(io::ErrorKind::NotFound)?);
+        // The reaper runs on this thread, so it cannot have seen the child yet.
+        awaited().insert(id);
         Ok(Self { leader, id })
     }
 
@@ -191,6 +195,7 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
+        awaited().remove(&self.id);
         // What a command has left behind may go on.
         if self.leader.id().is_some() {
             self.signal(Some(Signal::SIGTERM));
@@ -243,6 +248,7 @@ mod tests {
     use tokio::time::{advance, pause, resume};
 
     use super::*;
+    use crate::tasks::in_time;
 
     async fn shell(script: &str, input: &str, time_max: Duration) -> Ran {
         let mut command = Command::new("/bin/sh");
@@ -304,7 +310,7 @@ mod tests {
         let ready = spawn_blocking(move || reader.read_exact(&mut [0]));
         let run = run(command, Body::from(String::new()), TEN_SECONDS);
         let and_then = async {
-            ready.await.expect("no panic").expect("a line");
+            in_time(ready).await.expect("no panic").expect("a line");
             pause();
             then.await
         };

@@ -1,5 +1,6 @@
 //! Runs the command of a handler.
 
+use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
@@ -65,8 +66,7 @@ impl Runner {
             counts: Counts::default(),
             answers: Semaphore::new(ANSWERS_MAX),
             turn: Semaphore::new(1),
-            // A command may change its directory.
-            socket: socket.and_then(|path| std::path::absolute(path).ok()),
+            socket: socket.map(socket_for_handlers),
             me: Mutex::new(handle.view().me().cloned()),
         }
     }
@@ -151,6 +151,15 @@ impl Runner {
     }
 }
 
+/// The absolute path, because a handler may change its directory, unless only the relative one is
+/// short enough to connect to.
+fn socket_for_handlers(path: &Path) -> PathBuf {
+    std::path::absolute(path)
+        .ok()
+        .filter(|absolute| SocketAddr::from_pathname(absolute).is_ok())
+        .unwrap_or_else(|| path.to_owned())
+}
+
 /// The key of a tag as serf writes it in the names of variables.
 fn variable(key: &str) -> String {
     let is_kept = |char: char| char.is_ascii_uppercase() || char.is_ascii_digit();
@@ -166,5 +175,16 @@ fn one_line(said: &[u8]) -> String {
     match lines.is_empty() {
         true => String::new(),
         false => sanitize(&format!(": {}", lines.join(" / ")).replace('\t', " ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn handlers_get_a_socket_path_that_is_short_enough() {
+        let long = PathBuf::from("s".repeat(103));
+        assert_eq!(socket_for_handlers(&long), long);
     }
 }

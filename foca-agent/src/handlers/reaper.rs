@@ -1,0 +1,59 @@
+//! Reaping of orphaned processes.
+//!
+//! As PID 1 of a container the agent inherits every process whose parent has exited. Unreaped, they
+//! stay as zombies, and keep the process group of a timed-out handler alive.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use nix::unistd::Pid;
+
+/// The children whose exit status a handler waits for. Tokio reaps those.
+pub(super) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
+    static AWAITED: Mutex<BTreeSet<Pid>> = Mutex::new(BTreeSet::new());
+    AWAITED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Reaps every child that is not [`awaited`]. Never returns unless `SIGCHLD` cannot be caught.
+///
+/// Only the binary may run this, because it would steal the children of an embedding application.
+#[cfg(target_os = "linux")]
+pub(crate) async fn reap_orphans() {
+    use std::time::Duration;
+
+    use nix::errno::Errno;
+    use nix::sys::wait::{Id, WaitPidFlag, waitid, waitpid};
+    use tokio::signal::unix::{SignalKind, signal};
+    use tokio::time::sleep;
+
+    /// Time for tokio to reap an awaited child, which hides the zombies behind it.
+    const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+
+    let mut exits = match signal(SignalKind::child()) {
+        Ok(exits) => exits,
+        Err(error) => return tracing::warn!("cannot reap orphaned processes: {error}"),
+    };
+    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    let peek = || waitid(Id::All, flags).map(|status| status.pid());
+    loop {
+        match peek() {
+            Ok(Some(pid)) if awaited().contains(&pid) => sleep(RETRY_INTERVAL).await,
+            Ok(Some(pid)) => {
+                let _ = waitpid(pid, Some(WaitPidFlag::WNOHANG));
+            }
+            // nix reports no PID for a process that a real-time signal killed. If tokio does not
+            // reap it, it is an orphan.
+            Err(Errno::EINVAL) => {
+                sleep(RETRY_INTERVAL).await;
+                if peek() == Err(Errno::EINVAL) {
+                    let _ = waitpid(None, Some(WaitPidFlag::WNOHANG));
+                }
+            }
+            Ok(None) | Err(_) => {
+                if exits.recv().await.is_none() {
+                    return;
+                }
+            }
+        }
+    }
+}
