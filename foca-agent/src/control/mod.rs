@@ -1,5 +1,6 @@
 //! The control socket: programs of this host ask the agent and command it. The mode of its file decides who may.
 
+mod listener;
 mod query;
 mod request;
 mod routes;
@@ -16,14 +17,15 @@ use std::path::{Path, PathBuf};
 
 use foca_http::{Board, Bounds, serve};
 use foca_runtime_tokio::Handle;
-use tokio::net::UnixListener;
 use tracing::{info, warn};
 
 use crate::Failure;
 use crate::arguments::MemberOptions;
 use crate::own_tags::OwnTags;
+use listener::Listener;
 use routes::Routes;
 use socket::Socket;
+pub(crate) use socket::connect;
 
 /// What `--control` says in place of a path.
 const NONE: &str = "none";
@@ -31,11 +33,16 @@ const NONE: &str = "none";
 /// The folder where systemd and administrators keep sockets.
 const OF_ROOT: &str = "/run/foca";
 
-const CONNECTIONS_MAX: usize = 32;
+/// Leaves 32 for short requests while 16 queries and 16 event subscriptions are open.
+const CONNECTIONS_MAX: usize = 64;
 const BODY_BYTES_MAX: usize = 65_536;
 
 /// A socket that nobody answers at yet.
-pub(crate) struct Control(Socket);
+pub(crate) struct Control {
+    socket: Socket,
+    /// The socket's directory, unless `--control` chose it. The agent creates it if it is missing.
+    default_directory: Option<PathBuf>,
+}
 
 impl Control {
     /// Makes the socket. Only if the options name it, an error ends the agent.
@@ -43,12 +50,12 @@ impl Control {
         options: &MemberOptions,
         bound: SocketAddr,
     ) -> Result<Option<Self>, Failure> {
-        let socket = match &options.control {
+        Ok(match &options.control {
             Some(path) if path.as_os_str() == NONE => None,
-            Some(path) => Some(Socket::bind(path).map_err(|error| Failure::Control {
-                path: path.clone(),
-                error,
-            })?),
+            Some(path) => Some(Self {
+                socket: Socket::bind(path).map_err(|error| unusable(path, error))?,
+                default_directory: None,
+            }),
             None => by_default(bound)
                 .inspect_err(|error| {
                     warn!(
@@ -56,21 +63,32 @@ impl Control {
                     );
                 })
                 .ok(),
-        };
-        Ok(socket.map(Self))
+        })
+    }
+
+    /// Reports what would keep [`bind`](Self::bind) from using `--control`, other than an agent
+    /// that still listens there: a configuration is usually checked before a restart.
+    pub(crate) fn check(options: &MemberOptions) -> Result<(), Failure> {
+        match &options.control {
+            Some(path) if path.as_os_str() != NONE => {
+                Socket::check(path).map_err(|error| unusable(path, error))
+            }
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn path(&self) -> &Path {
-        self.0.path()
+        self.socket.path()
     }
 
     /// Answers for as long as it is polled.
     pub(crate) async fn serve(self, board: Board, tags: OwnTags, handle: Handle) {
-        let listener = match self.0.listener().and_then(UnixListener::from_std) {
+        let path = self.path().to_owned();
+        let listener = match Listener::new(self) {
             Ok(listener) => listener,
             Err(error) => return warn!("no commands can reach this agent: {error}"),
         };
-        info!("commands reach this agent at {}", self.0.path().display());
+        info!("commands reach this agent at {}", path.display());
         let mut bounds = Bounds::default();
         (bounds.connections_max, bounds.body_bytes_max) = (CONNECTIONS_MAX, BODY_BYTES_MAX);
         let refused = board.refused();
@@ -83,20 +101,35 @@ impl Control {
     }
 }
 
-fn by_default(bound: SocketAddr) -> io::Result<Socket> {
+fn unusable(path: &Path, error: io::Error) -> Failure {
+    Failure::Control {
+        path: path.to_owned(),
+        error,
+    }
+}
+
+fn create_directory(path: &Path) -> io::Result<()> {
+    match DirBuilder::new().mode(0o750).create(path) {
+        Err(_) if path.is_dir() => Ok(()),
+        outcome => outcome,
+    }
+}
+
+fn by_default(bound: SocketAddr) -> io::Result<Control> {
     let folder = folder().ok_or_else(|| {
         io::Error::other("XDG_RUNTIME_DIR is not set; --control PATH names a place for its socket")
     })?;
     let with_path = |error| io::Error::other(format!("{}: {error}", folder.display()));
-    if !folder.exists() {
-        let made = DirBuilder::new().mode(0o750).create(&folder);
-        made.map_err(with_path)?;
-    }
+    create_directory(&folder).map_err(with_path)?;
     let of_port = Socket::bind(&folder.join(format!("agent-{}.sock", bound.port())));
     // Another agent can have the same port at another address.
-    of_port
+    let socket = of_port
         .or_else(|_| Socket::bind(&folder.join(format!("agent-{bound}.sock"))))
-        .map_err(with_path)
+        .map_err(with_path)?;
+    Ok(Control {
+        socket,
+        default_directory: Some(folder),
+    })
 }
 
 /// Where an agent makes its socket.

@@ -3,25 +3,60 @@
 use std::fs::{self, DirBuilder, Permissions};
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, PermissionsExt as _};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::{
+    DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _,
+};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, UnixAddr};
 
 /// Who may open it: owner and group.
 const MODE: u32 = 0o660;
 
-/// A listening socket, whose file goes when this is dropped.
+/// The name of a socket until its mode is set.
+const DRAFT: &str = "s";
+
+/// The size of `sun_path`, less its terminator.
+const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
+
+/// Timeout for finding out whether a process listens. Only a full backlog takes any time.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(1);
+
+/// A listening socket, whose file is removed on drop.
 pub(crate) struct Socket {
     listener: UnixListener,
     path: PathBuf,
+    /// Tells our file from one that replaced it.
+    file_id: FileId,
+}
+
+#[derive(Eq, PartialEq)]
+struct FileId {
+    device: u64,
+    inode: u64,
+}
+
+impl FileId {
+    fn read(path: &Path) -> io::Result<Self> {
+        let metadata = fs::symlink_metadata(path)?;
+        Ok(Self {
+            device: metadata.dev(),
+            inode: metadata.ino(),
+        })
+    }
 }
 
 impl Socket {
     /// Makes the socket in place of a dead one. At no moment can others open it.
     pub(crate) fn bind(path: &Path) -> io::Result<Self> {
-        check_place(path)?;
+        if is_socket(path)? {
+            check_dead(path)?;
+        }
         let folder = Private::beside(path)?;
-        let draft = folder.0.join("s");
+        let draft = folder.0.join(DRAFT);
         let listener = UnixListener::bind(&draft)?;
         listener.set_nonblocking(true)?;
         fs::set_permissions(&draft, Permissions::from_mode(MODE))?;
@@ -29,38 +64,84 @@ impl Socket {
         Ok(Self {
             listener,
             path: path.to_owned(),
+            file_id: FileId::read(path)?,
         })
     }
 
-    /// The same socket for whoever serves it.
-    pub(crate) fn listener(&self) -> io::Result<UnixListener> {
-        self.listener.try_clone()
+    /// Checks that [`bind`](Self::bind) would succeed once no process listens at `path`.
+    pub(crate) fn check(path: &Path) -> io::Result<()> {
+        is_socket(path)?;
+        Private::beside(path).map(drop)
+    }
+
+    /// Registers the socket with the current runtime.
+    pub(crate) fn listener(&self) -> io::Result<tokio::net::UnixListener> {
+        tokio::net::UnixListener::from_std(self.listener.try_clone()?)
     }
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
+
+    /// Whether the path still leads to this socket.
+    pub(crate) fn is_linked(&self) -> bool {
+        FileId::read(&self.path).is_ok_and(|file_id| file_id == self.file_id)
+    }
 }
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
+        if self.is_linked() {
+            let _ = fs::remove_file(&self.path);
+        }
     }
 }
 
-/// Refuses to replace anything but a socket at which nobody listens.
-fn check_place(path: &Path) -> io::Result<()> {
+/// Connects to a Unix socket. `timeout` also becomes the write timeout of the stream.
+///
+/// [`UnixStream::connect`] blocks forever once the backlog of a stopped process is full. This
+/// returns [`ErrorKind::WouldBlock`] instead.
+pub(crate) fn connect(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
+    check_length(path)?;
+    let fd = socket::socket(
+        AddressFamily::Unix,
+        SockType::Stream,
+        SockFlag::empty(),
+        None,
+    )?;
+    let stream = UnixStream::from(fd);
+    stream.set_write_timeout(Some(timeout))?;
+    socket::connect(stream.as_raw_fd(), &UnixAddr::new(path)?)?;
+    Ok(stream)
+}
+
+fn check_length(path: &Path) -> io::Result<()> {
+    match path.as_os_str().len() {
+        ..=PATH_BYTES_MAX => Ok(()),
+        length => Err(io::Error::other(format!(
+            "the path has {length} bytes, but a Unix socket allows {PATH_BYTES_MAX}; \
+             choose a shorter one"
+        ))),
+    }
+}
+
+/// Whether there is a socket at `path`. Fails if the path is too long, or is another kind of file.
+fn is_socket(path: &Path) -> io::Result<bool> {
+    check_length(path)?;
     match fs::symlink_metadata(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        Ok(found) if found.file_type().is_socket() => Ok(true),
+        Ok(_) => Err(io::Error::other("there is a file that is no socket")),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
-        Ok(found) if !found.file_type().is_socket() => {
-            Err(io::Error::other("there is a file that is no socket"))
-        }
-        Ok(_) => match UnixStream::connect(path) {
-            Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(()),
-            Err(error) => Err(error),
-            Ok(_) => Err(io::Error::other("another process listens there")),
-        },
+    }
+}
+
+/// Fails if a process listens at the socket.
+fn check_dead(path: &Path) -> io::Result<()> {
+    match connect(path, PROBE_TIMEOUT) {
+        Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(()),
+        Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error),
+        _ => Err(io::Error::other("another process listens there")),
     }
 }
 
@@ -72,6 +153,17 @@ impl Private {
         let random = RandomState::new().build_hasher().finish() as u32;
         // Short, because the path of a socket has at most 107 bytes.
         let folder = path.with_file_name(format!(".foca-{random:08x}"));
+        let excess = folder
+            .join(DRAFT)
+            .as_os_str()
+            .len()
+            .saturating_sub(PATH_BYTES_MAX);
+        if excess > 0 {
+            return Err(io::Error::other(format!(
+                "the path of its directory is {excess} bytes too long for a Unix socket; \
+                 choose a shorter one"
+            )));
+        }
         DirBuilder::new().mode(0o700).create(&folder)?;
         Ok(Self(folder))
     }
@@ -107,5 +199,52 @@ mod tests {
         assert!(Socket::bind(&path).is_err());
         assert_eq!(fs::read_to_string(&path).expect("still there"), "text");
         fs::remove_dir_all(&folder).expect("ours");
+    }
+
+    #[test]
+    fn unreachable_paths_are_rejected() {
+        let folder = std::env::temp_dir().join(format!("foca-long-{}", std::process::id()));
+        fs::create_dir_all(&folder).expect("a folder");
+        let with_length =
+            |bytes: usize| folder.join("s".repeat(bytes - folder.as_os_str().len() - 1));
+        let longest = Socket::bind(&with_length(PATH_BYTES_MAX)).expect("it fits");
+        connect(longest.path(), PROBE_TIMEOUT).expect("it is reachable");
+        Socket::check(longest.path()).expect("a running agent is no error");
+        for (path, problem) in [
+            (with_length(PATH_BYTES_MAX + 1), "choose a shorter one"),
+            (with_length(PATH_BYTES_MAX - 2).join("s"), "its directory"),
+            (folder.join("missing/s"), "No such file"),
+            (folder.clone(), "no socket"),
+        ] {
+            for outcome in [Socket::check(&path), Socket::bind(&path).map(drop)] {
+                let error = outcome.expect_err(problem).to_string();
+                assert!(error.contains(problem), "{error}");
+            }
+        }
+        fs::remove_dir_all(&folder).expect("ours");
+    }
+
+    #[test]
+    fn successor_keeps_its_file() {
+        let path = std::env::temp_dir().join(format!("foca-successor-{}", std::process::id()));
+        let first = Socket::bind(&path).expect("a socket");
+        fs::remove_file(&path).expect("ours");
+        let second = Socket::bind(&path).expect("a socket");
+        assert!(!first.is_linked());
+        drop(first);
+        assert!(second.is_linked());
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn full_backlog_does_not_block() {
+        let path = std::env::temp_dir().join(format!("foca-backlog-{}", std::process::id()));
+        let stopped = Socket::bind(&path).expect("a socket");
+        let backlog = socket::Backlog::new(0).expect("in range");
+        socket::listen(&stopped.listener, backlog).expect("a smaller backlog");
+        let error = (0..10).find_map(|_| connect(&path, PROBE_TIMEOUT).err());
+        assert_eq!(error.map(|error| error.kind()), Some(ErrorKind::WouldBlock));
+        let error = check_dead(&path).expect_err("it is only stopped");
+        assert_eq!(error.to_string(), "another process listens there");
     }
 }

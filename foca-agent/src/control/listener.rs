@@ -1,0 +1,116 @@
+//! A listener that restores its socket file.
+//!
+//! The file can disappear under a running agent: `XDG_RUNTIME_DIR` is removed at the last logout,
+//! and cleaners delete old files in `/tmp`.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use super::Control;
+use super::socket::Socket;
+
+/// Idle time after which the socket file is checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Accepts connections on the control socket. Open connections survive a restore.
+pub(super) struct Listener(Mutex<State>);
+
+struct State {
+    control: Control,
+    listener: UnixListener,
+    /// Whether the last restore failed, so that an outage is logged once.
+    is_failing: bool,
+}
+
+impl Listener {
+    pub(super) fn new(control: Control) -> io::Result<Self> {
+        Ok(Self(Mutex::new(State {
+            listener: control.socket.listener()?,
+            control,
+            is_failing: false,
+        })))
+    }
+}
+
+impl foca_http::Listener for Listener {
+    type Stream = UnixStream;
+
+    async fn accept(&self) -> io::Result<UnixStream> {
+        let mut state = self.0.lock().await;
+        loop {
+            if let Ok(accepted) = timeout(CHECK_INTERVAL, state.listener.accept()).await {
+                return accepted.map(|(stream, _)| stream);
+            }
+            if !state.control.socket.is_linked() {
+                state.restore();
+            }
+        }
+    }
+}
+
+impl State {
+    fn restore(&mut self) {
+        let outcome = self.rebind();
+        let path = self.control.path().display();
+        match &outcome {
+            Ok(()) => info!("restored the control socket {path}, which had been removed"),
+            Err(_) if self.is_failing => {}
+            Err(error) => warn!(
+                "the control socket {path} was removed, and commands cannot reach this agent \
+                 until it can be restored: {error}"
+            ),
+        }
+        self.is_failing = outcome.is_err();
+    }
+
+    fn rebind(&mut self) -> io::Result<()> {
+        if let Some(directory) = &self.control.default_directory {
+            super::create_directory(directory)?;
+        }
+        let socket = Socket::bind(self.control.path())?;
+        self.listener = socket.listener()?;
+        self.control.socket = socket;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{env, fs, process};
+
+    use foca_http::Listener as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn removed_socket_is_restored_once_that_is_possible() {
+        let runtime_directory = env::temp_dir().join(format!("foca-restore-{}", process::id()));
+        let directory = runtime_directory.join("foca");
+        let path = directory.join("agent.sock");
+        fs::create_dir_all(&directory).expect("a directory");
+        let control = Control {
+            socket: Socket::bind(&path).expect("a socket"),
+            default_directory: Some(directory),
+        };
+        let listener = Listener::new(control).expect("a listener");
+        let accept = || timeout(3 * CHECK_INTERVAL, listener.accept());
+
+        fs::remove_dir_all(&runtime_directory).expect("it is ours");
+        assert!(accept().await.is_err());
+        assert!(!runtime_directory.exists(), "the login manager owns it");
+
+        fs::create_dir(&runtime_directory).expect("a directory");
+        assert!(accept().await.is_err());
+        let _client = UnixStream::connect(&path).await.expect("it is restored");
+        assert!(matches!(accept().await, Ok(Ok(_))));
+
+        drop(listener);
+        assert!(!path.exists());
+        fs::remove_dir_all(&runtime_directory).expect("it is ours");
+    }
+}
