@@ -1,7 +1,9 @@
 //! Tells systemd how this agent is doing, for units with `Type=notify`.
 
+use std::collections::VecDeque;
 use std::env;
-use std::sync::Arc;
+use std::io::ErrorKind;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use foca_runtime_tokio::{Handle, NodeId, State, View};
@@ -13,28 +15,86 @@ use crate::names::{few, members, name_or_addr};
 /// Shortest time between two messages about the members.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Time between attempts to send while the service manager's queue is full.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Messages for the service manager, delivered in order.
+struct Outbox {
+    socket: socket::Manager,
+    /// Holds at most one message of each kind.
+    unsent: Mutex<VecDeque<String>>,
+    blocked: tokio::sync::Notify,
+}
+
+impl Outbox {
+    fn new(socket: socket::Manager) -> Self {
+        Self {
+            socket,
+            unsent: Mutex::default(),
+            blocked: tokio::sync::Notify::new(),
+        }
+    }
+
+    fn unsent(&self) -> MutexGuard<'_, VecDeque<String>> {
+        self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a message, or queues it in place of an older one that sets the same variable.
+    fn send(&self, message: &str) {
+        let variable = message.split('=').next();
+        self.unsent()
+            .retain(|older| older.split('=').next() != variable);
+        self.unsent().push_back(message.to_owned());
+        self.flush();
+    }
+
+    fn flush(&self) {
+        let mut unsent = self.unsent();
+        while let Some(message) = unsent.front() {
+            match self.socket.send(message) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    return self.blocked.notify_one();
+                }
+                // Any other error means that the service manager does not listen.
+                _ => unsent.pop_front(),
+            };
+        }
+    }
+
+    /// Retries queued messages. The queue of systemd fills at boot, and without `READY=1` it would
+    /// kill the agent.
+    async fn retry(&self) {
+        loop {
+            self.blocked.notified().await;
+            sleep(RETRY_INTERVAL).await;
+            self.flush();
+        }
+    }
+}
+
 /// The socket of the service manager, if it wants to be told. Clones are the same socket.
 #[derive(Clone)]
-pub(crate) struct Notify(Option<Arc<socket::Manager>>);
+pub(crate) struct Notify(Option<Arc<Outbox>>);
 
 impl Notify {
     /// Takes the socket that the environment names.
     pub(crate) fn find() -> Self {
         let address = env::var_os("NOTIFY_SOCKET");
         let socket = address.and_then(|address| socket::Manager::at(&address));
-        Self(socket.map(Arc::new))
+        Self(socket.map(Outbox::new).map(Arc::new))
     }
 
     fn say(&self, state: &str) {
-        if let Some(socket) = &self.0 {
-            socket.send(state);
+        if let Some(outbox) = &self.0 {
+            outbox.send(state);
         }
     }
 
     /// Says when the member is ready, who is there, and that this thread is alive, as long as it is polled.
     pub(crate) async fn follow(self, handle: Handle) {
-        if self.0.is_some() {
+        if let Some(outbox) = &self.0 {
             join!(
+                outbox.retry(),
                 self.tell_ready(&handle),
                 self.tell_status(&handle),
                 self.tell_alive()
@@ -135,9 +195,8 @@ mod socket {
             })
         }
 
-        /// A manager that does not listen is none of our business.
-        pub(super) fn send(&self, state: &str) {
-            let _ = self.socket.send_to_addr(state.as_bytes(), &self.addr);
+        pub(super) fn send(&self, state: &str) -> std::io::Result<usize> {
+            self.socket.send_to_addr(state.as_bytes(), &self.addr)
         }
     }
 
@@ -160,7 +219,7 @@ mod socket {
             None
         }
 
-        pub(super) const fn send(&self, _: &str) {
+        pub(super) const fn send(&self, _: &str) -> std::io::Result<usize> {
             match *self {}
         }
     }
@@ -179,5 +238,38 @@ mod tests {
         let ids = [1, 2].map(|port| NodeId::new(([127, 0, 0, 1], port).into(), 1));
         assert_eq!(status(&View::from_iter(ids)), "2 members");
         assert_eq!(status(&View::from_iter([ids[0]])), "1 member");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test(start_paused = true)]
+    async fn messages_wait_for_a_full_queue() {
+        let path = env::temp_dir().join(format!("foca-notify-{}", std::process::id()));
+        let systemd = std::os::unix::net::UnixDatagram::bind(&path).expect("a socket");
+        systemd.set_nonblocking(true).expect("a mode");
+        let receive_all = || {
+            let mut buffer = [0; 64];
+            let messages = std::iter::from_fn(|| {
+                let length = systemd.recv(&mut buffer).ok()?;
+                Some(String::from_utf8_lossy(&buffer[..length]).into_owned())
+            });
+            messages.collect::<Vec<_>>()
+        };
+        let outbox = Outbox::new(socket::Manager::at(path.as_os_str()).expect("a socket"));
+        assert!((0..100_000).any(|_| outbox.socket.send("FILLER=1").is_err()));
+
+        for message in ["STATUS=joining", "READY=1", "STATUS=2 members"] {
+            outbox.send(message);
+        }
+        let drain_later = async {
+            sleep(10 * RETRY_INTERVAL).await;
+            assert!(receive_all().iter().all(|message| message == "FILLER=1"));
+            sleep(2 * RETRY_INTERVAL).await;
+        };
+        tokio::select! {
+            () = outbox.retry() => panic!("it never returns"),
+            () = drain_later => {}
+        }
+        assert_eq!(receive_all(), ["READY=1", "STATUS=2 members"]);
+        std::fs::remove_file(&path).expect("it is ours");
     }
 }
