@@ -15,6 +15,8 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
     if let Some(text) = &options.http {
         address::parse("--http", text)?;
     }
+    #[cfg(unix)]
+    crate::control::Control::check(options)?;
     let sealing = Sealing::choose(options)?;
     let secret = sealing.read().await?;
     let tags = tags::read(&options.tag, options.tags.as_deref()).await?;

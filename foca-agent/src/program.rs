@@ -42,7 +42,11 @@ fn execute(action: Action) -> Result<(), Failure> {
         }
         Action::Run(options) => {
             log_as(options.log);
-            within(Builder::new_current_thread(), take_part(&options))
+            within(Builder::new_current_thread(), async {
+                #[cfg(target_os = "linux")]
+                crate::tasks::spawn(crate::handlers::reap_orphans());
+                take_part(&options).await
+            })
         }
         #[cfg(unix)]
         Action::Members(options) => client::members(&options),

@@ -21,7 +21,7 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
         words: &options.words,
         timeout: options.timeout,
     };
-    let agent = Agent::find(&options.asked)?;
+    let agent = Agent::find(&options.asked)?.patient(options.timeout);
     if options.dry_run {
         let targets = question.dry_run(&agent)?;
         if options.asked.json {

@@ -25,15 +25,13 @@ struct Info {
 pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
     let (start, mut has_answered) = (Instant::now(), false);
     loop {
-        let missing = match look(options) {
+        let missing = match look(options, start) {
             Ok(None) => return Ok(()),
             Ok(Some(missing)) => {
                 has_answered = true;
                 missing
             }
-            Err(Failure::NoAgent(_)) if !has_answered && start.elapsed() < START_TIME_MAX => {
-                "no agent answers yet".to_owned()
-            }
+            Err(Failure::NoAgent(why)) if !has_answered && start.elapsed() < START_TIME_MAX => why,
             Err(failure) => return Err(failure),
         };
         if options.timeout.is_some_and(|time| start.elapsed() >= time) {
@@ -47,8 +45,11 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
 }
 
 /// What is still missing, if anything.
-fn look(options: &WaitOptions) -> Result<Option<String>, Failure> {
-    let agent = Agent::find(&options.asked)?;
+fn look(options: &WaitOptions, start: Instant) -> Result<Option<String>, Failure> {
+    let mut agent = Agent::find(&options.asked)?;
+    if let Some(timeout) = options.timeout {
+        agent = agent.patient(timeout.saturating_sub(start.elapsed()));
+    }
     let (count, words) = match options.words.split_first() {
         None => {
             let info: Info = parse(&agent.text("GET /v1/info", "")?)?;

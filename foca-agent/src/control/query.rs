@@ -79,13 +79,19 @@ pub(super) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(Vec::from_iter(lines))
     } else {
-        Body::stream(Answers {
+        let is_status = query.name == crate::status::STATUS;
+        let answers = Answers {
             handle: handle.clone(),
             query: Arc::new(query),
             common: Arc::new(common),
             rest: members.into_iter(),
             asked: JoinSet::new(),
-        })
+        };
+        // `ping` and `info` must work while slow queries hold every stream slot.
+        match is_status {
+            true => Body::finite(answers),
+            false => Body::stream(answers),
+        }
     };
     let mut response = Response::new(body);
     let lines = HeaderValue::from_static("application/x-ndjson");
