@@ -2,15 +2,15 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::UdpSocket;
+use std::net::{Shutdown, UdpSocket};
 use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::net::UnixListener;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::process::{Agent, Killed, PATIENCE, command, directory, finished};
+use crate::process::{Agent, Killed, Lines, PATIENCE, command, directory, finished, within};
 
 /// The exit code of a command, and what it prints to stdout and to stderr.
 pub(crate) fn printed(agent: &Path, line: &str) -> (i32, String, String) {
@@ -167,7 +167,10 @@ fn history_is_read_at_once() {
     let mut log = command(&["log"]);
     log.env("FOCA_AGENT", &path).stdout(Stdio::piped());
     let mut pager = Killed(log.spawn().expect("it starts"));
-    let (mut client, _) = listener.accept().expect("a client");
+    listener.set_nonblocking(true).expect("a mode");
+    let (mut client, _) = within(PATIENCE, "it connects", || listener.accept().ok());
+    client.set_nonblocking(false).expect("a mode");
+    client.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let mut request = BufReader::new(&client).lines().map(|it| it.expect("text"));
     assert!(request.any(|line| line.is_empty()), "no end");
     client.set_write_timeout(Some(PATIENCE)).expect("a time");
@@ -176,7 +179,7 @@ fn history_is_read_at_once() {
     answer.expect("it reads, though nobody reads from it");
     drop(client);
     let shown = pager.0.stdout.take().expect("piped");
-    assert_eq!(BufReader::new(shown).lines().count(), 30_000);
+    assert_eq!(Lines::of(shown).into_text().lines().count(), 30_000);
 }
 
 #[cfg(target_os = "linux")]
@@ -220,6 +223,80 @@ fn agents_without_a_socket_run_on() {
         run
     });
     assert_eq!(output.status.code(), Some(4));
+    let mut check = command(&["run", "127.0.0.1:0", "--check", "--control"]);
+    check.arg(&named);
+    assert_eq!(finished(PATIENCE, check).status.code(), Some(4));
+}
+
+#[test]
+fn timeout_applies_to_a_stopped_agent() {
+    let site = Site::new("stopped");
+    let (agent, socket) = site.start("db1", &[]);
+    agent.signal("STOP");
+    std::thread::scope(|scope| {
+        for line in ["wait --timeout 1s", "query load --timeout 1s"] {
+            let socket = &socket;
+            scope.spawn(move || {
+                let (code, error) = said(socket, line);
+                assert!(
+                    code == 10 && error.contains("timed out after"),
+                    "{line}: {error}"
+                );
+            });
+        }
+    });
+}
+
+/// Sends a request, and returns the connection once the response has this status.
+fn request(socket: &Path, route: &str, body: &str, status: &str) -> Option<UnixStream> {
+    let mut stream = UnixStream::connect(socket).expect("it listens");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    let length = body.len();
+    write!(
+        stream,
+        "{route} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}"
+    )
+    .expect("it reads");
+    let mut line = String::new();
+    BufReader::new(&stream)
+        .read_line(&mut line)
+        .expect("a response");
+    line.contains(status).then_some(stream)
+}
+
+#[test]
+fn slow_queries_lock_out_no_other_command() {
+    let site = Site::new("busy");
+    let handler = [
+        "--plaintext",
+        "send",
+        "--handler",
+        "query:slow=exec sleep 60",
+    ];
+    let (agent, socket) = site.start("db1", &handler);
+    let query = |status| {
+        request(
+            &socket,
+            "POST /v1/query",
+            r#"{"name":"slow","timeout":60}"#,
+            status,
+        )
+    };
+    let follow = |status| request(&socket, "GET /v1/events", "", status);
+    let mut queries = [(); 16].map(|()| query("200").expect("a free slot"));
+    let _followers = [(); 16].map(|()| follow("200").expect("a slot of its own"));
+    assert!(query("503").is_some() && follow("503").is_some());
+    for line in ["ping", "log", "info", "info db1", "members"] {
+        let (code, _, error) = printed(&socket, line);
+        assert_eq!(code, 0, "{line}: {error}");
+    }
+    queries[0].shutdown(Shutdown::Both).expect("it is open");
+    queries[0] = within(PATIENCE, "a cancelled query frees its slot", || {
+        query("200")
+    });
+    // Unlike SIGKILL, this stops the handlers as well.
+    agent.signal("TERM");
+    assert_eq!(agent.end(PATIENCE).0, Some(0));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::process::{Lines, PATIENCE, command, finished, signal, within};
+use crate::process::{Killed, Lines, PATIENCE, command, finished, signal, within};
 
 #[test]
 fn demo_ends_with_all_measurements() {
@@ -71,29 +71,31 @@ const ROUNDING: Duration = Duration::from_millis(10);
 
 #[test]
 fn ctrl_c_ends_the_demo() {
-    let mut child = command(&["demo", "--plain"])
+    let child = command(&["demo", "--plain"])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
         .expect("the agent starts");
-    let lines = Lines::of(child.stdout.take().expect("piped"));
+    let mut child = Killed(child);
+    let lines = Lines::of(child.0.stdout.take().expect("piped"));
     within(PATIENCE, "it begins", || {
         (!lines.so_far().is_empty()).then_some(())
     });
-    signal(child.id(), "INT");
-    let status = within(PATIENCE, "it ends", || child.try_wait().expect("a child"));
+    signal(child.0.id(), "INT");
+    let status = child.wait();
     assert_eq!(status.code(), Some(130));
 }
 
 #[test]
 fn demo_ends_quietly_if_nobody_reads_it() {
-    let mut child = command(&["demo", "--members", "2"])
+    let child = command(&["demo", "--members", "2"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .expect("the agent starts");
-    drop(child.stdout.take());
-    let stderr = Lines::of(child.stderr.take().expect("piped"));
-    let status = within(PATIENCE, "it ends", || child.try_wait().expect("a child"));
+    let mut child = Killed(child);
+    drop(child.0.stdout.take());
+    let stderr = Lines::of(child.0.stderr.take().expect("piped"));
+    let status = child.wait();
     assert_eq!((status.code(), stderr.into_text().as_str()), (Some(0), ""));
 }

@@ -28,7 +28,7 @@ fn under_serf(directory: &Path, event: &str, input: &str) -> String {
     shell.env("SERF_TAG_ROLE", "lb");
     shell.env("SERF_TAG_DATA_CENTER", "east");
     shell.stdin(Stdio::from(fs::File::open(lines).expect("a file")));
-    assert!(shell.status().expect("a shell").success());
+    assert!(finished(PATIENCE, shell).status.success());
     fs::read_to_string(out).expect("it writes")
 }
 
@@ -163,8 +163,8 @@ mv "$OUT.new" "$OUT"
     let socket = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let socket = socket.join(format!("agent-{}.sock", web2.addr.port()));
     let mut drain = command(&["tags", "drain=kernel", "--agent"]);
-    drain.arg(socket).stdout(Stdio::null());
-    assert!(drain.status().expect("it runs").success());
+    drain.arg(socket);
+    assert!(finished(PATIENCE, drain).status.success());
     names(&["web1"]);
 }
 
@@ -226,4 +226,43 @@ fn commands_hear_and_answer_other_members() {
     let refused = ["run", "127.0.0.1:0", "--handler", "query:load=uptime"];
     let refused = finished(PATIENCE, command(&refused));
     assert_eq!(refused.status.code(), Some(8));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn orphans_are_reaped_by_pid_1() {
+    if !crate::namespace::is_isolated("handlers::orphans_are_reaped_by_pid_1") {
+        return;
+    }
+    // Three orphans: one exits, one dies of a real-time signal, and one of the timeout.
+    let script = "(true &); (sh -c 'kill -40 $$' &); sleep 100 | cat";
+    let slow = serde_json::json!({"on": "member-join", "run": script, "timeout": "1s"});
+    let mut run = Command::new("unshare");
+    run.args([
+        "--pid",
+        "--fork",
+        "--kill-child",
+        env!("CARGO_BIN_EXE_foca-agent"),
+    ])
+    .args(["run", "127.0.0.1:0", "--control", "none"])
+    .args([
+        "--handler",
+        &slow.to_string(),
+        "--handler",
+        "member-join=exit 3",
+    ])
+    .env_remove("RUST_LOG");
+    let agent = Agent::of(run, directory("orphans").join("members"));
+    agent.wait_for_line("failed with exit code 3");
+    within(PATIENCE, "the handler times out", || {
+        let is_timeout = |line: &String| line.contains("took longer than 1s");
+        agent.log().iter().any(is_timeout).then_some(())
+    });
+    let children = |pid: &str| {
+        fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).expect("it runs")
+    };
+    let pid_1 = children(&agent.pid().to_string());
+    within(PATIENCE, "no zombie is left", || {
+        children(pid_1.trim()).is_empty().then_some(())
+    });
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::process::{PATIENCE, command, directory, finished};
+use crate::process::{PATIENCE, command, directory, finished, has_tool};
 
 const TO_JSON: &str =
     "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
@@ -14,8 +14,7 @@ fn manifest_for_kubernetes_is_valid() {
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/kubernetes.yml");
     let mut python = Command::new("python3");
     python.args(["-c", TO_JSON, manifest]);
-    let can_parse = Command::new("python3").args(["-c", "import yaml"]).output();
-    if !can_parse.is_ok_and(|output| output.status.success()) {
+    if !has_tool("PyYAML", &["python3", "-c", "import yaml"]) {
         return;
     }
     let parsed = finished(PATIENCE, python);

@@ -2,9 +2,25 @@
 //! unchanged.
 
 use std::env;
-use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
+
+use crate::process::{PATIENCE, check_tool, finished};
+
+/// Deadline of a whole test in a namespace.
+const TEST_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// The PID namespace ensures that no agent outlives a test that is killed at its deadline.
+const UNSHARE: [&str; 7] = [
+    "unshare",
+    "--net",
+    "--mount",
+    "--pid",
+    "--fork",
+    "--kill-child",
+    "--mount-proc",
+];
 
 /// Set for the test inside the namespace.
 const INSIDE: &str = "FOCA_TEST_IS_ISOLATED";
@@ -21,29 +37,21 @@ pub(crate) fn is_isolated(name: &str) -> bool {
         return true;
     }
     let test = env::current_exe().expect("the path of the tests");
-    let can_isolate = Command::new("unshare")
-        .args(["--net", "--mount", "ip", "link", "set", "lo", "up"])
-        .output()
-        .is_ok_and(|output| output.status.success());
-    if !can_isolate {
-        assert!(
-            env::var_os(REQUIRED).is_none(),
-            "{name} needs root, `unshare` and `ip`"
-        );
-        // Written directly, because the macros' output is captured.
-        let _ = writeln!(
-            io::stderr(),
-            "skipped: {name} needs root, `unshare` and `ip`"
-        );
+    let probe = [&UNSHARE[..], &["ip", "link", "set", "lo", "up"]].concat();
+    if !check_tool(
+        "root, `unshare` and `ip`",
+        &probe,
+        env::var_os(REQUIRED).is_some(),
+    ) {
         return false;
     }
-    let output = Command::new("unshare")
-        .args(["--net", "--mount"])
+    let mut unshare = Command::new(UNSHARE[0]);
+    unshare
+        .args(&UNSHARE[1..])
         .arg(test)
         .args(["--exact", name, "--nocapture"])
-        .env(INSIDE, "1")
-        .output()
-        .expect("unshare worked a moment ago");
+        .env(INSIDE, "1");
+    let output = finished(TEST_TIMEOUT, unshare);
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
     assert!(output.status.success(), "{stdout}\n{stderr}");
@@ -53,8 +61,10 @@ pub(crate) fn is_isolated(name: &str) -> bool {
 
 /// Runs one command in the namespace.
 pub(crate) fn run(line: &str) {
-    let status = Command::new("sh").args(["-c", line]).status();
-    assert!(status.expect("a shell").success(), "{line}");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]);
+    let output = finished(PATIENCE, shell);
+    assert!(output.status.success(), "{line}: {output:?}");
 }
 
 /// Replaces a file of the system by `file`, for this test alone.

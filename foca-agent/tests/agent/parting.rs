@@ -1,9 +1,13 @@
 //! How the agent ends.
 
-use std::fs;
 use std::io::{BufRead as _, BufReader};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::control::{Site, said};
 use crate::process::{Agent, Killed, Lines, PATIENCE, command, directory, within};
@@ -112,10 +116,12 @@ fn goes_on_unread(test: &str, level: &str) {
     .expect("the agent starts");
     let mut child = Killed(child);
     let log = BufReader::new(child.0.stderr.take().expect("piped"));
-    let mut lines = log.lines().map(|line| line.expect("text"));
-    let first = lines.find(|line| line.contains("listening on "));
-    drop(lines);
-    let first = first.expect("a line");
+    let reader = thread::spawn(move || {
+        let mut lines = log.lines().map(|line| line.expect("text"));
+        lines.find(|line| line.contains("listening on "))
+    });
+    within(PATIENCE, "it starts", || reader.is_finished().then_some(()));
+    let first = reader.join().expect("no panic").expect("a line");
     let (_, rest) = first.split_once("listening on ").expect("where it listens");
     let seed = rest.split(',').next().expect("an address").to_owned();
 
@@ -176,7 +182,7 @@ fn nohup_ignores_sighup() {
     let child = Command::new("sh")
         .args([
             "-c",
-            "trap '' HUP; exec \"$0\" run 127.0.0.1:0 --cluster nohup",
+            "trap '' HUP; exec \"$0\" run 127.0.0.1:0 --cluster nohup --control none",
         ])
         .arg(env!("CARGO_BIN_EXE_foca-agent"))
         .env_remove("RUST_LOG")
@@ -200,6 +206,21 @@ fn nohup_ignores_sighup() {
     assert!(!log.so_far().iter().any(|line| line.contains("SIGHUP")));
 }
 
+/// Kills the process named in a PID file on drop. It is for processes that are not our children.
+struct PidFile(PathBuf);
+
+impl Drop for PidFile {
+    fn drop(&mut self) {
+        if let Ok(pid) = fs::read_to_string(&self.0)
+            .unwrap_or_default()
+            .trim()
+            .parse()
+        {
+            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+        }
+    }
+}
+
 #[test]
 fn closed_terminal_ends_the_agent() {
     let directory = directory("terminal");
@@ -208,14 +229,18 @@ fn closed_terminal_ends_the_agent() {
     let secret = secret.to_str().expect("text");
     let more = ["--cluster", "terminal", "--secret-file", secret];
     let other = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let pid_file = PidFile(directory.join("pid"));
     let line = format!(
-        "exec '{}' run 127.0.0.1:0 --profile local --cluster terminal --secret-file '{secret}' -a {}",
+        "echo $$ > '{}'; exec '{}' run 127.0.0.1:0 --profile local --cluster terminal \
+         --control none --secret-file '{secret}' -a {}",
+        pid_file.0.display(),
         env!("CARGO_BIN_EXE_foca-agent"),
         other.addr
     );
     // Runs it in a terminal of its own.
     let terminal = Command::new("script")
         .args(["-qec", &line, "/dev/null"])
+        .env("SHELL", "/bin/sh")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()

@@ -1,13 +1,14 @@
 //! Processes of the agent, and waiting with a time-out.
 
-use std::fs;
-use std::io::{BufRead as _, BufReader, Read};
+use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::sync::{Arc, Mutex};
-use std::thread;
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::{Arc, Mutex, Once};
 use std::time::{Duration, Instant};
+use std::{env, fs, thread};
+
+use tokio::signal::unix::SignalKind;
 
 /// Time-out of each condition in a test.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
@@ -17,6 +18,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The agent's command with a clean environment.
 pub(crate) fn command(arguments: &[&str]) -> Command {
+    reset_sighup_for_children();
     let mut command = Command::new(env!("CARGO_BIN_EXE_foca-agent"));
     command
         .args(arguments)
@@ -29,6 +31,55 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
         .env("RUNTIME_DIRECTORY", env!("CARGO_TARGET_TMPDIR"))
         .stdin(Stdio::null());
     command
+}
+
+/// Under `nohup`, agents would inherit the ignored SIGHUP. A handler protects this process just as
+/// well, but `exec` resets it to the default action.
+fn reset_sighup_for_children() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let is_ignored = status
+            .lines()
+            .filter_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok())
+            .any(|mask| mask & 1 == 1);
+        if is_ignored {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_io()
+                .build()
+                .expect("a runtime");
+            let _guard = runtime.enter();
+            // Tokio never removes a handler.
+            drop(tokio::signal::unix::signal(SignalKind::hangup()).expect("a handler"));
+        }
+    });
+}
+
+/// Whether `probe` succeeds. If not, the test is reported as skipped, or fails if `CI=true`.
+pub(crate) fn has_tool(tool: &str, probe: &[&str]) -> bool {
+    let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
+    check_tool(tool, probe, is_ci)
+}
+
+pub(crate) fn check_tool(tool: &str, probe: &[&str], is_required: bool) -> bool {
+    // `env` turns a missing program into an exit code.
+    let mut command = Command::new("env");
+    command.args(probe);
+    if finished(PATIENCE, command).status.success() {
+        return true;
+    }
+    let thread = thread::current();
+    let test = thread.name().unwrap_or("a test");
+    assert!(!is_required, "{test} needs {tool}");
+    // Written directly, because the macros' output is captured.
+    let _ = writeln!(io::stderr(), "skipped: {test} needs {tool}");
+    false
+}
+
+#[test]
+#[should_panic(expected = "needs a missing tool")]
+fn missing_tool_fails_where_it_is_required() {
+    check_tool("a missing tool", &["/nonexistent/tool"], true);
 }
 
 /// Waits until `look` finds something.
@@ -111,6 +162,9 @@ impl Lines {
 
     pub(crate) fn into_text(mut self) -> String {
         let reader = self.reader.take().expect("it reads until now");
+        within(PATIENCE, "the output is closed", || {
+            reader.is_finished().then_some(())
+        });
         reader.join().expect("no panic");
         let lines = self.so_far();
         lines.iter().map(|line| format!("{line}\n")).collect()
@@ -135,6 +189,15 @@ impl Drop for Killed {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
+    }
+}
+
+impl Killed {
+    /// Waits for the process to exit.
+    pub(crate) fn wait(&mut self) -> ExitStatus {
+        within(PATIENCE, "the process exits", || {
+            self.0.try_wait().expect("a child")
+        })
     }
 }
 
@@ -208,6 +271,11 @@ impl Agent {
         let expected: String = members.iter().map(|addr| format!("{addr}\n")).collect();
         let what = format!("the file of {} becomes {expected:?}", self.addr);
         within(PATIENCE, &what, || (self.file() == expected).then_some(()));
+    }
+
+    #[cfg(target_os = "linux")]
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.0.id()
     }
 
     pub(crate) fn signal(&self, name: &str) {

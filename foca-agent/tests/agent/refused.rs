@@ -8,13 +8,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use foca_agent::Profile;
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, SockaddrStorage, bind, setsockopt, socket,
     sockopt::ReuseAddr,
 };
 
 use crate::namespace::is_isolated;
-use crate::process::{Agent, PATIENCE, command, directory, within};
+use crate::process::{Agent, PATIENCE, command, directory};
 
 /// How long the host refuses, or the process is away.
 const SECOND: Duration = Duration::from_secs(1);
@@ -173,28 +175,75 @@ fn member_that_refuses_some_others_is_not_declared_down() {
 }
 
 #[test]
-fn crash_is_known_soon_after_the_first_refusal() {
-    if !is_isolated("refused::crash_is_known_soon_after_the_first_refusal") {
+fn agents_receive_refusals_after_a_crash() {
+    if !is_isolated("refused::agents_receive_refusals_after_a_crash") {
         return;
     }
-    let time_until_known = |ip| {
+    for ip in ["127.0.0.1", "[::1]"] {
         let (_, mut agents) = five("refusal", ip);
         let mut dead = agents.pop().expect("one of five");
         let before = refusals(&agents);
         dead.kill();
-        within(PATIENCE, "a datagram is refused", || {
-            (refusals(&agents) > before).then_some(())
-        });
-        let first = Instant::now();
         let down = format!("member down {}", dead.addr);
         agents.iter().for_each(|agent| agent.wait_for_line(&down));
-        first.elapsed()
-    };
-    // Silence alone takes 2.7 s. So does a busy machine, but not each time.
-    let max = Duration::from_millis(2_400);
-    for ip in ["127.0.0.1", "[::1]"] {
-        assert!((0..3).any(|_| time_until_known(ip) < max), "{ip}");
+        assert!(refusals(&agents) > before, "{ip}");
     }
+}
+
+/// Polls `condition` in steps so small that paused time cannot skip far past a datagram.
+async fn in_virtual_time(what: &str, condition: impl Fn() -> bool) -> Duration {
+    let start = tokio::time::Instant::now();
+    while !condition() {
+        assert!(start.elapsed() < PATIENCE, "timed out: {what}");
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+    start.elapsed()
+}
+
+/// Real sockets and ICMP errors, but virtual time, so that load cannot change the outcome.
+#[test]
+fn crash_is_known_soon_after_the_first_refusal() {
+    if !is_isolated("refused::crash_is_known_soon_after_the_first_refusal") {
+        return;
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build()
+        .expect("a runtime");
+    for ip in ["127.0.0.1", "[::1]"] {
+        let elapsed = runtime.block_on(time_to_detect_a_crash(ip));
+        // Without ICMP errors it takes 2.7 s.
+        assert!(elapsed < Duration::from_millis(2_400), "{ip}: {elapsed:?}");
+    }
+}
+
+/// The time from the first refused datagram until all peers have declared the member down.
+async fn time_to_detect_a_crash(ip: &str) -> Duration {
+    let addr =
+        |number: u64| -> SocketAddr { format!("{ip}:800{number}").parse().expect("an address") };
+    let start = |number| {
+        let io = foca_runtime_tokio::bind(addr(number)).expect("a free port");
+        let config = NodeConfig::new(NodeId::new(addr(number), 1), PostcardCodec)
+            .config(Profile::Lan.config())
+            .random_seed(number)
+            .seeds([addr(0)]);
+        foca_runtime_tokio::spawn(io, config).expect("a valid configuration")
+    };
+    let peers = [0, 1, 2, 3].map(|number| start(number).0);
+    let (_victim, driver) = start(4);
+    let all_count = |count| peers.iter().all(|peer| peer.members_count() == count);
+    let refused = || {
+        peers
+            .iter()
+            .map(|peer| peer.driver_stats().datagrams_refused)
+            .sum::<u64>()
+    };
+    in_virtual_time("all join", || all_count(4)).await;
+    let before = refused();
+    driver.abort();
+    in_virtual_time("a datagram is refused", || refused() > before).await;
+    in_virtual_time("the victim is down", || all_count(3)).await
 }
 
 #[test]

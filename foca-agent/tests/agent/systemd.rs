@@ -5,14 +5,18 @@ use std::io::ErrorKind;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::Command;
+use std::time::Instant;
 
-use crate::process::{Agent, PATIENCE, command, directory, finished};
+use crate::process::{Agent, PATIENCE, command, directory, finished, has_tool};
 
 /// Waits for a message that begins like this, and returns it.
 fn told(socket: &UnixDatagram, beginning: &str) -> String {
     socket.set_read_timeout(Some(PATIENCE)).expect("a time");
     let mut others = Vec::new();
+    let deadline = Instant::now() + PATIENCE;
     loop {
+        // Watchdog messages keep the read timeout from ever expiring.
+        assert!(Instant::now() < deadline, "no {beginning}, only {others:?}");
         let mut bytes = [0; 1_024];
         let len = match socket.recv(&mut bytes) {
             Ok(len) => len,
@@ -64,8 +68,7 @@ fn service_manager_is_told_everything() {
 #[test]
 fn unit_file_is_valid() {
     let unit = include_str!("../../foca-agent.service");
-    let found = Command::new("systemd-analyze").arg("--version").output();
-    if !found.is_ok_and(|output| output.status.success()) {
+    if !has_tool("systemd-analyze", &["systemd-analyze", "--version"]) {
         return;
     }
     // The programs have to exist.

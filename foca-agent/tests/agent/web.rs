@@ -17,6 +17,7 @@ fn get(agent: &Agent, path: &str) -> String {
         rest.strip_suffix('/').map(str::to_owned)
     });
     let mut stream = TcpStream::connect(&addr).expect("it listens");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let request = format!("GET {path} HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("it reads");
     let mut answer = String::new();
