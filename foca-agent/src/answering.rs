@@ -78,6 +78,7 @@ mod tests {
 
     use super::*;
     use crate::member::alone;
+    use crate::tasks::in_time;
 
     #[tokio::test]
     async fn only_what_is_not_the_agents_own_is_passed_on() {
@@ -106,6 +107,6 @@ mod tests {
             handle.send_event(&event).expect("short");
         }
         let expected = (me, NamedEvent::new("deploy", "v2"));
-        assert_eq!(events.recv().await, Some(expected));
+        assert_eq!(in_time(events.recv()).await, Some(expected));
     }
 }

@@ -30,6 +30,7 @@ pub(crate) fn contents(handle: &Handle) -> String {
 mod tests {
     use super::*;
     use crate::member::alone;
+    use crate::tasks::in_time;
 
     #[tokio::test]
     async fn texts_of_others_steer_no_terminal() {
@@ -38,7 +39,7 @@ mod tests {
         set.expect("short");
         let mut updates = handle.watch();
         while handle.view().me().is_none_or(|it| it.tags().is_empty()) {
-            updates.next().await.expect("it runs");
+            in_time(updates.next()).await.expect("it runs");
         }
         let text = contents(&handle);
         assert!(text.contains("\"zone\":\"a\u{fffd}[2J\u{fffd}\""), "{text}");

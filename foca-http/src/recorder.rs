@@ -288,14 +288,19 @@ mod tests {
         let (node, _) = spawn(socket, config).expect("valid");
         let mut updates = node.watch();
         let (history, mut recorder) = Recorder::begin(&node);
-        while updates
-            .next()
+        let settled = async {
+            while updates
+                .next()
+                .await
+                .expect("it runs")
+                .view
+                .iter()
+                .any(MemberView::is_pending)
+            {}
+        };
+        tokio::time::timeout(Duration::from_secs(20), settled)
             .await
-            .expect("it runs")
-            .view
-            .iter()
-            .any(MemberView::is_pending)
-        {}
+            .expect("timed out");
         recorder.write(&mut Context::from_waker(Waker::noop()));
         let log = history.lock();
         let entries = (1..=log.written).filter_map(|number| log.get(number));

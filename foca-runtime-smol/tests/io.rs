@@ -11,6 +11,15 @@ fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
 }
 
+fn in_time<T>(future: impl Future<Output = T>) -> T {
+    let deadline = async {
+        smol::Timer::after(Duration::from_secs(20)).await;
+        panic!("timed out");
+    };
+    // The deadline comes first, because its wake-up would hide one that `future` has lost.
+    smol::block_on(smol::future::or(deadline, future))
+}
+
 #[test]
 fn datagram_is_read_before_the_reactor_runs() {
     let mut io = bind(loopback()).expect("a free port");
@@ -36,7 +45,7 @@ fn datagram_wakes_the_waiting_task() {
             .expect("loopback takes datagrams");
     });
     let mut buf = [0; 64];
-    let received = smol::block_on(poll_fn(|cx| io.poll_recv(cx, &mut buf)));
+    let received = in_time(poll_fn(|cx| io.poll_recv(cx, &mut buf)));
     assert_eq!(received.map(|(len, _)| len).ok(), Some(3));
     peer.join().expect("no panic");
 }
@@ -48,9 +57,9 @@ fn deadlines_of_any_size_are_accepted() {
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
     for _ in 0..3 {
         let soon = io.now() + Duration::from_millis(20);
-        smol::block_on(poll_fn(|cx| io.poll_sleep(cx, soon)));
+        in_time(poll_fn(|cx| io.poll_sleep(cx, soon)));
         assert!(io.now() >= soon);
     }
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
-    smol::block_on(poll_fn(|cx| io.poll_sleep(cx, Instant::ZERO)));
+    in_time(poll_fn(|cx| io.poll_sleep(cx, Instant::ZERO)));
 }

@@ -110,6 +110,7 @@ fn stopped_member_ends_its_thread() {
     handle.leave();
     in_time(handle.left());
     handle.stop();
+    within("the thread exits", || thread.is_finished());
     assert!(thread.join().expect("no panic").is_ok());
     assert!(handle.has_ended());
 }

@@ -7,12 +7,15 @@ use std::io;
 use std::time::Duration;
 
 use foca_runtime_tokio::Handle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 #[path = "../examples/cache.rs"]
 mod cache;
 
 use cache::{COPIES, Settings, ask, follow, request, ring, start};
+
+/// Deadline of each wait, in virtual time.
+const DEADLINE: Duration = Duration::from_secs(60);
 
 const PLACES: [(&str, &str); 4] = [
     ("cache-1", "a"),
@@ -38,7 +41,7 @@ async fn run((name, zone): (&str, &str), others: &[Handle]) -> io::Result<Handle
     })?;
     let followed = node.clone();
     tokio::spawn(async move { follow(&followed, &values).await });
-    node.ready().await?;
+    timeout(DEADLINE, node.ready()).await??;
     Ok(node)
 }
 
@@ -48,8 +51,8 @@ async fn cluster() -> io::Result<Vec<Handle>> {
         nodes.push(run(place, &nodes).await?);
     }
     for node in &nodes {
-        node.wait_until(|view| ring(view).owners("", 4).len() == 4)
-            .await?;
+        let complete = node.wait_until(|view| ring(view).owners("", 4).len() == 4);
+        timeout(DEADLINE, complete).await??;
     }
     Ok(nodes)
 }

@@ -13,9 +13,10 @@ async fn a_crash_is_noticed() -> std::io::Result<()> {
     };
     let (first, _) = member(vec![])?;
     let (_second, task) = member(vec![first.identity().socket_addr()])?;
-    first.wait_for_members(2).await?;
+    let limit = std::time::Duration::from_secs(60);
+    tokio::time::timeout(limit, first.wait_for_members(2)).await??;
     task.abort();
-    first.wait_until(|view| view.len() == 1).await?;
+    tokio::time::timeout(limit, first.wait_until(|view| view.len() == 1)).await??;
     Ok(())
 }
 

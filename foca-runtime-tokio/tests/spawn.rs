@@ -134,7 +134,7 @@ async fn socket_of_the_program_works_without_reports() {
     let closed = socket().local_addr().expect("a bound socket");
     let mut io = TokioIo::new(socket()).expect("a socket");
     for _ in 0..3 {
-        let sent = poll_fn(|cx| io.poll_send(cx, b"refused", closed)).await;
+        let sent = in_time(poll_fn(|cx| io.poll_send(cx, b"refused", closed))).await;
         assert!(sent.is_ok(), "{sent:?}");
     }
     let refused = poll_fn(|cx| io.poll_refused(cx, &mut [0; 64]));

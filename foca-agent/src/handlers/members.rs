@@ -112,6 +112,7 @@ mod tests {
     use super::*;
     use crate::handlers::option::parse_handler;
     use crate::member::{alone, started};
+    use crate::tasks::in_time;
 
     #[test]
     fn failed_command_runs_again_after_longer_and_longer_times() {
@@ -162,7 +163,7 @@ mod tests {
         let handler = parse_handler(handler).expect("valid");
         let handle = alone();
         let mut updates = handle.watch();
-        let _ = updates.next().await;
+        let _ = in_time(updates.next()).await;
         let set = |handle: &Handle, tags: [(&str, String); 2]| handle.set_tags(tags).expect("few");
 
         let start = Instant::now();
@@ -173,14 +174,18 @@ mod tests {
             }
         };
         tokio::select! {
-            _ = change(&handler, &mut updates, 2 * QUIET) => {}
+            _ = in_time(change(&handler, &mut updates, 2 * QUIET)) => {}
             () = restless => {}
         }
         let seconds = start.elapsed().as_secs();
         assert!((1..6).contains(&seconds), "{seconds} s");
 
         set(&handle, [("drain", "yes".to_owned()), ("n", String::new())]);
-        assert_eq!(next(&handler, &mut updates).await, Some(()), "it goes");
+        assert_eq!(
+            in_time(next(&handler, &mut updates)).await,
+            Some(()),
+            "it goes"
+        );
         set(
             &handle,
             [("drain", "yes".to_owned()), ("n", "1".to_owned())],

@@ -124,6 +124,7 @@ mod tests {
     use super::*;
     use crate::handlers::option::parse_handler;
     use crate::member::alone;
+    use crate::tasks::in_time;
 
     #[tokio::test]
     async fn events_without_room_are_counted() {
@@ -165,12 +166,15 @@ mod tests {
             })
         });
         for _ in &asking {
-            ask(&handlers, questions.next().await.expect("it runs"));
+            ask(&handlers, in_time(questions.next()).await.expect("it runs"));
         }
         let count = || fs::read(&started).map_or(0, |lines| lines.len());
-        while count() < 8 {
-            sleep(Duration::from_millis(10)).await;
-        }
+        in_time(async {
+            while count() < 8 {
+                sleep(Duration::from_millis(10)).await;
+            }
+        })
+        .await;
         sleep(Duration::from_millis(200)).await;
         assert_eq!(count(), 8);
         fs::write(&may_end, "").expect("a file");

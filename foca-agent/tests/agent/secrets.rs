@@ -363,9 +363,13 @@ fn secret_comes_from_the_environment_and_from_systemd() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let mut command = command(&["keys", &agent.addr.to_string()]);
-    let unread = command.env("FOCA_SECRET", &one).stdout(writer).output();
-    let unread = unread.expect("it ends");
-    assert_eq!((unread.status.code(), unread.stderr), (Some(0), Vec::new()));
+    command
+        .env("FOCA_SECRET", &one)
+        .stdout(writer)
+        .stderr(std::process::Stdio::piped());
+    let mut unread = crate::process::Killed(command.spawn().expect("it starts"));
+    let stderr = crate::process::Lines::of(unread.0.stderr.take().expect("piped"));
+    assert_eq!((unread.wait().code(), &*stderr.into_text()), (Some(0), ""));
 }
 
 #[test]

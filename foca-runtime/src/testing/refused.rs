@@ -48,7 +48,8 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
             }
             // More than the queue of reports holds.
             for _ in 0..100 * u16::from(DATAGRAMS) {
-                let sent = poll_fn(|cx| io.poll_send(cx, b"again", closed)).await;
+                let sent = poll_fn(|cx| io.poll_send(cx, b"again", closed));
+                let sent = in_time(shell, sent, "a datagram leaves").await;
                 assert!(sent.is_ok(), "{sent:?}");
             }
             poll_fn(|cx| {

@@ -24,7 +24,7 @@ pub fn members_meet_and_part(shell: &impl Shell) {
             wait_for(shell, member, &Event::MemberLeft(left), "hear the goodbye").await;
         }
         wait_for(shell, &third, &Event::Left, "the goodbye has been said").await;
-        third.handle.left().await;
+        in_time(shell, third.handle.left(), "the leave completes").await;
         assert_eq!(third.handle.status(), Status::Left);
 
         third.handle.stop();
