@@ -213,7 +213,7 @@ fn crash_is_known_soon_after_the_first_refusal() {
         .expect("a runtime");
     for ip in ["127.0.0.1", "[::1]"] {
         let elapsed = runtime.block_on(time_to_detect_a_crash(ip));
-        // Without ICMP errors it takes 2.7 s.
+        // Without ICMP errors it takes at least 2.7 s.
         assert!(elapsed < Duration::from_millis(2_400), "{ip}: {elapsed:?}");
     }
 }
