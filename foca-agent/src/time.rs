@@ -4,18 +4,41 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1)];
 
-/// Parses a time such as `10s`, `5m`, `2h` or `1d`. A number alone is in seconds.
+/// As many as `u64::MAX` has. With more, fractions can carry over and make humantime panic.
+const DIGITS_MAX: usize = 20;
+
+/// Parses a duration such as `500ms`, `10s`, `1m30s` or `1d`. A bare number is in seconds.
 pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
-    let unit = UNITS
-        .iter()
-        .find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, *seconds)));
-    let (number, seconds) = unit.unwrap_or((text, 1));
-    let time = number
-        .parse::<u64>()
-        .ok()
-        .and_then(|it| it.checked_mul(seconds));
-    time.map(Duration::from_secs)
-        .ok_or_else(|| "a time is a number and s, m, h or d, such as 10s".to_owned())
+    let text = text.trim();
+    let text = text.strip_prefix('+').unwrap_or(text);
+    if text.bytes().all(|byte| byte.is_ascii_digit())
+        && let Ok(seconds) = text.parse()
+    {
+        return Ok(Duration::from_secs(seconds));
+    }
+    // humantime would read `5M` as five months, and `1 30s` as 130 seconds.
+    if text
+        .split(|char: char| !char.is_alphabetic())
+        .any(|unit| unit == "M")
+    {
+        return Err("`M` is ambiguous: write `m` for minutes, or `months`".to_owned());
+    }
+    let is_digit = |char: char| char.is_ascii_digit();
+    let words = text.split_whitespace();
+    let mut pairs = words.clone().zip(words.skip(1));
+    let lacks_unit =
+        pairs.any(|(left, right)| left.ends_with(is_digit) && right.starts_with(is_digit));
+    let invalid = || "expected a duration such as 500ms, 10s, 1m30s, 2h or 7d".to_owned();
+    if lacks_unit || text.matches(is_digit).count() > DIGITS_MAX {
+        return Err(invalid());
+    }
+    humantime::parse_duration(text).map_err(|_| invalid())
+}
+
+/// Whole seconds for the control API, where `500ms` must not become zero.
+pub(crate) fn seconds_rounded_up(duration: Duration) -> u64 {
+    let fraction = u64::from(duration.subsec_nanos() > 0);
+    duration.as_secs().saturating_add(fraction)
 }
 
 /// A time that has passed, in its largest unit, such as `3d`.
@@ -68,7 +91,7 @@ mod tests {
     fn times_are_read_and_written() {
         let seconds = ["90", "90s", "2m", "1d"].map(|it| parse_time(it).expect(it).as_secs());
         assert_eq!(seconds, [90, 90, 120, 86_400]);
-        for bad in ["", "s", "1.5h", "-1s", "ten", "99999999999999999d"] {
+        for bad in ["", "s", "-1s", "ten", "99999999999999999d"] {
             assert!(parse_time(bad).is_err(), "{bad}");
         }
         assert_eq!(
@@ -89,5 +112,41 @@ mod tests {
         ] {
             assert_eq!(date(seconds), expected);
         }
+    }
+
+    #[test]
+    fn durations_can_be_compound_or_fractional() {
+        for (text, millis) in [
+            ("1m30s", 90_000),
+            ("1h 5min", 3_900_000),
+            ("500ms", 500),
+            ("1.5h", 5_400_000),
+            ("+5", 5_000),
+            ("+007s", 7_000),
+            ("0", 0),
+        ] {
+            assert_eq!(
+                parse_time(text),
+                Ok(Duration::from_millis(millis)),
+                "{text}"
+            );
+        }
+        for bad in [
+            "5M",
+            "1h5M",
+            "1 30s",
+            "1m30",
+            "1,5h",
+            "1.5",
+            "18446744073709551615s1000ms",
+        ] {
+            assert!(parse_time(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn fractions_of_a_second_round_up() {
+        let durations = [0, 500, 1_000, 1_001].map(Duration::from_millis);
+        assert_eq!(durations.map(seconds_rounded_up), [0, 1, 1, 2]);
     }
 }
