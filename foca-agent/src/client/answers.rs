@@ -79,7 +79,7 @@ impl Question<'_> {
             "payload": self.payload,
             "tag": words.filter_texts(),
             "member": words.names,
-            "timeout": self.timeout.as_secs(),
+            "timeout": crate::time::seconds_rounded_up(self.timeout),
         }))
     }
 

@@ -46,7 +46,7 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     } else {
         print_text
     };
-    let since = options.since.unwrap_or(EVER).as_secs().to_string();
+    let since = crate::time::seconds_rounded_up(options.since.unwrap_or(EVER)).to_string();
     let follow = options.follow.to_string();
     let route = words.route("/v1/events", &[("since", &since), ("follow", &follow)]);
     let mut history = String::new();
