@@ -51,14 +51,18 @@ impl Addresses {
         Ok(addr)
     }
 
-    /// Checks them without a socket.
-    pub(crate) fn check(&self) -> Result<(), Failure> {
+    /// Checks them without a socket. Returns the address to bind.
+    pub(crate) fn check(&self) -> Result<SocketAddr, Failure> {
         let mut bound = self.bind;
         if bound.port() == 0 {
             // The system will choose one.
             bound.set_port(1);
         }
-        self.advertised(bound).map(|_| ())
+        self.advertised(bound)?;
+        for seed in &self.seeds {
+            warn_if_unreachable(bound, seed);
+        }
+        Ok(bound)
     }
 
     pub(crate) fn take(mut self) -> Result<Place, Failure> {
@@ -96,15 +100,19 @@ pub(crate) fn introduce(
         info!("listening on {bound}, member of {cluster} as {addr}");
     }
     for seed in seeds {
-        let elsewhere = |seed: SocketAddr| !seed.ip().is_loopback();
-        if bound.ip().is_loopback() && seed.addr().is_some_and(elsewhere) {
-            warn!("a socket bound to {bound} reaches no other host, such as {seed}");
-        }
+        warn_if_unreachable(bound, seed);
         info!("announcing to {seed}");
     }
     if known > 0 {
         info!("announcing to {} known before", members(known));
     } else if seeds.is_empty() {
         info!("nobody to announce to: others join with -a {addr}");
+    }
+}
+
+fn warn_if_unreachable(bound: SocketAddr, seed: &Seed) {
+    let elsewhere = |seed: SocketAddr| !seed.ip().is_loopback();
+    if bound.ip().is_loopback() && seed.addr().is_some_and(elsewhere) {
+        warn!("a socket bound to {bound} reaches no other host, such as {seed}");
     }
 }

@@ -56,7 +56,7 @@ impl Sealing {
     }
 
     /// Warns of what strangers can do to an agent without a secret.
-    fn warn_if_open(allowed: Option<Allowed>, options: &RunOptions, bound: SocketAddr) {
+    pub(crate) fn warn_if_open(allowed: Option<Allowed>, options: &RunOptions, bound: SocketAddr) {
         if bound.ip().is_loopback() {
             return;
         }

@@ -43,12 +43,7 @@ impl Web {
     /// ends with the process.
     pub(crate) fn serve(self, board: &Board) -> Result<(), Failure> {
         info!("answering at http://{}/", self.addr);
-        if !self.addr.ip().is_loopback() {
-            warn!(
-                "every host that can reach {} can read the members of this cluster and their tags",
-                self.addr
-            );
-        }
+        warn_if_public(self.addr);
         let (board, refused) = (board.served_at(self.addr, self.names), board.refused());
         let runtime = Builder::new_current_thread().enable_all().build();
         let started = runtime.and_then(|runtime| {
@@ -63,5 +58,13 @@ impl Web {
         let failed =
             |error: io::Error| Failure::Running(format!("cannot answer at --http: {error}"));
         started.map(drop).map_err(failed)
+    }
+}
+
+pub(crate) fn warn_if_public(addr: SocketAddr) {
+    if !addr.ip().is_loopback() {
+        warn!(
+            "every host that can reach {addr} can read the members of this cluster and their tags"
+        );
     }
 }

@@ -161,7 +161,7 @@ impl Handler {
     }
 
     /// The same for an agent to which anybody can say something: only for what happens to members.
-    pub(super) fn of_members(mut self) -> Self {
+    pub(crate) fn of_members(mut self) -> Self {
         if self.on.iter().any(|word| word == ALL) {
             warn!(
                 "handler {self} hears of members only: events and questions of others need a secret, or --plaintext send"
