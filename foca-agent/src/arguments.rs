@@ -12,13 +12,14 @@ use clap::{
 
 #[cfg(unix)]
 use crate::client;
+use crate::config_file::ConfigFile;
 #[cfg(unix)]
 use crate::handlers::{Handler, parse_handler};
 use crate::names::parse_name;
 use crate::settings::{BIND_ADDR, Settings};
 use crate::tags::parse_tag;
 use crate::time::parse_time;
-use crate::{DemoOptions, RunOptions, config_file};
+use crate::{DemoOptions, Failure, RunOptions, config_file};
 
 const RUN: &str = "run";
 
@@ -52,9 +53,14 @@ pub(crate) struct Arguments {
 impl Arguments {
     /// Parses a command line, together with the file of `--config`.
     pub(crate) fn of(mut line: Vec<OsString>) -> clap::error::Result<Self> {
-        add_file(&mut line)?;
+        let file = add_file(&mut line)?;
         let mut command = Self::command();
-        let mut matches = command.try_get_matches_from_mut(line)?;
+        let mut matches = command.try_get_matches_from_mut(line).map_err(|error| {
+            let missing = file
+                .as_ref()
+                .and_then(|file| config_file::missing_key(&file.path, &error));
+            missing.map_or(error, invalid_file)
+        })?;
         let run = command
             .find_subcommand(RUN)
             .zip(matches.subcommand_matches(RUN));
@@ -62,25 +68,29 @@ impl Arguments {
         let mut arguments = Self::from_arg_matches_mut(&mut matches)?;
         if let (Action::Run(options), Some(settings)) = (&mut arguments.action, settings) {
             options.settings = settings;
+            options.file = file;
         }
         Ok(arguments)
     }
 }
 
 /// Adds the arguments in the file of `--config`, if there is one.
-fn add_file(line: &mut Vec<OsString>) -> clap::error::Result<()> {
+fn add_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<ConfigFile>> {
     let mut command = lenient();
     let given = command.try_get_matches_from_mut(&*line)?;
     if let Some(run) = given.subcommand_matches(RUN)
         && let Some(path) = run.get_one::<PathBuf>("config")
     {
-        let refused =
-            |problem| clap::Error::raw(ErrorKind::ValueValidation, format!("{problem}\n"));
-        let more = config_file::read(path, run, &command).map_err(refused)?;
+        let file = config_file::read(path, run, &command).map_err(invalid_file)?;
         // Behind the name of the command.
-        line.splice(2..2, more);
+        line.splice(2..2, file.arguments.iter().cloned());
+        return Ok(Some(file));
     }
-    Ok(())
+    Ok(None)
+}
+
+fn invalid_file(problem: String) -> clap::Error {
+    clap::Error::raw(ErrorKind::ValueValidation, problem + "\n")
 }
 
 /// The command line without what the file of `--config` can have instead.
@@ -138,7 +148,8 @@ pub(crate) struct MemberOptions {
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
 
-    /// Read all files, print what would be in force without the secret, and end.
+    /// Report the errors and warnings of a start, print the effective settings without the secret,
+    /// and exit. No file is changed.
     #[arg(long)]
     pub(crate) check: bool,
 
@@ -146,7 +157,8 @@ pub(crate) struct MemberOptions {
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t)]
     pub(crate) log: LogFormat,
 
-    /// Name of this agent, for people. No two members should have the same. With systemd, use %H.
+    /// Name of this member, which should be unique. The default is the tag `name`, or else the
+    /// variable FOCA_DEFAULT_NAME.
     #[arg(long, value_parser = parse_name)]
     pub(crate) name: Option<String>,
 
@@ -213,6 +225,25 @@ pub(crate) struct MemberOptions {
     /// All of these as text.
     #[arg(skip)]
     pub(crate) settings: Settings,
+
+    /// The contents of the file of `--config`.
+    #[arg(skip)]
+    file: Option<ConfigFile>,
+}
+
+impl MemberOptions {
+    /// Probable mistakes in the config file.
+    pub(crate) fn warnings(&self) -> &[String] {
+        self.file.as_ref().map_or(&[], |file| &file.warnings)
+    }
+
+    /// Points to the config file if it caused `failure`.
+    pub(crate) fn locate(&self, failure: Failure) -> Failure {
+        match &self.file {
+            Some(file) => file.locate(failure),
+            None => failure,
+        }
+    }
 }
 
 impl From<RunOptions> for MemberOptions {
@@ -239,6 +270,7 @@ impl From<RunOptions> for MemberOptions {
             #[cfg(unix)]
             handler: Vec::new(),
             settings: Settings::default(),
+            file: None,
         }
     }
 }

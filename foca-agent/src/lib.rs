@@ -45,6 +45,8 @@ mod status;
 mod stdout;
 mod tags;
 mod tasks;
+#[cfg(test)]
+mod test_input;
 mod text_file;
 #[cfg_attr(
     not(unix),

@@ -60,6 +60,9 @@ impl Reload {
         match read.await {
             Ok(Ok(Arguments { action })) => {
                 if let Action::Run(options) = action {
+                    for warning in options.warnings() {
+                        warn!("SIGHUP: {warning}");
+                    }
                     self.options = *options;
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use clap::{ArgAction, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Map, Value};
 
 /// What clap calls these arguments.
@@ -32,11 +32,7 @@ impl Settings {
             .filter(|it| it.get_action().takes_values());
         let settings = options.filter_map(|option| {
             let id = option.get_id().as_str();
-            let key = if id == BIND_ADDR {
-                BIND
-            } else {
-                option.get_long()?
-            };
+            let key = key(option)?;
             let values = run
                 .get_raw(id)?
                 .map(|value| value.to_string_lossy().into_owned());
@@ -92,6 +88,14 @@ impl Settings {
             true => lines,
             false => lines + &format!("{TAG} = {}\n", in_toml(&tags)),
         }
+    }
+}
+
+/// The config key of an option.
+pub(crate) fn key(option: &Arg) -> Option<&str> {
+    match option.get_id().as_str() {
+        BIND_ADDR => Some(BIND),
+        _ => option.get_long(),
     }
 }
 

@@ -6,13 +6,20 @@ use std::path::Path;
 use foca_runtime_tokio::VALUE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize;
 use tokio::task::spawn_blocking;
+use tracing::warn;
 
 use crate::Failure;
-use crate::names::check_name_tag;
+use crate::names::parse_name;
 use crate::text_file;
 
 /// The metadata of all agents. Programs that use the same type understand them.
 pub(crate) type Tags = BTreeMap<String, String>;
+
+/// The tag that carries the name of a member.
+pub(crate) const NAME: &str = "name";
+
+/// Size limit of a tags file.
+const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
 /// The most that the lengths of a key and a value take.
 const LENGTHS_BYTES: usize = 6;
@@ -25,18 +32,25 @@ pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
     checked(key, value).map_err(|problem| format!("{text:?} {problem}"))
 }
 
-/// A tag that fits into a line, or what is wrong with it.
-pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = (key.trim(), value.trim());
+/// Trims and validates a tag. The error is a predicate, to follow the offending text.
+pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), String> {
+    validate(key.trim(), value.trim())
+}
+
+fn validate(key: &str, value: &str) -> Result<(String, String), String> {
     if key.is_empty() {
-        return Err("has no key");
+        return Err("has no key".to_owned());
     }
-    // Otherwise lines that end in another way become one tag.
     let is_bad = |char: char| char.is_control() && char != '\t';
     if key.contains(is_bad) || value.contains(is_bad) {
-        return Err("has a control character");
+        return Err("has a control character".to_owned());
     }
-    Ok((key.to_owned(), value.to_owned()))
+    let value = if key == NAME && !value.is_empty() {
+        parse_name(value).map_err(|problem| format!("sets the member's name: {problem}"))?
+    } else {
+        value.to_owned()
+    };
+    Ok((key.to_owned(), value))
 }
 
 /// Reads the tags of this agent: those `given` in place of those in the file. It may take for ever, because the file can
@@ -66,8 +80,9 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
         let bad = |problem: &dyn std::fmt::Display| {
             Failure::Tags(format!("cannot use the tags in {path:?}: {problem}"))
         };
-        let text = text_file::read(path).map_err(|error| bad(&error))?;
-        tags = of_lines(&text).map_err(|problem| bad(&problem))?;
+        let text = text_file::read(path, TAGS_FILE_BYTES_MAX).map_err(|error| bad(&error))?;
+        let report = |warning| warn!("the tags in {path:?}, {warning}");
+        tags = parse_file(&text, report).map_err(|problem| bad(&problem))?;
     }
     let mut from_line = Tags::new();
     for (key, value) in given {
@@ -88,13 +103,52 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
     Ok(tags)
 }
 
-/// A tag in a file, as shells, containers and Kubernetes have them: `export KEY="VALUE"`.
-fn of_line(line: &str) -> Result<(String, String), String> {
-    let (key, value) = parse_tag(line)?;
-    let exported = key.strip_prefix("export").map(|rest| (rest, rest.trim()));
-    let exported = exported.filter(|(rest, name)| rest.len() > name.len());
-    let name = exported.map_or(&*key, |(_, name)| name);
-    Ok((name.to_owned(), unquoted(&value).unwrap_or(value)))
+/// Parses a line as shells, `.env` files and Kubernetes write it: `export KEY="VALUE" # comment`.
+fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String), String> {
+    let Some((left, right)) = line.split_once('=') else {
+        return Err(format!("{line:?} is not KEY=VALUE"));
+    };
+    let key = match left.trim().split_once(char::is_whitespace) {
+        Some(("export", key)) => key.trim(),
+        _ => left.trim(),
+    };
+    let value = right.trim();
+    let value = match (unquoted(value), comment_start(right)) {
+        (Some(text), _) => text,
+        (None, None) => value.to_owned(),
+        (None, Some(start)) => {
+            let (before, comment) = (right[..start].trim(), &right[start..]);
+            let is_word =
+                comment[1..].starts_with(|char: char| !char.is_whitespace() && char != '#');
+            let ambiguous = format!(
+                "{comment:?} may be a comment or part of {key}: put the whole value in quotes"
+            );
+            match before {
+                // `color = #fff`
+                "" if is_word && left.ends_with(char::is_whitespace) => {
+                    let end = comment_start(comment).unwrap_or(comment.len());
+                    comment[..end].trim().to_owned()
+                }
+                "" if is_word => return Err(ambiguous),
+                _ if before.starts_with(['"', '\'']) => return Err(ambiguous),
+                _ => {
+                    if is_word {
+                        warn(format!(
+                            "{comment:?} is read as a comment: quote the value of {key} to keep it"
+                        ));
+                    }
+                    before.to_owned()
+                }
+            }
+        }
+    };
+    validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))
+}
+
+/// The offset of the first `#` that follows whitespace.
+fn comment_start(text: &str) -> Option<usize> {
+    let mut offsets = text.match_indices('#').map(|(offset, _)| offset);
+    offsets.find(|offset| text[..*offset].ends_with(char::is_whitespace))
 }
 
 /// The text in quotes, if there is nothing behind them but a comment.
@@ -105,7 +159,8 @@ fn unquoted(value: &str) -> Option<String> {
     while let Some(char) = chars.next() {
         if char == quote {
             let rest = chars.as_str();
-            let is_comment = rest.starts_with([' ', '\t']) && rest.trim_start().starts_with('#');
+            let is_comment =
+                rest.starts_with(char::is_whitespace) && rest.trim_start().starts_with('#');
             return (rest.is_empty() || is_comment).then_some(text);
         }
         let is_escape = char == '\\' && quote == '"' && chars.as_str().starts_with(['"', '\\']);
@@ -114,16 +169,18 @@ fn unquoted(value: &str) -> Option<String> {
     None
 }
 
-/// One tag a line. Blank lines and comments are skipped.
-fn of_lines(text: &str) -> Result<Tags, String> {
+/// Parses one tag per line, which ends in LF, CR LF or CR. Blank lines and comments are skipped.
+fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> {
     let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
-    let lines = text.lines().map(|line| line.trim_matches(is_blank));
+    let lines = text.lines().flat_map(|line| line.split('\r'));
+    let lines = lines.map(|line| line.trim_matches(is_blank));
     let mut tags = Tags::new();
     for (number, line) in (1..).zip(lines) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let (key, value) = of_line(line).map_err(|error| format!("line {number}: {error}"))?;
+        let locate = |problem| format!("line {number}: {problem}");
+        let (key, value) = parse_line(line, |warning| warn(locate(warning))).map_err(locate)?;
         if tags.insert(key.clone(), value).is_some() {
             return Err(format!("line {number}: {key} is there twice"));
         }
@@ -134,6 +191,11 @@ fn of_lines(text: &str) -> Result<Tags, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_input::Generator;
+
+    fn parse(text: &str) -> Result<Tags, String> {
+        parse_file(text, drop)
+    }
 
     fn tags(tags: &[(&str, &str)]) -> Tags {
         let owned = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
@@ -144,16 +206,15 @@ mod tests {
     fn tags_are_read_as_people_write_them() {
         let text = "\u{feff}# where we are\r\nzone = a\r\n\r\n  url=http://x/?a=b\nempty=\n";
         let expected = tags(&[("zone", "a"), ("url", "http://x/?a=b"), ("empty", "")]);
-        assert_eq!(of_lines(text), Ok(expected));
-        assert_eq!(of_lines(""), Ok(Tags::new()));
-        let fault = of_lines("zone=a\nrack").expect_err("no value");
+        assert_eq!(parse(text), Ok(expected));
+        assert_eq!(parse(""), Ok(Tags::new()));
+        let fault = parse("zone=a\nrack").expect_err("no value");
         assert_eq!(fault, "line 2: \"rack\" is not KEY=VALUE");
-        let fault = of_lines("zone\t=a\rrack=7").expect_err("lines of an old system");
-        assert_eq!(
-            fault,
-            "line 1: \"zone\\t=a\\rrack=7\" has a control character"
-        );
-        assert!(of_lines("a=1\na=2").is_err() && of_lines("=1").is_err());
+        let expected = tags(&[("zone", "a"), ("rack", "7")]);
+        assert_eq!(parse("# host\rzone\t=a\rrack=7\r"), Ok(expected));
+        let fault = parse("zone=a\u{c}rack=7").expect_err("a form feed");
+        assert!(fault.ends_with("has a control character"), "{fault}");
+        assert!(parse("a=1\na=2").is_err() && parse("=1").is_err());
     }
 
     #[test]
@@ -172,7 +233,7 @@ mod tests {
             ("note", r#"he said "no" to C:\temp\new"#),
             ("empty", ""),
         ];
-        assert_eq!(of_lines(text), Ok(tags(&expected)));
+        assert_eq!(parse(text), Ok(tags(&expected)));
         let plain = [
             ("export", "1"),
             ("exported", "2"),
@@ -181,8 +242,8 @@ mod tests {
             ("open", "\"a"),
         ];
         let lines = plain.map(|(key, value)| format!("{key}={value}\n"));
-        assert_eq!(of_lines(&lines.concat()), Ok(tags(&plain)));
-        assert!(of_lines("zone=a\nexport zone=b").is_err());
+        assert_eq!(parse(&lines.concat()), Ok(tags(&plain)));
+        assert!(parse("zone=a\nexport zone=b").is_err());
     }
 
     #[test]
@@ -199,5 +260,68 @@ mod tests {
         assert!(collect(&twice, None).is_err());
         std::fs::remove_file(&path).expect("the file");
         assert!(collect(&[], Some(&path)).is_err());
+    }
+
+    #[test]
+    fn comments_follow_whitespace() {
+        for (line, value, warns) in [
+            ("a=web # front", "web", false),
+            ("a=web\t## it's \"front\"", "web", false),
+            ("a=build #5", "build", true),
+            ("a= # unset", "", false),
+            ("a=#fff", "#fff", false),
+            ("a=#fff # white", "#fff", false),
+            ("a = #fff # white", "#fff", false),
+            ("a=http://x/#top", "http://x/#top", false),
+            ("a=\"x # y\" # z", "x # y", false),
+        ] {
+            let mut warned = false;
+            let parsed = parse_file(line, |_| warned = true);
+            assert_eq!(
+                (parsed, warned),
+                (Ok(tags(&[("a", value)])), warns),
+                "{line}"
+            );
+        }
+        for line in ["a= #fff", "a=\"x # y"] {
+            let error = parse(line).expect_err(line);
+            assert!(
+                error.ends_with("part of a: put the whole value in quotes"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn name_tag_obeys_the_rules_of_names() {
+        for line in ["name=a b", " name = a=b", "export name=\"a b\""] {
+            assert!(parse(line).expect_err(line).contains("name: "), "{line}");
+        }
+        assert!(parse_tag("name=a b").is_err() && checked(" name", "a b").is_err());
+        assert_eq!(parse("name='db1' # ours"), Ok(tags(&[("name", "db1")])));
+        assert_eq!(parse("name="), Ok(tags(&[("name", "")])));
+    }
+
+    #[test]
+    fn generated_files_round_trip_and_corrupt_ones_do_not_panic() {
+        for seed in 0..300 {
+            let mut random = Generator::new(seed);
+            let expected: Tags = (0..3).map(|n| (format!("k{n}"), random.value())).collect();
+            let mut text = "# tags\n".to_owned();
+            for (key, value) in &expected {
+                let export = random.pick(&["", "export "]);
+                let equals = random.pick(&["=", " = "]);
+                let comment = random.pick(&["", " # it's \"x\""]);
+                text += &match value.contains(['#', '"', '\'']) {
+                    true => format!("{export}{key}{equals}{value:?}{comment}\n"),
+                    false => format!("{export}{key}{equals}{value}{comment}\n"),
+                };
+            }
+            let saved = text_file::decode(&random.save(&text)).unwrap();
+            assert_eq!(parse(&saved), Ok(expected), "seed {seed}: {saved:?}");
+            if let Err(error) = parse(&random.corrupt(&text)) {
+                assert!(error.starts_with("line "), "seed {seed}: {error}");
+            }
+        }
     }
 }

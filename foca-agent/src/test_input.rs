@@ -1,0 +1,62 @@
+//! Seeded input for property tests of the parsers.
+
+/// A deterministic generator (xorshift64).
+pub(crate) struct Generator(u64);
+
+impl Generator {
+    pub(crate) const fn new(seed: u64) -> Self {
+        Self(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
+    }
+
+    pub(crate) const fn below(&mut self, limit: usize) -> usize {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        (self.0 >> 32) as usize % limit
+    }
+
+    pub(crate) const fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())]
+    }
+
+    /// A tag value with characters that are special in one of the formats.
+    pub(crate) fn value(&mut self) -> String {
+        let pieces = [
+            "a", "7", " ", "#", "=", ",", "\"", "'", "\\", "[", "é", "🦭",
+        ];
+        let value: String = (0..self.below(8)).map(|_| self.pick(&pieces)).collect();
+        value.trim().to_owned()
+    }
+
+    /// Encodes `text` with random line endings, whitespace around lines and encoding.
+    pub(crate) fn save(&mut self, text: &str) -> Vec<u8> {
+        let newline = self.pick(&["\n", "\r\n"]);
+        let mut saved = String::new();
+        for line in text.lines() {
+            let indent = self.pick(&["", "  ", "\t", newline]);
+            saved.extend([indent, line, self.pick(&["", " ", "\t"]), newline]);
+        }
+        let marked = format!("\u{feff}{saved}");
+        match self.below(4) {
+            0 => saved.into_bytes(),
+            1 => marked.into_bytes(),
+            2 => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            _ => marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        }
+    }
+
+    /// Replaces a few random ranges of `text` with syntax of the formats.
+    pub(crate) fn corrupt(&mut self, text: &str) -> String {
+        let pieces = [
+            "", "\"", "'", "\\", "=", " #", "[", "]", "{", "}", ",", ".", "-", "\r", "\n",
+            "\u{a0}", "\u{feff}", "é", "e19", "false", "[tag]\n",
+        ];
+        let mut chars: Vec<char> = text.chars().collect();
+        for _ in 0..=self.below(3) {
+            let start = self.below(chars.len() + 1);
+            let end = chars.len().min(start + self.below(4));
+            chars.splice(start..end, self.pick(&pieces).chars());
+        }
+        chars.into_iter().collect()
+    }
+}
