@@ -17,6 +17,9 @@ use crate::names::with_name;
 /// Stands for stdin.
 const STDIN: &str = "-";
 
+/// Size limit of a payload on stdin. The agent enforces the exact, lower limit of an event.
+const STDIN_BYTES_MAX: u64 = 64 * 1_024;
+
 #[derive(Deserialize)]
 struct Forgot {
     listed: bool,
@@ -28,7 +31,8 @@ struct Forgot {
 pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
     let payload = match &*options.payload {
         STDIN => {
-            let text = io::read_to_string(io::stdin());
+            let text = crate::text_file::read_limited(io::stdin(), STDIN_BYTES_MAX)
+                .and_then(|bytes| io::read_to_string(&*bytes));
             let text =
                 text.map_err(|error| Failure::Running(format!("cannot read stdin: {error}")))?;
             // As `echo` ends it.
