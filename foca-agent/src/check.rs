@@ -1,26 +1,44 @@
-//! `run --check`: says what would be in force, and begins nothing.
+//! `run --check`: reports the errors and warnings of a start, without binding or changing anything.
 
-use foca_runtime_tokio::SealingKey;
+use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
 
 use crate::arguments::MemberOptions;
-use crate::files::check_apart;
+use crate::files::Files;
 use crate::place::Addresses;
+use crate::run::node_config;
 use crate::sealing::Sealing;
+use crate::startup::{DEFAULT_NAME, Startup};
+use crate::state_file::OnDamage;
 use crate::stdout::put;
-use crate::{Failure, address, tags};
+use crate::{Failure, address, tags, web};
 
 /// Reads all files, and prints the settings without the secret.
 pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
-    Addresses::parse(&options.run)?.check()?;
+    let locate = |failure| options.locate(failure);
+    let bound = Addresses::parse(&options.run).map_err(locate)?.check()?;
     if let Some(text) = &options.http {
-        address::parse("--http", text)?;
+        web::warn_if_public(address::parse("--http", text).map_err(locate)?);
     }
     #[cfg(unix)]
     crate::control::Control::check(options)?;
     let sealing = Sealing::choose(options)?;
     let secret = sealing.read().await?;
     let tags = tags::read(&options.tag, options.tags.as_deref()).await?;
-    check_apart(options)?;
+    let startup = Startup::load(options, tags, OnDamage::Report)?;
+    Files::probe(options, &startup.state)?;
+    // Only the node knows whether the name and the saved tags still fit beside the others.
+    let config = node_config(options, &startup, bound).plaintext(Plaintext::Send);
+    Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
+    if secret.is_none() {
+        Sealing::warn_if_open(options.plaintext, &options.run, bound);
+        #[cfg(unix)]
+        if options.plaintext.is_none() {
+            for handler in &options.handler {
+                // Warns if the missing secret restricts the handler.
+                handler.clone().of_members();
+            }
+        }
+    }
     let keys = secret
         .map(|secret| secret.keys(sealing.cluster()))
         .transpose();
@@ -36,5 +54,16 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
         }
         _ => "# no secret: nothing is encrypted or authenticated\n".to_owned(),
     };
-    put(&(options.settings.to_toml(&tags) + &sealed))
+    let mut text = options.settings.to_toml(&startup.layers.settings) + &sealed;
+    if let (None, Some(name)) = (&options.name, &startup.owner.name) {
+        text += &format!("# name {name}, from {DEFAULT_NAME}\n");
+    }
+    if !startup.state.tags.is_empty() {
+        let overrides = tags::describe(&startup.state.tags);
+        text += &format!(
+            "# overridden by the state file: {}\n",
+            overrides.escape_debug()
+        );
+    }
+    put(&text)
 }

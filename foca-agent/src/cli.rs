@@ -33,7 +33,7 @@ Exit codes:
   4  cannot bind to BIND_ADDR, --http or --control, for example because the port is in use
   5  no host can have the name of a seed, or our socket cannot send to its address
   6  other members could not send to us: -i is missing or wrong
-  7  the file of -f, --members-json or --state cannot be written, or is also the file of another option
+  7  the file of -f, --members-json or --state cannot be used, or is also the file of another option
   8  the secret cannot be read, written or used
   9  the tags cannot be read or used
   130 or 143  a second signal, SIGINT or SIGTERM, ended it before the goodbye was said

@@ -44,8 +44,9 @@ impl Company {
         #[cfg(unix)]
         let (boards, heard) = (handlers.shown_on(&board), handlers.hear(answering));
         tasks.spawn(heard);
-        doors.open(boards, handle, &reload.tags, &mut tasks)?;
-        let keepers = files.follow(handle, &reload.tags);
+        let mut tags = reload.tags.clone();
+        let keepers = files.follow(handle, &mut tags);
+        doors.open(boards, handle, &tags, &mut tasks)?;
         tasks.spawn(reload.follow());
         Ok(Self {
             notify,

@@ -53,6 +53,13 @@ pub enum Failure {
         /// The error of the system.
         error: io::Error,
     },
+    /// The file of `--state` cannot be read, or is not a state file. It was left untouched.
+    UnusableState {
+        /// The path of the file.
+        path: PathBuf,
+        /// The cause and the remedy.
+        problem: String,
+    },
     /// The control socket cannot be made.
     Control {
         /// The path of the socket.
@@ -87,7 +94,7 @@ impl Failure {
             Self::Bind { .. } | Self::Control { .. } => 4,
             Self::Seed { .. } => 5,
             Self::Identity(_) => 6,
-            Self::MemberFile { .. } | Self::StateFile { .. } => 7,
+            Self::MemberFile { .. } | Self::StateFile { .. } | Self::UnusableState { .. } => 7,
             Self::Secret(_) => 8,
             Self::Tags(_) => 9,
             Self::NoAgent(_) => 10,
@@ -123,6 +130,9 @@ impl fmt::Display for Failure {
             }
             Self::StateFile { path, error } => {
                 write!(f, "cannot write the state file {path:?}: {error}")
+            }
+            Self::UnusableState { path, problem } => {
+                write!(f, "cannot use the state file {path:?}: {problem}")
             }
             Self::Control { path, error } => {
                 write!(f, "cannot make the control socket {path:?}: {error}")

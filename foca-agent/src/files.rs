@@ -2,17 +2,16 @@
 
 use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use std::{fs, io};
 
 use foca_runtime_tokio::{Handle, NodeId, View};
 
 use crate::arguments::MemberOptions;
-use crate::keeper::{Keeper, Kind};
+use crate::keeper::{Keeper, Kind, Writer};
 use crate::own_tags::OwnTags;
 use crate::replaced_file::ReplacedFile;
-use crate::state::{self, State};
+use crate::state::{self, Owner, State};
 use crate::{Failure, members_json};
 
 /// Shortest time between two writes of the list of addresses.
@@ -25,6 +24,7 @@ pub(crate) struct Files {
     state: Option<ReplacedFile>,
     /// See [`State::unmet`].
     unmet: Vec<SocketAddr>,
+    owner: Owner,
 }
 
 impl Files {
@@ -32,6 +32,7 @@ impl Files {
         options: &MemberOptions,
         addr: SocketAddr,
         state: &State,
+        owner: Owner,
     ) -> Result<Self, Failure> {
         let alone = format!("{addr}\n");
         let members = options.run.filename.as_deref();
@@ -46,28 +47,51 @@ impl Files {
             json: json.transpose()?,
             state: state.transpose()?,
             unmet,
+            owner,
         })
     }
 
-    /// Follows the members of a node that has started.
-    pub(crate) fn follow(self, handle: &Handle, tags: &OwnTags) -> Vec<Keeper> {
-        let (tags, unmet) = (tags.clone(), Mutex::new(self.unmet));
-        let state = move |handle: &Handle| {
-            let mut unmet = unmet.lock().unwrap_or_else(PoisonError::into_inner);
-            State::of(handle, tags.by_hand(), &mut unmet).to_json()
-        };
-        let keepers = [
-            self.members.map(|file| {
-                Keeper::of_view(Kind::Members, file, handle, INTERVAL, |it| list(&it.view()))
-            }),
-            self.json.map(|file| {
-                let (interval, contents) = (members_json::INTERVAL, members_json::contents);
-                Keeper::of_view(Kind::Members, file, handle, interval, contents)
-            }),
-            self.state
-                .map(|file| Keeper::of_view(Kind::State, file, handle, state::INTERVAL, state)),
-        ];
-        keepers.into_iter().flatten().collect()
+    /// Keeps the files up to date, and gives `tags` the writer of the state file.
+    pub(crate) fn follow(mut self, handle: &Handle, tags: &mut OwnTags) -> Vec<Keeper> {
+        let members = self.members.map(|file| {
+            let handle = handle.clone();
+            Writer::new(Kind::Members, file, INTERVAL, move || list(&handle.view()))
+        });
+        let json = self.json.map(|file| {
+            let handle = handle.clone();
+            let contents = move || members_json::contents(&handle);
+            Writer::new(Kind::Members, file, members_json::INTERVAL, contents)
+        });
+        let state = self.state.map(|file| {
+            let handle = handle.clone();
+            let tags = tags.clone();
+            Writer::new(Kind::State, file, state::INTERVAL, move || {
+                let layers = tags.layers();
+                let owner = self.owner.with_tags(&layers.settings);
+                State::of(&handle, owner, layers.by_hand, &mut self.unmet).to_json()
+            })
+        });
+        tags.state.clone_from(&state);
+        let writers = [members, json, state].into_iter().flatten();
+        writers
+            .map(|writer| Keeper::spawn(writer, handle))
+            .collect()
+    }
+
+    /// Fails if [`begin`](Self::begin) would, but changes no file.
+    pub(crate) fn probe(options: &MemberOptions, state: &State) -> Result<(), Failure> {
+        let contents = state.to_json();
+        for (kind, path) in [
+            (Kind::Members, &options.run.filename),
+            (Kind::Members, &options.members_json),
+            (Kind::State, &options.state),
+        ] {
+            let Some(path) = path else { continue };
+            open(kind, path)
+                .and_then(|file| file.probe(&contents))
+                .map_err(|error| unwritable(kind, path, error))?;
+        }
+        Ok(())
     }
 }
 
@@ -77,12 +101,16 @@ fn list(view: &View<NodeId>) -> String {
     addrs.map(|addr| format!("{addr}\n")).collect()
 }
 
+fn open(kind: Kind, path: &Path) -> io::Result<ReplacedFile> {
+    let file = ReplacedFile::at(path)?;
+    Ok(match kind {
+        Kind::Members => file,
+        Kind::State => file.private().durable(),
+    })
+}
+
 fn first_version(kind: Kind, path: &Path, contents: &str) -> Result<ReplacedFile, Failure> {
-    let written = ReplacedFile::at(path).and_then(|file| {
-        let file = match kind {
-            Kind::Members => file,
-            Kind::State => file.private(),
-        };
+    let written = open(kind, path).and_then(|file| {
         file.remove_leftovers();
         file.replace(contents)?;
         Ok(file)
@@ -172,9 +200,10 @@ mod tests {
         };
         let handle = alone();
         let addr = handle.identity().socket_addr();
-        let files = Files::begin(&options, addr, &State::default()).expect("a file");
-        let tags = OwnTags::new(&handle, Layers::default());
-        let _keepers = files.follow(&handle, &tags);
+        let files =
+            Files::begin(&options, addr, &State::default(), Owner::default()).expect("a file");
+        let mut tags = OwnTags::new(&handle, Layers::default());
+        let _keepers = files.follow(&handle, &mut tags);
         let (start, mut last, mut seconds) = (Instant::now(), String::new(), Vec::new());
         for n in 0..250 {
             let changed = [("n".to_owned(), n.to_string())].into();

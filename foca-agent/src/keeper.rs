@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use foca_runtime_tokio::Handle;
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info};
@@ -18,7 +18,7 @@ use crate::tasks::spawn;
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Maximum time that the agent's end waits for the last write of each file.
-const FINISH_TIME_MAX: Duration = Duration::from_secs(1);
+const FINISH_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// What people call a file.
 #[derive(Clone, Copy)]
@@ -40,16 +40,10 @@ impl fmt::Display for Kind {
 pub(crate) struct Keeper(Kind, JoinHandle<()>);
 
 impl Keeper {
-    /// Writes the file after every change of the members, their states or their tags. There is an `interval` between two
-    /// writes, and at least as much time as one takes, so that a large cluster uses at most half of one thread. Errors are
-    /// logged.
-    pub(crate) fn of_view(
-        kind: Kind,
-        file: ReplacedFile,
-        handle: &Handle,
-        interval: Duration,
-        contents: impl Fn(&Handle) -> String + Send + Sync + 'static,
-    ) -> Self {
+    /// Writes the file after every change of the members, their states or their tags. Between two
+    /// writes it pauses for the writer's interval, and at least as long as one takes, so that a
+    /// large cluster uses at most half of one thread.
+    pub(crate) fn spawn(writer: Writer, handle: &Handle) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
         // It ends with the driver of the member.
@@ -58,16 +52,7 @@ impl Keeper {
                 changes.send_replace(());
             }
         });
-        let writer = Writer {
-            kind,
-            file: Arc::new(file),
-            handle: handle.clone(),
-            contents: Arc::new(contents),
-            interval,
-            written: None,
-            has_failed: false,
-        };
-        Self(kind, spawn(keep(writer, changed)))
+        Self(writer.kind, spawn(keep(writer, changed)))
     }
 
     /// Waits until the last version is written, if there is enough time. The member has ended.
@@ -115,38 +100,61 @@ async fn keep(mut target: impl Target, mut changes: watch::Receiver<()>) {
     }
 }
 
-/// The file and the member that it follows.
-struct Writer {
+/// Writes a file on the blocking pool. Clones take turns.
+#[derive(Clone)]
+pub(crate) struct Writer {
     kind: Kind,
-    file: Arc<ReplacedFile>,
-    handle: Handle,
-    contents: Arc<dyn Fn(&Handle) -> String + Send + Sync>,
     interval: Duration,
+    inner: Arc<Mutex<Inner>>,
+}
+
+struct Inner {
+    file: ReplacedFile,
+    contents: Box<dyn FnMut() -> String + Send>,
     /// `None` after an error.
-    written: Option<Arc<str>>,
+    written: Option<String>,
     has_failed: bool,
+}
+
+impl Writer {
+    pub(crate) fn new(
+        kind: Kind,
+        file: ReplacedFile,
+        interval: Duration,
+        contents: impl FnMut() -> String + Send + 'static,
+    ) -> Self {
+        let inner = Inner {
+            file,
+            contents: Box::new(contents),
+            written: None,
+            has_failed: false,
+        };
+        Self {
+            kind,
+            interval,
+            inner: Arc::new(Mutex::new(inner)),
+        }
+    }
+
+    /// Brings the file up to date now. The first of a series of errors is also logged.
+    pub(crate) async fn flush(&self) -> io::Result<()> {
+        let kind = self.kind;
+        // The thread owns the lock, so a cancelled flush cannot overwrite a later one.
+        let mut inner = Arc::clone(&self.inner).lock_owned().await;
+        // Sorting and printing a long list takes time, and the member runs on this thread.
+        spawn_blocking(move || inner.write(kind)).await?
+    }
 }
 
 impl Target for Writer {
     async fn write(&mut self) {
-        let (kind, outcome) = (self.kind, self.write_if_changed().await);
-        match &outcome {
-            Ok(()) if self.has_failed => info!("the {kind} is up to date again"),
-            Err(error) if !self.has_failed => {
-                let path = self.file.path();
-                error!("the {kind} {path:?} is out of date: {error}");
-            }
-            Ok(()) | Err(_) => {}
-        }
-        self.has_failed = outcome.is_err();
+        // The error is logged, and the next check of the file retries.
+        let _ = self.flush().await;
     }
 
     async fn is_intact(&self) -> bool {
-        let Some(written) = self.written.clone() else {
-            return false;
-        };
-        let file = Arc::clone(&self.file);
-        spawn_blocking(move || file.is_intact(&written))
+        let inner = Arc::clone(&self.inner).lock_owned().await;
+        spawn_blocking(move || inner.is_intact())
             .await
             .unwrap_or(false)
     }
@@ -156,21 +164,30 @@ impl Target for Writer {
     }
 }
 
-impl Writer {
-    async fn write_if_changed(&mut self) -> io::Result<()> {
-        let (file, handle) = (Arc::clone(&self.file), self.handle.clone());
-        let (written, of_members) = (self.written.take(), Arc::clone(&self.contents));
-        // Sorting and printing a long list takes time, and the member runs on this thread.
-        let replace = spawn_blocking(move || {
-            let contents = of_members(&handle);
-            match written {
-                Some(written) if *written == contents && file.is_intact(&written) => Ok(written),
-                _ => file.replace(&contents).map(|()| contents.into()),
+impl Inner {
+    fn is_intact(&self) -> bool {
+        self.written
+            .as_ref()
+            .is_some_and(|written| self.file.is_intact(written))
+    }
+
+    fn write(&mut self, kind: Kind) -> io::Result<()> {
+        let contents = (self.contents)();
+        if self.written.as_ref() == Some(&contents) && self.is_intact() {
+            return Ok(());
+        }
+        let outcome = self.file.replace(&contents);
+        match &outcome {
+            Ok(()) if self.has_failed => info!("the {kind} is up to date again"),
+            Err(error) if !self.has_failed => {
+                let path = self.file.path();
+                error!("the {kind} {path:?} is out of date: {error}");
             }
-        });
-        let outcome: io::Result<Arc<str>> = replace.await.map_err(io::Error::other)?;
-        self.written = Some(outcome?);
-        Ok(())
+            Ok(()) | Err(_) => {}
+        }
+        self.has_failed = outcome.is_err();
+        self.written = outcome.is_ok().then_some(contents);
+        outcome
     }
 }
 
@@ -270,5 +287,18 @@ mod tests {
     #[test]
     fn last_version_is_always_written() {
         assert_eq!(written(Duration::ZERO, true, async |_| {}), [0]);
+    }
+
+    #[tokio::test]
+    async fn unchanged_contents_are_not_written_again() {
+        let path = std::env::temp_dir().join(format!("foca-unchanged-{}", std::process::id()));
+        let file = ReplacedFile::at(&path).unwrap();
+        let writer = Writer::new(Kind::State, file, Duration::ZERO, || "same".to_owned());
+        writer.flush().await.unwrap();
+        // A marker of the same length, which a second write would replace.
+        std::fs::write(&path, "mark").unwrap();
+        writer.flush().await.unwrap();
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), "mark");
+        std::fs::remove_file(&path).unwrap();
     }
 }

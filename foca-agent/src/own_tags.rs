@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use foca_runtime_tokio::{Handle, MetaError};
 
+use crate::keeper::Writer;
 use crate::tags::Tags;
 
 /// Clones are the same tags.
@@ -11,6 +12,9 @@ use crate::tags::Tags;
 pub(crate) struct OwnTags {
     handle: Handle,
     layers: Arc<Mutex<Layers>>,
+    /// The writer of the state file, which persists the overrides.
+    #[cfg_attr(not(unix), allow(dead_code, reason = "there is no control socket"))]
+    pub(crate) state: Option<Writer>,
 }
 
 #[derive(Clone, Default)]
@@ -26,13 +30,15 @@ impl OwnTags {
         Self {
             handle: handle.clone(),
             layers: Arc::new(Mutex::new(layers)),
+            state: None,
         }
     }
 
-    /// Those that were set by hand. An empty value hides a tag of the settings.
-    pub(crate) fn by_hand(&self) -> Tags {
-        let layers = self.layers.lock().unwrap_or_else(PoisonError::into_inner);
-        layers.by_hand.clone()
+    pub(crate) fn layers(&self) -> Layers {
+        self.layers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Replaces those of the settings. Returns all.
@@ -95,7 +101,7 @@ mod tests {
         let tags = OwnTags::new(&alone(), layers);
         for by_hand in ["b", ""] {
             tags.set_by_hand(zone(by_hand)).expect("short");
-            assert_eq!(tags.by_hand(), zone(by_hand));
+            assert_eq!(tags.layers().by_hand, zone(by_hand));
             tags.set_by_hand(zone("a")).expect("short");
             assert_eq!(tags.set(zone("c")), Ok(zone("c")));
             tags.set(zone("a")).expect("short");

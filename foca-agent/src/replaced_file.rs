@@ -14,6 +14,8 @@ pub(crate) struct ReplacedFile {
     path: PathBuf,
     #[cfg_attr(not(unix), expect(dead_code, reason = "there is no mode"))]
     is_private: bool,
+    /// Flushes a file or directory to the disk. `None` if the file need not survive a power loss.
+    sync: Option<fn(&File) -> io::Result<()>>,
 }
 
 /// The owner of the file after it was replaced.
@@ -40,6 +42,7 @@ impl ReplacedFile {
         let file = Self {
             path: path.to_owned(),
             is_private: false,
+            sync: None,
         };
         // For example /dev/stdout, which leads to /proc/self/fd/1 and from there to any file.
         let directory = fs::canonicalize(file.directory()).unwrap_or_default();
@@ -61,6 +64,14 @@ impl ReplacedFile {
         Self { is_private, ..self }
     }
 
+    /// The same file, which is on the disk once [`replace`](Self::replace) has succeeded.
+    pub(crate) fn durable(self) -> Self {
+        Self {
+            sync: Some(File::sync_all),
+            ..self
+        }
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -72,7 +83,7 @@ impl ReplacedFile {
             .unwrap_or_else(|| Path::new("."))
     }
 
-    /// Replaces the file. On an error it stays as it was.
+    /// Replaces the file. On an error it stays as it was, unless only the last flush failed.
     ///
     /// A file that cannot be replaced atomically, because it is a mount or its directory or owner
     /// belongs to another user, is written in place. Readers can then see a mix of two lists, and
@@ -84,6 +95,20 @@ impl ReplacedFile {
                 .overwrite(contents)
                 .or_else(|_| self.exchange(contents, Owner::Ourselves))
                 .map_err(|_| error),
+            outcome => outcome,
+        }
+    }
+
+    /// Fails if [`replace`](Self::replace) would, but leaves the file alone.
+    pub(crate) fn probe(&self, contents: &str) -> io::Result<()> {
+        let temporary = self.temporary();
+        let written = self.write_aside(&temporary, contents, Owner::Ourselves);
+        let _ = fs::remove_file(&temporary);
+        match written {
+            Err(error) if is_of_the_place(&error) => {
+                let in_place = File::options().write(true).open(&self.path);
+                in_place.map(drop).map_err(|_| error)
+            }
             outcome => outcome,
         }
     }
@@ -114,7 +139,32 @@ impl ReplacedFile {
         if replaced.is_err() {
             let _ = fs::remove_file(&temporary);
         }
-        replaced
+        replaced?;
+        self.sync_directory()
+    }
+
+    fn sync(&self, file: &File) -> io::Result<()> {
+        self.sync.map_or(Ok(()), |sync| sync(file))
+    }
+
+    /// Makes a rename durable.
+    fn sync_directory(&self) -> io::Result<()> {
+        // Only Unix can open a directory as a file.
+        if self.sync.is_none() || cfg!(not(unix)) {
+            return Ok(());
+        }
+        match self.sync(&File::open(self.directory())?) {
+            // Some network and FUSE file systems cannot sync a directory.
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::InvalidInput | ErrorKind::Unsupported
+                ) =>
+            {
+                Ok(())
+            }
+            outcome => outcome,
+        }
     }
 
     fn overwrite(&self, contents: &str) -> io::Result<()> {
@@ -124,7 +174,8 @@ impl ReplacedFile {
         }
         let mut file = File::options().write(true).open(&self.path)?;
         file.write_all(contents.as_bytes())?;
-        file.set_len(contents.len() as u64)
+        file.set_len(contents.len() as u64)?;
+        self.sync(&file)
     }
 
     /// A new name each time, in the same directory, because renaming is atomic only within a file
@@ -163,7 +214,9 @@ impl ReplacedFile {
         if self.is_private {
             file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
         }
-        file.write_all(contents.as_bytes())
+        file.write_all(contents.as_bytes())?;
+        // Otherwise the rename can reach the disk first, and a power loss leaves an empty file.
+        self.sync(&file)
     }
 }
 
@@ -350,5 +403,33 @@ mod tests {
         file.replace("whole\n").unwrap();
         assert_eq!(fs::read_to_string(file.path()).unwrap(), "whole\n");
         assert_ne!(file.temporary(), file.temporary());
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn durable_file_is_synced_before_the_rename_and_its_directory_after() {
+        fn fail_if(fails: bool) -> io::Result<()> {
+            if fails {
+                Err(io::Error::other("sync"))
+            } else {
+                Ok(())
+            }
+        }
+        let directory = Directory::new("durable");
+        let mut file = ReplacedFile::at(&directory.0.join("state"))
+            .unwrap()
+            .durable();
+        assert!(file.sync.is_some());
+        file.replace("old").unwrap();
+
+        file.sync = Some(|file| fail_if(file.metadata()?.is_file()));
+        assert!(file.replace("new").is_err());
+        assert_eq!(fs::read_to_string(file.path()).unwrap(), "old");
+        assert_eq!(directory.names(), ["state"]);
+        assert!(file.overwrite("old").is_err());
+
+        file.sync = Some(|file| fail_if(file.metadata()?.is_dir()));
+        assert!(file.replace("new").is_err());
+        assert_eq!(fs::read_to_string(file.path()).unwrap(), "new");
     }
 }

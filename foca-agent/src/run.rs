@@ -1,6 +1,7 @@
 //! The command `run`: one member of a cluster, from its start to its goodbye.
 
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime_tokio::{
@@ -12,16 +13,17 @@ use tracing::{info, warn};
 use crate::arguments::{MemberOptions, RETENTION_DEFAULT};
 use crate::company::Company;
 use crate::doors::Doors;
-use crate::files::{Files, check_apart};
+use crate::files::Files;
 use crate::member::Member;
 use crate::notify::Notify;
-use crate::own_tags::{Layers, OwnTags};
-use crate::place::{Addresses, Place, introduce};
+use crate::own_tags::OwnTags;
+use crate::place::{Addresses, introduce};
 use crate::reload::Reload;
 use crate::report::Report;
 use crate::sealing::Sealing;
 use crate::signals::Signals;
-use crate::state::State;
+use crate::startup::Startup;
+use crate::state_file::OnDamage;
 use crate::{Failure, RunOptions, tags};
 
 /// Timeout of a graceful leave, including the flush of events and tags.
@@ -56,8 +58,9 @@ pub(crate) async fn take_part(all: &MemberOptions) -> Result<(), Failure> {
     let hang_ups = signals
         .separate_hang_ups(names_files)
         .map_err(|error| running("cannot catch signals", &error))?;
-    let place = Addresses::parse(&all.run)?.take()?;
-    let doors = Doors::bind(all, place.bound)?;
+    let locate = |failure| all.locate(failure);
+    let place = Addresses::parse(&all.run).map_err(locate)?.take()?;
+    let doors = Doors::bind(all, place.bound).map_err(locate)?;
     let sealing = Sealing::choose(all)?;
     let read_tags = tags::read(&all.tag, all.tags.as_deref());
     let files = async { Ok((sealing.read().await?, read_tags.await?)) };
@@ -65,18 +68,20 @@ pub(crate) async fn take_part(all: &MemberOptions) -> Result<(), Failure> {
         files = files => files?,
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
-    check_apart(all)?;
-    let state = State::read(all.state.as_deref());
-    let files = Files::begin(all, place.addr, &state)?;
+    let startup = Startup::load(all, tags, OnDamage::SetAside)?;
+    let known = startup.state.seeds(place.bound);
+    let config = node_config(all, &startup, place.addr)
+        .join_through(place.seeds.iter().cloned())
+        .seeds(known.iter().copied());
+    let Startup {
+        owner,
+        state,
+        layers,
+    } = startup;
+    let files = Files::begin(all, place.addr, &state, owner)?;
 
-    let layers = Layers {
-        settings: tags,
-        by_hand: state.tags.clone(),
-    };
     let tags = layers.merged();
-    let known = state.seeds(place.bound);
-    let config = node_config(all, &place).seeds(known.iter().copied());
-    let config = sealing.configure(config.tags(tags.clone()), secret);
+    let config = sealing.configure(config, secret);
     let member = Member::start(config, place.socket)?;
     state.restore(&member.handle);
     introduce(&all.run, place.bound, place.addr, &place.seeds, known.len());
@@ -96,11 +101,16 @@ pub(crate) async fn take_part(all: &MemberOptions) -> Result<(), Failure> {
     attend_until_signal(member, company, signals, report).await
 }
 
-fn node_config(all: &MemberOptions, place: &Place) -> NodeConfig<NodeId, PostcardCodec> {
-    let mut config = NodeConfig::new(NodeId::starting_now(place.addr), PostcardCodec)
+/// The configuration of the member at `addr`, without seeds and secret.
+pub(crate) fn node_config(
+    all: &MemberOptions,
+    startup: &Startup,
+    addr: SocketAddr,
+) -> NodeConfig<NodeId, PostcardCodec> {
+    let mut config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
         .config(all.run.profile.config())
-        .join_through(place.seeds.iter().cloned())
         .meta_settings(meta_settings())
+        .tags(startup.layers.merged())
         // Even without a name and tags there is a value, so that peers do not wait for one.
         .meta(&())
         .retain_failed(all.retain_failed.unwrap_or(RETENTION_DEFAULT))
@@ -108,7 +118,7 @@ fn node_config(all: &MemberOptions, place: &Place) -> NodeConfig<NodeId, Postcar
     if let Some(name) = &all.run.cluster {
         config = config.cluster(name);
     }
-    match &all.name {
+    match &startup.owner.name {
         Some(name) => config.name(name),
         None => config,
     }

@@ -1,25 +1,25 @@
 //! The file of `--state`: what an agent still knows after a restart.
 
-use std::io::ErrorKind;
+use std::fmt;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use std::{fs, io};
 
 use foca_runtime_tokio::{Handle, MemberView, NodeId, State as MemberState};
 use serde::{Deserialize, Serialize};
-use tracing::warn;
 
 use crate::arguments::RETENTION_DEFAULT;
-use crate::tags::Tags;
+use crate::tags::{NAME, Tags};
 
-/// Shortest time between two writes.
+/// Shortest time between two writes for changes of members.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Most members of each list.
 const MEMBERS_MAX: usize = 64;
 
-#[derive(Default, Deserialize, Serialize)]
+/// The end of the year 9999, which every platform's `SystemTime` can represent.
+const SINCE_MAX: f64 = 253_402_300_799.0;
+
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct State {
     /// Members to join through.
@@ -28,9 +28,43 @@ pub(crate) struct State {
     down: Vec<Down>,
     /// Those set by hand.
     pub(crate) tags: Tags,
+    /// Absent in files of earlier versions, which also ignore it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owner: Option<Owner>,
 }
 
-#[derive(Deserialize, Serialize)]
+/// The agent that a state file belongs to. The address is no part of it, because pods move.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(crate) struct Owner {
+    pub(crate) cluster: Option<String>,
+    pub(crate) name: Option<String>,
+}
+
+impl Owner {
+    /// This owner, named by its `name` tag if it has no name of its own.
+    pub(crate) fn with_tags(&self, tags: &Tags) -> Self {
+        let tag = tags.get(NAME).filter(|name| !name.is_empty());
+        Self {
+            cluster: self.cluster.clone(),
+            name: self.name.as_ref().or(tag).cloned(),
+        }
+    }
+}
+
+impl fmt::Display for Owner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(f, "member {name:?}")?,
+            None => f.write_str("an unnamed member")?,
+        }
+        match &self.cluster {
+            Some(cluster) => write!(f, " of cluster {cluster:?}"),
+            None => f.write_str(" of the unnamed cluster"),
+        }
+    }
+}
+
+#[derive(Debug, Deserialize, Serialize)]
 struct Down {
     addr: SocketAddr,
     generation: u64,
@@ -40,28 +74,15 @@ struct Down {
 }
 
 impl State {
-    /// Reads the file, if there is one. A damaged one is set aside, because no agent must fail to start for it.
-    pub(crate) fn read(path: Option<&Path>) -> Self {
-        let Some(path) = path else {
-            return Self::default();
-        };
-        // A pipe could block, and is refused later.
-        let read = match fs::metadata(path) {
-            Ok(found) if !found.is_file() => return Self::default(),
-            _ => fs::read(path),
-        };
-        let damaged = match read.map(|text| serde_json::from_slice(&text)) {
-            Ok(Ok(state)) => return state,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Self::default(),
-            Ok(Err(error)) => io::Error::from(error),
-            Err(error) => error,
-        };
-        let mut aside = path.as_os_str().to_owned();
-        aside.push(".damaged");
-        let renamed = fs::rename(path, &aside);
-        let place = renamed.map_or_else(|error| error.to_string(), |()| format!("now {aside:?}"));
-        warn!("the state file {path:?} cannot be used ({place}): {damaged}");
-        Self::default()
+    /// Takes over a loaded state. If it belongs to another agent, drops its peers and returns that
+    /// agent. The tags stay, so that renaming a host never undrains it.
+    pub(crate) fn claim(&mut self, owner: Owner) -> Option<Owner> {
+        let other = self.owner.take().filter(|previous| *previous != owner);
+        let keep = if other.is_some() { 0 } else { MEMBERS_MAX };
+        self.members.truncate(keep);
+        self.down.truncate(keep);
+        self.owner = Some(owner);
+        other
     }
 
     /// Members that the view lacks until another one answers. After a day nobody expects them.
@@ -72,7 +93,12 @@ impl State {
     }
 
     /// What a running agent wants to know later. `unmet` has those of [`State::unmet`].
-    pub(crate) fn of(handle: &Handle, tags: Tags, unmet: &mut Vec<SocketAddr>) -> Self {
+    pub(crate) fn of(
+        handle: &Handle,
+        owner: Owner,
+        tags: Tags,
+        unmet: &mut Vec<SocketAddr>,
+    ) -> Self {
         let view = handle.view();
         let runs = view.me().and_then(|me| me.since().elapsed().ok());
         if view.iter().any(|it| !it.is_me) || runs.is_some_and(|time| time > RETENTION_DEFAULT) {
@@ -99,6 +125,7 @@ impl State {
                 .map(|member| Down::of(member))
                 .collect(),
             tags,
+            owner: Some(owner),
         }
     }
 
@@ -117,14 +144,21 @@ impl State {
     /// Tells a node that has just started who was down before.
     pub(crate) fn restore(self, handle: &Handle) {
         for down in self.down {
-            let since = Duration::try_from_secs_f64(down.since).unwrap_or_default();
             let id = NodeId::new(down.addr, down.generation);
-            handle.remember(&id, UNIX_EPOCH + since, down.tags);
+            handle.remember(&id, down.since(), down.tags);
         }
     }
 }
 
 impl Down {
+    /// When the member failed. A time beyond the calendar counts as now.
+    fn since(&self) -> SystemTime {
+        if self.since > SINCE_MAX {
+            return SystemTime::now();
+        }
+        UNIX_EPOCH + Duration::try_from_secs_f64(self.since).unwrap_or_default()
+    }
+
     fn of(member: &MemberView) -> Self {
         let since: Result<Duration, _> = member.since().duration_since(SystemTime::UNIX_EPOCH);
         Self {
@@ -132,6 +166,59 @@ impl Down {
             generation: member.id.generation(),
             since: since.unwrap_or_default().as_secs_f64(),
             tags: member.tags().clone(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::member::alone;
+
+    fn owner(cluster: Option<&str>, name: Option<&str>) -> Owner {
+        Owner {
+            cluster: cluster.map(str::to_owned),
+            name: name.map(str::to_owned),
+        }
+    }
+
+    fn state(since: &str) -> State {
+        let down =
+            format!(r#"{{"addr":"127.0.0.9:2","generation":1,"since":{since},"tags":{{}}}}"#);
+        let text =
+            format!(r#"{{"members":["127.0.0.9:1"],"down":[{down}],"tags":{{"drain":"x"}}}}"#);
+        serde_json::from_str(&text).unwrap()
+    }
+
+    #[test]
+    fn another_owner_gets_the_tags_but_no_peers() {
+        let first = owner(None, Some("a"));
+        for (next, peers) in [
+            (first.clone(), 1),
+            (
+                owner(None, None).with_tags(&[(NAME.to_owned(), "a".to_owned())].into()),
+                1,
+            ),
+            (owner(None, Some("b")), 0),
+            (owner(None, None), 0),
+            (owner(Some("c"), Some("a")), 0),
+        ] {
+            let mut state = state("1");
+            assert_eq!(state.claim(first.clone()), None, "a file without an owner");
+            assert_eq!(state.claim(next).is_none(), peers == 1);
+            assert_eq!((state.members.len(), state.down.len()), (peers, peers));
+            assert_eq!(state.tags["drain"], "x");
+        }
+    }
+
+    #[tokio::test]
+    async fn any_time_of_failure_can_be_restored() {
+        let handle = alone();
+        for since in ["1e19", "9.2e18", "1e308", "253402300799", "-1", "0"] {
+            assert!(
+                state(since).down[0].since() <= UNIX_EPOCH + Duration::from_secs_f64(SINCE_MAX)
+            );
+            state(since).restore(&handle);
         }
     }
 }

@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use crate::Failure;
-use crate::names::parse_name;
+use crate::names::{check_name_tag, parse_name};
 use crate::text_file;
 
 /// The metadata of all agents. Programs that use the same type understand them.

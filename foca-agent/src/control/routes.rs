@@ -1,13 +1,16 @@
 //! What the control socket answers: all that the board does, and commands.
 
 use std::convert::Infallible;
-use std::future::{Ready, ready};
+use std::future::ready;
+use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use foca_http::{Board, Body, Problem, json};
 use foca_runtime_tokio::Handle;
-use http::{Method, Request, Response};
+use http::{Method, Request, Response, StatusCode};
+use tokio::time::timeout;
 use tower_service::Service;
 use tracing::info;
 
@@ -15,7 +18,10 @@ use super::query::query;
 use super::request::{bad, read};
 use super::tell::{tell_event, tell_to_forget};
 use crate::own_tags::OwnTags;
-use crate::tags::{Tags, checked, describe};
+use crate::tags::{NAME, Tags, checked, describe};
+
+/// How long a change of tags waits for the disk. Clients give up after 30 s.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone)]
 pub(super) struct Routes {
@@ -24,35 +30,55 @@ pub(super) struct Routes {
     pub(super) handle: Handle,
 }
 
-impl Routes {
-    /// Changes the tags of this agent, and answers with all of them.
-    fn set_tags(&self, body: &[u8]) -> Result<Response<Body>, Problem> {
-        let given: Tags = read(body)?;
-        let mut tags = Tags::new();
-        for (key, value) in &given {
-            if key == "name" {
-                let problem = "only a restart with another --name renames an agent";
-                return Err(bad("bad_json", problem));
-            }
-            let tag = checked(key, value);
-            let (key, value) =
-                tag.map_err(|problem| bad("bad_json", format!("{key:?} {problem}")))?;
-            tags.insert(key, value);
+/// Changes the tags of this agent, and responds with all of them once the state file is durable.
+async fn set_tags(own: &OwnTags, body: &[u8]) -> Result<Response<Body>, Problem> {
+    let given: Tags = read(body)?;
+    let mut tags = Tags::new();
+    for (key, value) in &given {
+        if key.trim() == NAME {
+            let problem = "only a restart with another --name renames an agent";
+            return Err(bad("bad_json", problem));
         }
-        let is_news = !tags.is_empty();
-        let all = self.tags.set_by_hand(tags);
-        let all = all.map_err(|error| bad("too_long", error.to_string()))?;
-        if is_news {
-            info!("by hand: {}", describe(&all));
-        }
-        Ok(json(&all))
+        let (key, value) =
+            checked(key, value).map_err(|problem| bad("bad_json", format!("{key:?} {problem}")))?;
+        tags.insert(key, value);
     }
+    let all = own
+        .set_by_hand(tags)
+        .map_err(|error| bad("too_long", error.to_string()))?;
+    if !given.is_empty() {
+        info!("by hand: {}", describe(&all));
+        save(own).await?;
+    }
+    Ok(json(&all))
+}
+
+/// Flushes the state file. A failure does not undo the change, because a host with a broken disk
+/// is one that operators need to drain.
+async fn save(own: &OwnTags) -> Result<(), Problem> {
+    let Some(state) = &own.state else {
+        return Ok(());
+    };
+    let cause = match timeout(SAVE_TIMEOUT, state.flush()).await {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => format!("timed out after {SAVE_TIMEOUT:?}"),
+    };
+    let message = format!(
+        "the tags are in effect but a restart may lose them, because the state file cannot be \
+         written: {cause}; fix that and repeat the command"
+    );
+    Err(Problem::new(
+        StatusCode::INSUFFICIENT_STORAGE,
+        "not_durable",
+        message,
+    ))
 }
 
 impl Service<Request<Bytes>> for Routes {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Ready<Result<Response<Body>, Infallible>>;
+    type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(()))
@@ -64,9 +90,15 @@ impl Service<Request<Bytes>> for Routes {
             (&Method::POST, "/v1/event") => tell_event(&self.handle, body),
             (&Method::POST, "/v1/forget") => tell_to_forget(&self.handle, body),
             (&Method::POST, "/v1/query") => query(&self.handle, body),
-            (&Method::POST, "/v1/tags") => self.set_tags(body),
-            _ => return self.board.call(request),
+            (&Method::POST, "/v1/tags") => {
+                let tags = self.tags.clone();
+                return Box::pin(async move {
+                    let response = set_tags(&tags, request.body()).await;
+                    Ok(response.unwrap_or_else(Response::from))
+                });
+            }
+            _ => return Box::pin(self.board.call(request)),
         };
-        ready(Ok(answer.unwrap_or_else(Response::from)))
+        Box::pin(ready(Ok(answer.unwrap_or_else(Response::from))))
     }
 }

@@ -47,3 +47,17 @@ fn invalid_command_line_ends_with_2() {
     assert!(said(&["run", "127.0.0.1:0", "--profile", "moon"], 2).contains("lan, wan, local"));
     assert!(said(&["demo", "--members", "51"], 2).contains("2..=50"));
 }
+
+#[test]
+fn endless_input_is_refused() {
+    let mut event = command(&["event", "deploy", "-", "--agent", "/nonexistent"]);
+    event.stdin(std::fs::File::open("/dev/zero").expect("a device"));
+    let config = command(&["run", "--check", "--config", "/dev/zero"]);
+    let tags = command(&["run", "127.0.0.1:0", "--check", "--tags", "/dev/zero"]);
+    for (command, code) in [(event, 1), (config, 2), (tags, 9)] {
+        let output = finished(PATIENCE, command);
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{error}");
+        assert!(error.contains("more than 64 KiB"), "{error}");
+    }
+}

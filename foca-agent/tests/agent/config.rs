@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use crate::process::{Agent, PATIENCE, command, directory, finished};
 
+const UNKNOWN_KEY: &str = "there is no key zone: `foca-agent run --help` lists the options";
+
 #[test]
 fn file_counts_as_the_command_line() {
     let directory = directory("config");
@@ -56,14 +58,14 @@ fn file_counts_as_the_command_line() {
     write("agent.toml", "bind = 1\nzone = 2\n");
     agent.signal("HUP");
     agent.wait_for_line(&format!(
-        "stay: {config}, line 2, column 1: there is no key zone\"}}"
+        "stay: {config}, line 2, column 1: {UNKNOWN_KEY}\"}}"
     ));
 
     let refused = finished(PATIENCE, command(&["run", "--config", &config]));
     let said = String::from_utf8(refused.stderr).expect("text");
     assert_eq!(
         said,
-        format!("error: {config}, line 2, column 1: there is no key zone\n")
+        format!("error: {config}, line 2, column 1: {UNKNOWN_KEY}\n")
     );
     assert_eq!(refused.status.code(), Some(2));
 
@@ -75,4 +77,78 @@ fn file_counts_as_the_command_line() {
     sleep(Duration::from_millis(300));
     agent.signal("TERM");
     assert_eq!(agent.end(PATIENCE).0, Some(0));
+}
+
+/// Runs `--check` on a config file, under the variables of the service unit on the host `host1`.
+fn check_as_service(test: &str, text: &str) -> (Option<i32>, String) {
+    let unit = include_str!("../../foca-agent.service").replace("%H", "host1");
+    let setting = |key| {
+        unit.lines()
+            .find_map(|line| line.strip_prefix(key))
+            .expect(key)
+    };
+    let path = directory(test).join("agent.toml");
+    fs::write(&path, text).expect("a file");
+    let arguments = setting("ExecStart=")
+        .split(' ')
+        .skip(1)
+        .map(|word| match word {
+            "/etc/foca/agent.toml" => path.to_str().expect("UTF-8"),
+            word => word,
+        });
+    let mut check = command(&arguments.chain(["--check"]).collect::<Vec<_>>());
+    check.envs(setting("Environment=").split_once('='));
+    let output = finished(PATIENCE, check);
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
+    (output.status.code(), text)
+}
+
+#[test]
+fn service_unit_names_only_an_unnamed_agent() {
+    for (name, uses_host) in [
+        ("", true),
+        ("name = 'db1'", false),
+        ("tag.name = 'db1'", false),
+    ] {
+        let (code, text) = check_as_service("unit-name", &format!("bind = '127.0.0.1:0'\n{name}"));
+        assert_eq!(
+            (code, text.contains("host1")),
+            (Some(0), uses_host),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn missing_keys_are_named_as_in_the_file() {
+    for (file, key) in [
+        ("", "bind"),
+        ("bind = '127.0.0.1:0'\nhttp-host = 'a'", "http"),
+    ] {
+        let (code, text) = check_as_service("missing-key", file);
+        let expected = format!("agent.toml: {key} is missing: add {key} = ");
+        assert!(code == Some(2) && text.contains(&expected), "{text}");
+    }
+}
+
+#[test]
+fn check_shows_the_warnings_of_a_start() {
+    let file = "bind = '127.0.0.1:0'\nhandler = 'true'\n[tag]\ncluster = 'a'";
+    let (code, text) = check_as_service("check-warnings", file);
+    assert_eq!(code, Some(0), "{text}");
+    assert!(
+        text.contains("line 4, column 1: cluster is below [tag]"),
+        "{text}"
+    );
+    assert!(text.contains("need a secret"), "{text}");
+}
+
+#[test]
+fn bad_address_names_the_file_and_the_key() {
+    let (code, text) = check_as_service("bad-address", "bind = 7946");
+    assert_eq!(code, Some(3), "{text}");
+    assert!(
+        text.contains("correct bind in ") && text.ends_with("agent.toml\n"),
+        "{text}"
+    );
 }

@@ -31,6 +31,7 @@ mod secrets;
 #[cfg(target_os = "linux")]
 mod seed_aliases;
 mod serf;
+mod state_file;
 #[cfg(target_os = "linux")]
 mod systemd;
 mod tags;
