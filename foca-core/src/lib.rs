@@ -36,7 +36,7 @@ mod wire;
 
 pub use broadcast::{Accepted, Broadcasts, NoBroadcasts, Verdict};
 pub use codec::Codec;
-pub use config::check::Check;
+pub use config::confirmation::Check;
 pub use config::damping::Damping;
 pub use config::decay::Decay;
 pub use config::detector::{Detector, LocalHealth, MissedNacks};

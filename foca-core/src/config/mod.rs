@@ -1,6 +1,6 @@
 //! Settings, presets, and the values that settings have at the present cluster size.
 
-pub(crate) mod check;
+pub(crate) mod confirmation;
 pub(crate) mod damping;
 pub(crate) mod decay;
 pub(crate) mod detector;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::Instant;
-use crate::detector::silence::Confirmation;
+use crate::detector::probe_state::Confirmation;
 
 /// All failed probes that are being confirmed.
 pub(crate) struct Confirmations<I>(pub(crate) Vec<Confirmation<I>>);

@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 use crate::config::settings::Accept;
 use crate::detector::confirmations::Confirmations;
 use crate::detector::local_health::{Health, failure_cost};
+use crate::detector::probe_state::{Confirmation, Outstanding, Probe, Stage, Times};
 use crate::detector::relayed_probes::RelayedProbes;
-use crate::detector::round_trips::RoundTrip;
+use crate::detector::rtt::RoundTrip;
 use crate::detector::sent_datagrams::SentDatagrams;
-use crate::detector::silence::{Confirmation, Outstanding, Probe, Stage, Times};
 use crate::membership::members::Members;
 use crate::{Config, Identity, Instant, Unsent};
 

@@ -3,8 +3,8 @@
 pub(crate) mod confirmations;
 pub(crate) mod failure_detector;
 pub(crate) mod local_health;
-pub(crate) mod relay_choice;
+pub(crate) mod probe_state;
+pub(crate) mod relay_selection;
 pub(crate) mod relayed_probes;
-pub(crate) mod round_trips;
+pub(crate) mod rtt;
 pub(crate) mod sent_datagrams;
-pub(crate) mod silence;

@@ -7,9 +7,9 @@
 
 use core::time::Duration;
 
-use crate::config::check::Check;
-use crate::detector::relay_choice::choose_relays;
-use crate::detector::silence::{Confirmation, Next, Outstanding};
+use crate::config::confirmation::Check;
+use crate::detector::probe_state::{Confirmation, Next, Outstanding};
+use crate::detector::relay_selection::choose_relays;
 use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::Outgoing;
 use crate::engine::timers::Timer;

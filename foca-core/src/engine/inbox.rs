@@ -6,7 +6,7 @@ use crate::config::settings::Wire;
 use crate::gossip::broadcasts::are_complete;
 use crate::membership::local_member::LocalMember;
 use crate::wire::accuser::Accuser;
-use crate::wire::comparison::Comparison;
+use crate::wire::anti_entropy::Comparison;
 use crate::wire::encode::COUNT_BYTES;
 use crate::wire::message::Body;
 use crate::wire::native::{self, EXTENSION};

@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use crate::config::settings::{Accept, Wire};
-use crate::detector::relay_choice::choose_relays;
-use crate::detector::silence::{Outstanding, Probe, Stage};
+use crate::detector::probe_state::{Outstanding, Probe, Stage};
+use crate::detector::relay_selection::choose_relays;
 use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{Outgoing, SizeLimit};
 use crate::engine::timers::Timer;

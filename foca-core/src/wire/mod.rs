@@ -3,7 +3,7 @@
 pub(crate) mod accuser;
 pub(crate) mod address_token;
 pub(crate) mod addressing;
-pub(crate) mod comparison;
+pub(crate) mod anti_entropy;
 pub(crate) mod encode;
 pub(crate) mod encoded_address;
 pub(crate) mod join_signal;

@@ -3,7 +3,7 @@
 //! That is no proof. A firewall refuses as well, and a process may restart. So it only ends the wait for an `Ack`, or
 //! makes us ask: relays confirm as always, and the suspect can refute.
 
-use crate::detector::silence::{NO_PROBE, Outstanding, Stage};
+use crate::detector::probe_state::{NO_PROBE, Outstanding, Stage};
 use crate::engine::machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::membership::reply_limit::COST_HIGH;

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::detector::silence::Outstanding;
+use crate::detector::probe_state::Outstanding;
 use crate::membership::members::Members;
 use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::{Identity, Member, State};

@@ -10,7 +10,7 @@ use crate::membership::reply_limit::COST_LOW;
 use crate::membership::table::{Slot, key_of, slot_of};
 use crate::sync::request::{Answer, Request, is_quick};
 use crate::sync::session::WINDOW_MAX;
-use crate::wire::comparison::{
+use crate::wire::anti_entropy::{
     BUSY, Entry, FOR_EVER_SECONDS, FULL, HEAD_BYTES_MAX, Statement, write_equal, write_members,
     write_sums,
 };

@@ -8,7 +8,7 @@ use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
-use crate::wire::comparison::FOR_EVER_SECONDS;
+use crate::wire::anti_entropy::FOR_EVER_SECONDS;
 use crate::{Identity, Instant, Member, Message, State};
 
 /// Probe periods in which a member can refute a `Down` that a comparison brought up.

@@ -2,8 +2,8 @@
 
 use crate::Instant;
 use crate::engine::machine::{Machine, Types};
-use crate::sync::question::About;
-use crate::wire::comparison::{Entry, write_all, write_split};
+use crate::sync::query::About;
+use crate::wire::anti_entropy::{Entry, write_all, write_split};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 

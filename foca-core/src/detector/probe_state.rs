@@ -18,7 +18,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::config::check::Check;
+use crate::config::confirmation::Check;
 use crate::{Config, Instant, Unsent};
 
 /// The number of a question that no probe asked.

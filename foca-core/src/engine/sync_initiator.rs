@@ -8,9 +8,9 @@ use crate::engine::outbox::Payload;
 use crate::engine::payload::FEED_MEMBERS_MAX;
 use crate::engine::timers::Timer;
 use crate::membership::table::Slot;
-use crate::sync::question::About;
+use crate::sync::query::About;
 use crate::sync::session::Ending;
-use crate::wire::comparison::{BUSY, FULL};
+use crate::wire::anti_entropy::{BUSY, FULL};
 use crate::{Identity, Instant, Message, Status};
 use foca_base::range_sums::Range;
 
