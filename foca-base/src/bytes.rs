@@ -1,28 +1,28 @@
-//! Numbers as bytes. Every value has one encoding, and any other is refused.
+//! Integer encoding and decoding. Encodings are canonical, and non-canonical input is rejected.
 
-/// Writes to the front of a slice and remembers how far it got.
+/// A cursor for writing into a byte slice. Writes return `None` if they do not fit.
 pub struct Writer<'a> {
     out: &'a mut [u8],
     len: usize,
 }
 
 impl<'a> Writer<'a> {
-    /// A writer that has written nothing.
+    /// Creates a writer at the start of `out`.
     pub const fn new(out: &'a mut [u8]) -> Self {
         Self { out, len: 0 }
     }
 
-    /// Bytes written.
+    /// Returns the number of bytes written.
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Bytes that still fit.
+    /// Returns the remaining capacity in bytes.
     pub const fn room(&self) -> usize {
         self.out.len() - self.len
     }
 
-    /// Writes all of it or nothing. Returns whether there was room.
+    /// Runs `write`, and rolls back its output if it fails. Returns whether it succeeded.
     pub fn whole(&mut self, write: impl FnOnce(&mut Self) -> Option<()>) -> bool {
         let before = self.len;
         let is_written = write(self).is_some();
@@ -32,7 +32,7 @@ impl<'a> Writer<'a> {
         is_written
     }
 
-    /// Lets `write` fill the front of the rest.
+    /// Passes the unwritten space to `write`, and advances by the length that it returns.
     #[inline]
     pub fn with(&mut self, write: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<()> {
         let rest = self.out.get_mut(self.len..)?;
@@ -41,16 +41,16 @@ impl<'a> Writer<'a> {
         Some(())
     }
 
-    /// Copies all bytes.
+    /// Writes a byte slice.
     #[inline]
     pub fn bytes(&mut self, bytes: &[u8]) -> Option<()> {
-        let place = self.out.get_mut(self.len..)?.get_mut(..bytes.len())?;
-        place.copy_from_slice(bytes);
+        let dst = self.out.get_mut(self.len..)?.get_mut(..bytes.len())?;
+        dst.copy_from_slice(bytes);
         self.len += bytes.len();
         Some(())
     }
 
-    /// One byte.
+    /// Writes one byte.
     #[inline]
     pub fn u8(&mut self, byte: u8) -> Option<()> {
         *self.out.get_mut(self.len)? = byte;
@@ -58,21 +58,21 @@ impl<'a> Writer<'a> {
         Some(())
     }
 
-    /// Four bytes, the highest first.
+    /// Writes a big-endian `u32`.
     #[inline]
     pub fn u32(&mut self, word: u32) -> Option<()> {
-        let place = self.out.get_mut(self.len..)?.first_chunk_mut()?;
-        *place = word.to_be_bytes();
-        self.len += place.len();
+        let dst = self.out.get_mut(self.len..)?.first_chunk_mut()?;
+        *dst = word.to_be_bytes();
+        self.len += dst.len();
         Some(())
     }
 
-    /// Eight bytes, the highest first.
+    /// Writes a big-endian `u64`.
     pub fn u64(&mut self, long: u64) -> Option<()> {
         self.bytes(&long.to_be_bytes())
     }
 
-    /// LEB128: seven bits a byte, the lowest first.
+    /// Writes an unsigned LEB128 varint.
     #[inline]
     pub fn varint(&mut self, mut value: u32) -> Option<()> {
         while value >= 0x80 {
@@ -83,7 +83,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Takes bytes from the front of the input.
+/// Reads `len` bytes and advances `input`.
 #[inline]
 pub fn take<'a>(input: &mut &'a [u8], len: usize) -> Option<&'a [u8]> {
     let (bytes, rest) = input.split_at_checked(len)?;
@@ -91,7 +91,7 @@ pub fn take<'a>(input: &mut &'a [u8], len: usize) -> Option<&'a [u8]> {
     Some(bytes)
 }
 
-/// Takes one byte.
+/// Reads one byte.
 #[inline]
 pub fn take_u8(input: &mut &[u8]) -> Option<u8> {
     let (first, rest) = input.split_first()?;
@@ -99,19 +99,19 @@ pub fn take_u8(input: &mut &[u8]) -> Option<u8> {
     Some(*first)
 }
 
-/// Takes two bytes, the highest first.
+/// Reads a big-endian `u16`.
 #[inline]
 pub fn take_u16(input: &mut &[u8]) -> Option<u16> {
     take_array(input).map(u16::from_be_bytes)
 }
 
-/// Takes four bytes, the highest first.
+/// Reads a big-endian `u32`.
 #[inline]
 pub fn take_u32(input: &mut &[u8]) -> Option<u32> {
     take_array(input).map(u32::from_be_bytes)
 }
 
-/// Takes eight bytes, the highest first.
+/// Reads a big-endian `u64`.
 pub fn take_u64(input: &mut &[u8]) -> Option<u64> {
     take_array(input).map(u64::from_be_bytes)
 }
@@ -123,7 +123,7 @@ fn take_array<const N: usize>(input: &mut &[u8]) -> Option<[u8; N]> {
     Some(*bytes)
 }
 
-/// Takes what [`Writer::varint`] wrote.
+/// Reads an unsigned LEB128 varint, rejecting overlong encodings.
 #[inline]
 pub fn take_varint(input: &mut &[u8]) -> Option<u32> {
     if let [byte @ 0..0x80, rest @ ..] = *input {
@@ -138,7 +138,7 @@ fn take_long_varint(input: &mut &[u8]) -> Option<u32> {
     for shift in (0..35).step_by(7) {
         let byte = take_u8(input)?;
         let bits = u32::from(byte & 0x7f);
-        // The fifth byte holds four bits; a last byte of zero could have been left out.
+        // The fifth byte holds only four bits, and a trailing zero byte is not canonical.
         if (shift == 28 && byte > 0x0f) || (shift > 0 && byte == 0) {
             return None;
         }
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn varints_have_one_spelling() {
+    fn varints_are_canonical() {
         assert_eq!(varint(0), [0]);
         assert_eq!(varint(127), [0x7f]);
         assert_eq!(varint(300), [0xac, 0x02]);
@@ -207,11 +207,11 @@ mod tests {
     fn writer_writes_all_or_nothing() {
         let mut out = [9; 3];
         let mut writer = Writer::new(&mut out);
-        assert!(!writer.whole(|it| it.u32(1)));
-        assert!(writer.whole(|it| it.u8(1)));
-        assert!(!writer.whole(|it| {
-            it.u8(2)?;
-            it.bytes(&[3; 2])
+        assert!(!writer.whole(|writer| writer.u32(1)));
+        assert!(writer.whole(|writer| writer.u8(1)));
+        assert!(!writer.whole(|writer| {
+            writer.u8(2)?;
+            writer.bytes(&[3; 2])
         }));
         assert_eq!((writer.len(), writer.room()), (1, 2));
     }

@@ -1,93 +1,96 @@
-//! A growable array in pieces of equal length, which are not moved when it grows.
+//! A growable array stored in fixed-size chunks.
 
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
 use crate::growth::give_back;
 
-/// Elements in a piece. Fewer waste less room in the last piece; more keep the list of pieces short.
-const PIECE: usize = 512;
+/// Elements per chunk. Smaller chunks waste less space; larger ones keep the chunk list short.
+const CHUNK_LEN: usize = 512;
 
-/// A full last piece grows by the length of the array divided by this.
-const STEP_PART: usize = 8;
+/// The last chunk grows by the array's length divided by this.
+const GROWTH_DIVISOR: usize = 8;
 
-/// The smallest growth, in elements.
+/// Minimum growth step, in elements.
 const STEP_MIN: usize = 4;
 
-/// A growable array. Adding an element moves at most those of the last piece, and none in a large array.
+/// A chunked growable array. A push moves at most the last chunk, and nothing once the array is
+/// large.
 ///
-/// A `Vec` copies all elements each time it grows. In a process with many large tables this leaves holes in the heap
-/// that no later allocation fits into.
+/// A `Vec` reallocates all of its elements as it grows, which fragments the heap of a process with
+/// many large tables.
 pub struct Chunks<T> {
-    /// All pieces but the last are full.
-    pieces: Vec<Vec<T>>,
+    /// All chunks but the last are full.
+    chunks: Vec<Vec<T>>,
 }
 
 impl<T> Chunks<T> {
     pub const fn new() -> Self {
-        Self { pieces: Vec::new() }
+        Self { chunks: Vec::new() }
     }
 
     pub fn len(&self) -> usize {
-        match self.pieces.last() {
-            Some(last) => (self.pieces.len() - 1) * PIECE + last.len(),
+        match self.chunks.last() {
+            Some(last) => (self.chunks.len() - 1) * CHUNK_LEN + last.len(),
             None => 0,
         }
     }
 
     #[inline]
     pub fn get(&self, index: usize) -> Option<&T> {
-        self.pieces.get(index / PIECE)?.get(index % PIECE)
+        self.chunks.get(index / CHUNK_LEN)?.get(index % CHUNK_LEN)
     }
 
     #[inline]
     pub fn get_mut(&mut self, index: usize) -> Option<&mut T> {
-        self.pieces.get_mut(index / PIECE)?.get_mut(index % PIECE)
+        self.chunks
+            .get_mut(index / CHUNK_LEN)?
+            .get_mut(index % CHUNK_LEN)
     }
 
     fn at(&self, index: usize) -> &T {
-        &self.pieces[index / PIECE][index % PIECE]
+        &self.chunks[index / CHUNK_LEN][index % CHUNK_LEN]
     }
 
     fn at_mut(&mut self, index: usize) -> &mut T {
-        &mut self.pieces[index / PIECE][index % PIECE]
+        &mut self.chunks[index / CHUNK_LEN][index % CHUNK_LEN]
     }
 
     pub fn push(&mut self, element: T) {
         let len = self.len();
-        if self.pieces.len() * PIECE == len {
-            self.pieces.reserve_exact(1);
-            self.pieces.push(Vec::new());
+        if self.chunks.len() * CHUNK_LEN == len {
+            self.chunks.reserve_exact(1);
+            self.chunks.push(Vec::new());
         }
-        let Some(last) = self.pieces.last_mut() else {
+        let Some(last) = self.chunks.last_mut() else {
             return;
         };
         if last.len() == last.capacity() {
-            let step = (len / STEP_PART).max(STEP_MIN);
-            last.reserve_exact(step.min(PIECE - last.len()));
+            let step = (len / GROWTH_DIVISOR).max(STEP_MIN);
+            last.reserve_exact(step.min(CHUNK_LEN - last.len()));
         }
         last.push(element);
     }
 
     /// Drops all elements, and frees most of the memory.
     pub fn clear(&mut self) {
-        self.pieces.truncate(1);
-        self.pieces.shrink_to_fit();
-        if let Some(first) = self.pieces.first_mut() {
+        self.chunks.truncate(1);
+        self.chunks.shrink_to_fit();
+        if let Some(first) = self.chunks.first_mut() {
             first.clear();
             give_back(first);
         }
     }
 
-    /// Elements that fit without growing.
+    /// Returns the number of elements that fit without growing.
     #[cfg(test)]
     pub fn capacity(&self) -> usize {
-        self.pieces.iter().map(Vec::capacity).sum()
+        self.chunks.iter().map(Vec::capacity).sum()
     }
 }
 
 impl<T: Clone> Chunks<T> {
-    /// Adds copies of `element` until there are `len` elements.
+    /// Appends clones of `element` until the length is at least `len`.
     pub fn fill_to(&mut self, len: usize, element: &T) {
         while self.len() < len {
             self.push(element.clone());
@@ -118,44 +121,47 @@ mod tests {
     #[test]
     fn chunks_keep_the_index_of_each_element() {
         let mut chunks = Chunks::new();
-        for n in 0..3 * PIECE + 7 {
+        for n in 0..3 * CHUNK_LEN + 7 {
             assert_eq!((chunks.len(), chunks.get(n)), (n, None));
             chunks.push(n);
         }
-        for n in 0..3 * PIECE + 7 {
+        for n in 0..3 * CHUNK_LEN + 7 {
             assert_eq!((chunks.get(n), chunks[n]), (Some(&n), n));
             chunks[n] += 1;
             assert_eq!(chunks.get_mut(n), Some(&mut (n + 1)));
         }
-        chunks.fill_to(4 * PIECE, &5);
-        assert_eq!((chunks.len(), chunks[4 * PIECE - 1]), (4 * PIECE, 5));
+        chunks.fill_to(4 * CHUNK_LEN, &5);
+        assert_eq!(
+            (chunks.len(), chunks[4 * CHUNK_LEN - 1]),
+            (4 * CHUNK_LEN, 5)
+        );
         chunks.fill_to(1, &6);
-        assert_eq!(chunks.len(), 4 * PIECE);
+        assert_eq!(chunks.len(), 4 * CHUNK_LEN);
     }
 
     #[test]
     fn chunks_grow_by_an_eighth_without_moving_elements() {
         let mut chunks = Chunks::new();
-        let mut places = Vec::new();
-        for n in 0..20 * PIECE {
+        let mut addresses = Vec::new();
+        for n in 0..20 * CHUNK_LEN {
             chunks.push(n);
             assert!(chunks.capacity() <= (n + n / 8).max(n + 4), "{n}");
-            if n >= STEP_PART * PIECE {
-                places.push(&raw const chunks[n]);
+            if n >= GROWTH_DIVISOR * CHUNK_LEN {
+                addresses.push(&raw const chunks[n]);
             }
         }
-        for (place, n) in places.into_iter().zip(STEP_PART * PIECE..) {
-            assert_eq!(place, &raw const chunks[n], "{n}");
+        for (address, n) in addresses.into_iter().zip(GROWTH_DIVISOR * CHUNK_LEN..) {
+            assert_eq!(address, &raw const chunks[n], "{n}");
         }
     }
 
     #[test]
     fn chunks_free_their_memory_when_cleared() {
         let mut chunks = Chunks::new();
-        chunks.fill_to(5 * PIECE, &1_u8);
+        chunks.fill_to(5 * CHUNK_LEN, &1_u8);
         chunks.clear();
         assert_eq!((chunks.len(), chunks.get(0)), (0, None));
-        assert!(chunks.capacity() < PIECE);
+        assert!(chunks.capacity() < CHUNK_LEN);
         chunks.push(3);
         assert_eq!(chunks.get(0), Some(&3));
     }

@@ -1,4 +1,4 @@
-//! Deadlines by key, in binary heaps with an index: the heap of the standard library cannot move an entry.
+//! Keyed deadlines in indexed binary heaps. `BinaryHeap` cannot update or remove an entry.
 
 use alloc::vec::Vec;
 
@@ -6,27 +6,28 @@ use crate::growth::{give_back, make_room, make_room_for};
 
 const NONE: u32 = u32::MAX;
 
-/// The index is never freed while it has no more places than this.
-const PLACES_SPARE_MAX: usize = 256;
+/// The position index is never freed while it has at most this many entries.
+const INDEX_SPARE_MAX: usize = 256;
 
-/// The kind of a deadline. Each kind has a heap of its own, so that the earliest of each is known.
+/// The kind of a deadline. Each kind has its own heap, so that its earliest deadline is available.
 #[derive(Clone, Copy)]
 enum Kind {
-    /// A member that is down or left is forgotten.
-    Memory = 0,
+    /// A tombstone expires.
+    Expiry = 0,
     Other = 1,
 }
 
 impl Kind {
-    const ALL: [Self; 2] = [Self::Memory, Self::Other];
+    const ALL: [Self; 2] = [Self::Expiry, Self::Other];
 }
 
-/// At most one deadline for each key, a moment of type `T`. Setting, moving and removing one is O(log n).
+/// A priority queue with at most one deadline of type `T` per key. Insertion, update and removal
+/// are O(log n).
 pub struct Deadlines<T> {
     /// Indexed by [`Kind`].
     heaps: [Vec<(T, u32)>; Kind::ALL.len()],
-    /// The place of each key in its heap, indexed by key.
-    places: Vec<u32>,
+    /// Each key's position in its heap.
+    positions: Vec<u32>,
     /// The highest number of entries since the heaps were last empty.
     peak: usize,
 }
@@ -35,12 +36,12 @@ impl<T: Copy + Ord> Deadlines<T> {
     pub const fn new() -> Self {
         Self {
             heaps: [Vec::new(), Vec::new()],
-            places: Vec::new(),
+            positions: Vec::new(),
             peak: 0,
         }
     }
 
-    /// The earliest deadline. The lowest key comes first among equals.
+    /// Returns the earliest deadline and its key. Ties go to the lowest key.
     pub fn earliest(&self) -> Option<(T, u32)> {
         let [memory, other] = Kind::ALL.map(|kind| self.earliest_of(kind));
         match (memory, other) {
@@ -49,9 +50,9 @@ impl<T: Copy + Ord> Deadlines<T> {
         }
     }
 
-    /// The earliest deadline at which a member is forgotten.
+    /// Returns the earliest tombstone expiry and its key.
     pub fn earliest_memory(&self) -> Option<(T, u32)> {
-        self.earliest_of(Kind::Memory)
+        self.earliest_of(Kind::Expiry)
     }
 
     fn earliest_of(&self, kind: Kind) -> Option<(T, u32)> {
@@ -64,36 +65,36 @@ impl<T: Copy + Ord> Deadlines<T> {
         earliest
     }
 
-    /// The deadline of a key.
+    /// Returns the deadline of `key`.
     pub fn at(&self, key: u32) -> Option<T> {
-        let (kind, place) = self.find(key)?;
-        Some(self.heaps[kind as usize][place].0)
+        let (kind, position) = self.find(key)?;
+        Some(self.heaps[kind as usize][position].0)
     }
 
     fn find(&self, key: u32) -> Option<(Kind, usize)> {
-        let place = *self.places.get(key as usize)? as usize;
+        let position = *self.positions.get(key as usize)? as usize;
         let is_there = |kind: &Kind| {
-            let entry = self.heaps[*kind as usize].get(place);
+            let entry = self.heaps[*kind as usize].get(position);
             entry.is_some_and(|entry| entry.1 == key)
         };
-        Some((Kind::ALL.into_iter().find(is_there)?, place))
+        Some((Kind::ALL.into_iter().find(is_there)?, position))
     }
 
-    /// Sets the deadline of a key, at which something else happens than forgetting a member.
+    /// Sets a deadline other than a tombstone expiry, replacing any deadline of `key`.
     pub fn set(&mut self, key: u32, at: T) {
         self.set_kind(Kind::Other, key, at);
     }
 
-    /// Sets the deadline of a key, at which its member is forgotten.
+    /// Sets a tombstone expiry, replacing any deadline of `key`.
     pub fn set_memory(&mut self, key: u32, at: T) {
-        self.set_kind(Kind::Memory, key, at);
+        self.set_kind(Kind::Expiry, key, at);
     }
 
     fn set_kind(&mut self, kind: Kind, key: u32, at: T) {
-        let place = match self.find(key) {
-            Some((known, place)) if known as usize == kind as usize => {
-                self.heaps[kind as usize][place].0 = at;
-                place
+        let position = match self.find(key) {
+            Some((known, position)) if known as usize == kind as usize => {
+                self.heaps[kind as usize][position].0 = at;
+                position
             }
             Some(_) => {
                 self.remove(key);
@@ -101,21 +102,21 @@ impl<T: Copy + Ord> Deadlines<T> {
             }
             None => self.add(kind, key, at),
         };
-        self.settle(kind, place);
+        self.sift(kind, position);
     }
 
     /// Appends a key that has no deadline to a heap.
     fn add(&mut self, kind: Kind, key: u32, at: T) -> usize {
-        if let Some(more) = (key as usize + 1).checked_sub(self.places.len()) {
-            make_room_for(&mut self.places, more);
-            self.places.resize(self.places.len() + more, NONE);
+        if let Some(more) = (key as usize + 1).checked_sub(self.positions.len()) {
+            make_room_for(&mut self.positions, more);
+            self.positions.resize(self.positions.len() + more, NONE);
         }
         let heap = &mut self.heaps[kind as usize];
         make_room(heap);
         heap.push((at, key));
-        let place = heap.len() - 1;
+        let position = heap.len() - 1;
         self.peak = self.peak.max(self.len());
-        place
+        position
     }
 
     fn len(&self) -> usize {
@@ -123,40 +124,42 @@ impl<T: Copy + Ord> Deadlines<T> {
     }
 
     pub fn remove(&mut self, key: u32) {
-        let Some((kind, place)) = self.find(key) else {
+        let Some((kind, position)) = self.find(key) else {
             return;
         };
-        self.places[key as usize] = NONE;
-        self.heaps[kind as usize].swap_remove(place);
-        if place < self.heaps[kind as usize].len() {
-            self.settle(kind, place);
+        self.positions[key as usize] = NONE;
+        self.heaps[kind as usize].swap_remove(position);
+        if position < self.heaps[kind as usize].len() {
+            self.sift(kind, position);
         }
         give_back(&mut self.heaps[kind as usize]);
         if self.len() == 0 {
-            // The next key may cost the whole index again, so a burst in proportion to its length must come first.
+            // The next insertion may reallocate the whole index, so free it only after a burst that
+            // amortizes this.
             let peak = core::mem::take(&mut self.peak);
-            if self.places.len() > PLACES_SPARE_MAX && peak >= self.places.len() / 8 {
-                self.places = Vec::new();
+            if self.positions.len() > INDEX_SPARE_MAX && peak >= self.positions.len() / 8 {
+                self.positions = Vec::new();
             }
         }
     }
 
-    /// Restores the heap order around the entry at `place`, and updates the index.
-    fn settle(&mut self, kind: Kind, mut place: usize) {
-        let (heap, places) = (&mut self.heaps[kind as usize], &mut self.places);
-        let entry = heap[place];
-        let mut put = |heap: &mut [(T, u32)], place: usize, entry: (T, u32)| {
-            heap[place] = entry;
-            places[entry.1 as usize] = place as u32;
+    /// Restores the heap order around the entry at `position`, and updates the index.
+    fn sift(&mut self, kind: Kind, mut position: usize) {
+        let heap = &mut self.heaps[kind as usize];
+        let positions = &mut self.positions;
+        let entry = heap[position];
+        let mut put = |heap: &mut [(T, u32)], position: usize, entry: (T, u32)| {
+            heap[position] = entry;
+            positions[entry.1 as usize] = position as u32;
         };
-        while place > 0 && entry < heap[(place - 1) / 2] {
-            let parent = (place - 1) / 2;
+        while position > 0 && entry < heap[(position - 1) / 2] {
+            let parent = (position - 1) / 2;
             let lower = heap[parent];
-            put(heap, place, lower);
-            place = parent;
+            put(heap, position, lower);
+            position = parent;
         }
         loop {
-            let mut child = 2 * place + 1;
+            let mut child = 2 * position + 1;
             if child + 1 < heap.len() && heap[child + 1] < heap[child] {
                 child += 1;
             }
@@ -164,14 +167,15 @@ impl<T: Copy + Ord> Deadlines<T> {
                 break;
             }
             let upper = heap[child];
-            put(heap, place, upper);
-            place = child;
+            put(heap, position, upper);
+            position = child;
         }
-        put(heap, place, entry);
+        put(heap, position, entry);
     }
 }
 
-/// Debug builds compare heaps up to this size with a scan. Beyond it the scan would dominate every test.
+/// Debug builds check heaps up to this size against a linear scan. Larger scans would dominate test
+/// time.
 const ORACLE_MAX: usize = 64;
 
 #[cfg(test)]
@@ -195,9 +199,10 @@ mod tests {
                 } else {
                     let at = random.below(50);
                     let is_memory = random.below(2) == 0;
-                    match is_memory {
-                        true => index.set_memory(key, at),
-                        false => index.set(key, at),
+                    if is_memory {
+                        index.set_memory(key, at)
+                    } else {
+                        index.set(key, at)
                     }
                     scan.insert(key, (at, is_memory));
                 }

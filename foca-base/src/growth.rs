@@ -1,22 +1,23 @@
-//! Growing and shrinking a `Vec` in small steps, so that little memory is reserved and not used.
+//! `Vec` growth and shrinking in small steps, to limit unused capacity.
 
 use alloc::vec::Vec;
 
-/// A capacity up to which a table never shrinks, in elements.
+/// Capacity, in elements, below which a `Vec` is never shrunk.
 const SPARE_MAX: usize = 32;
 
-/// The number of elements from which a table grows by a sixteenth instead of an eighth.
+/// Length from which a `Vec` grows by a sixteenth instead of an eighth.
 const LARGE: usize = 1_024;
 
-/// Makes room for one more element. A full table grows by an eighth, a large one by a sixteenth.
+/// Reserves room for one more element, growing a full `Vec` by an eighth, or by a sixteenth if it
+/// is large.
 ///
-/// Doubling would leave up to half of a large table unused. With these steps an element is moved sixteen times on
-/// average while the table grows, so adding one is still amortised O(1).
+/// Doubling would leave up to half of a large table unused. With these steps each element is moved
+/// sixteen times on average, so a push is still amortized O(1).
 pub fn make_room<T>(elements: &mut Vec<T>) {
     make_room_for(elements, 1);
 }
 
-/// Makes room for `more` elements, in steps of at least those of [`make_room`].
+/// Reserves room for `more` elements, growing by at least the step of [`make_room`].
 pub fn make_room_for<T>(elements: &mut Vec<T>, more: usize) {
     if elements.capacity() - elements.len() < more {
         let part = if elements.len() < LARGE { 8 } else { 16 };
@@ -24,10 +25,9 @@ pub fn make_room_for<T>(elements: &mut Vec<T>, more: usize) {
     }
 }
 
-/// Shrinks a table that is less than a quarter full to twice its length.
+/// Shrinks a `Vec` that is less than a quarter full to twice its length.
 ///
-/// The table is then half full, far from both the next growth and the next shrinking, so removing an element is
-/// amortised O(1).
+/// It is then half full, far from both resize thresholds, so removal is amortized O(1).
 pub fn give_back<T>(elements: &mut Vec<T>) {
     if elements.capacity() > SPARE_MAX && elements.len() < elements.capacity() / 4 {
         elements.shrink_to((elements.len() * 2).max(SPARE_MAX));
@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn growth_is_by_an_eighth_and_amortised() {
-        let (mut elements, mut moved) = (Vec::new(), 0);
+        let mut elements = Vec::new();
+        let mut moved = 0;
         for n in 0..100_000_usize {
             let before = elements.capacity();
             make_room(&mut elements);

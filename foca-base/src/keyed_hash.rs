@@ -1,31 +1,34 @@
-//! The hash function of the member table. It is fast, and outsiders cannot choose addresses that collide.
+//! A fast keyed hash for the member table that resists hash flooding.
 //!
-//! The words of the input are the coefficients of a polynomial. The hash is its value at a secret point of the field of
-//! integers modulo 2^61 - 1. Two different inputs of up to n words have congruent values at no more than n of the 2^60
+//! The input words are the coefficients of a polynomial, which is evaluated at a secret point
+//! modulo 2^61 - 1. Two different inputs of up to n words collide at no more than n of the 2^60
 //! points.
 //!
-//! The table places an entry by the low bits of its hash. For inputs chosen without knowing the point, these bits
-//! agree at most 6n times as often as random ones. No datagram depends on a hash, so the point stays secret.
+//! The table picks a bucket by the low bits of the hash. For inputs chosen without knowing the
+//! point, these bits collide at most 6n times as often as random ones. No datagram depends on a
+//! hash, so the point stays secret.
 
 use core::hash::{BuildHasher, Hasher};
 
 use crate::random::Random;
 
-/// A Mersenne prime. Modulo this prime 2^61 is congruent to 1, so reducing a product is a shift and an addition.
+/// A Mersenne prime. Modulo this prime 2^61 is congruent to 1, so reducing a product is a shift and
+/// an addition.
 const PRIME: u64 = (1 << 61) - 1;
-/// Points are below this, so that each sum is at most half of the one before plus 2^61, and never overflows.
+/// Exclusive upper bound of the evaluation point. Each sum is then at most half of the previous one
+/// plus 2^61, and never overflows.
 const POINTS: u64 = 1 << 60;
-/// A word of this or more is hashed in two parts, of which the first is marked by this bit.
+/// Words of at least this value are hashed in two halves, the first of which is marked by this bit.
 const SPLIT: u64 = 1 << 60;
-/// Bytes in a word. A bit above them marks where they end.
+/// Input bytes per coefficient. A sentinel bit above them encodes the length.
 const WORD_BYTES: usize = 7;
 
-/// The secret key, which builds hashers.
+/// A [`BuildHasher`] with a secret key.
 #[derive(Clone, Copy)]
 pub struct Keyed {
     /// The point at which polynomials are evaluated.
     point: u64,
-    /// An odd factor that spreads the value over all bits.
+    /// An odd multiplier that spreads the result over all 64 bits.
     spread: u64,
 }
 
@@ -52,7 +55,8 @@ impl BuildHasher for Keyed {
     }
 }
 
-/// Evaluates a polynomial by Horner's rule. The last coefficient is multiplied as well, so that it is hidden.
+/// A hasher that evaluates a polynomial by Horner's rule. The last coefficient is multiplied too,
+/// so that the key affects every input word.
 pub struct Polynomial {
     key: Keyed,
     /// Congruent to the value so far, and below 2^62 + 2^61.
@@ -116,8 +120,8 @@ impl Hasher for Polynomial {
 
     #[inline]
     fn finish(&self) -> u64 {
-        // The table takes its tags from the upper bits, which this fills. Values that differ in the lower bits still
-        // do.
+        // The table takes its tags from the high bits, which this fills. An odd multiplier adds no
+        // collisions in the low bits.
         self.sum.wrapping_mul(self.key.spread)
     }
 }
@@ -140,7 +144,8 @@ mod tests {
         let prime = u128::from(PRIME);
         let mut random = Random::new(2);
         for words in 0..20 {
-            let (mut hasher, mut value) = (keyed.build_hasher(), u128::from(keyed.point));
+            let mut hasher = keyed.build_hasher();
+            let mut value = u128::from(keyed.point);
             for _ in 0..words {
                 let word = random.long() >> (4 + random.below(60));
                 hasher.write_u64(word);
@@ -210,7 +215,8 @@ mod tests {
                 counts[(hash >> shift) as usize & ((1 << bits) - 1)] += 1;
             }
             // 32 on average, with a standard deviation below 6.
-            let (least, most) = (counts.iter().min(), counts.iter().max());
+            let least = counts.iter().min();
+            let most = counts.iter().max();
             assert!(least >= Some(&4) && most <= Some(&72), "{name} {counts:?}");
         }
     }

@@ -1,14 +1,14 @@
-//! The data structures of `foca-core`. `foca-meta` shares some, and nobody else should use them.
+//! Internal data structures of `foca-core` and `foca-meta`. This crate has no stable API.
 //!
-//! With the collections of the standard library, a member takes 132 bytes instead of 85 among 100,000, and 551 instead of
-//! 115 among ten.
+//! They replace standard collections to save memory: a member takes 85 bytes instead of 132 in a
+//! cluster of 100,000, and 115 instead of 551 in a cluster of ten.
 
 #![no_std]
 #![allow(
     missing_docs,
     clippy::len_without_is_empty,
     clippy::new_without_default,
-    reason = "public for two crates of ours alone"
+    reason = "internal to foca-core and foca-meta"
 )]
 
 extern crate alloc;
@@ -29,7 +29,8 @@ pub mod transmit_queue;
 
 use core::time::Duration;
 
-/// Whole microseconds. Faster than `Duration::as_micros`, which has 128 bits: every deadline needs it.
+/// Returns a duration in whole microseconds, saturating at `u64::MAX`. Every deadline needs this,
+/// and it is faster than the 128-bit `Duration::as_micros`.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub const fn micros(duration: Duration) -> u64 {
     duration

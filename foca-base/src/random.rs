@@ -1,4 +1,4 @@
-//! Random numbers for all random choices, determined by a seed.
+//! Deterministic random number generation.
 
 use core::time::Duration;
 
@@ -7,9 +7,10 @@ use chacha20::rand_core::{Rng as _, SeedableRng as _};
 
 use crate::micros;
 
-/// A ChaCha8 generator whose numbers do not change with releases of the `rand` crates.
+/// A seeded ChaCha8 generator whose output is stable across releases of the `rand` crates.
 ///
-/// Only the ChaCha8 output comes from them. The key for a seed and the mapping to ranges are computed here.
+/// Only the ChaCha8 stream comes from a dependency. Seed expansion and range mapping are
+/// implemented here.
 pub struct Random(ChaCha8Rng);
 
 impl Random {
@@ -27,27 +28,29 @@ impl Random {
         self.0.next_u64()
     }
 
-    /// A number below `bound`, or 0 if `bound` is 0. The bias is at most `bound / 2^32`.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0. The bias is at most `bound / 2^32`.
     #[inline]
     pub fn below(&mut self, bound: u32) -> u32 {
         ((u64::from(self.word()) * u64::from(bound)) >> 32) as u32
     }
 
-    /// A random part of `span`.
+    /// Returns a random duration between zero and `span`.
     pub fn within(&mut self, span: Duration) -> Duration {
-        let (micros, word) = (micros(span), u64::from(self.word()));
-        // The product has more than 64 bits: it is shifted by 32 before it is complete.
-        let (high, low) = (micros >> 32, micros & u64::from(u32::MAX));
+        let micros = micros(span);
+        let word = u64::from(self.word());
+        // The full product would overflow 64 bits, so multiply the halves separately.
+        let high = micros >> 32;
+        let low = micros & u64::from(u32::MAX);
         Duration::from_micros(high * word + ((low * word) >> 32))
     }
 
-    /// Between half of `span` and one and a half times as long.
+    /// Returns `span` with ±50% jitter.
     pub fn around(&mut self, span: Duration) -> Duration {
         (span / 2).saturating_add(self.within(span))
     }
 }
 
-/// The ChaCha8 key for a seed: eight outputs of PCG-XSH-RR 64/32 (O'Neill 2014) with the seed as its state.
+/// Expands a seed into a ChaCha8 key, using eight outputs of PCG-XSH-RR 64/32 (O'Neill 2014).
 fn key(seed: u64) -> [u8; 32] {
     const MULTIPLIER: u64 = 6_364_136_223_846_793_005;
     const INCREMENT: u64 = 11_634_580_027_462_260_723;

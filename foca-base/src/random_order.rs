@@ -1,10 +1,11 @@
-//! Draws numbers in random order, without a table of them.
+//! Random-order iteration over indices in constant space.
 
 use crate::random::Random;
 
-/// Each number below `len` once: from a random start, with a random stride that has no common divisor with `len`.
+/// An iterator that yields each index in `0..len` once, from a random start with a random stride
+/// coprime to `len`.
 pub struct Draw {
-    place: usize,
+    index: usize,
     stride: usize,
     len: usize,
     left: usize,
@@ -14,19 +15,19 @@ impl Draw {
     pub fn new(len: usize, random: &mut Random) -> Self {
         if len == 0 {
             return Self {
-                place: 0,
+                index: 0,
                 stride: 0,
                 len,
                 left: 0,
             };
         }
-        let place = random.below(len as u32) as usize;
+        let index = random.below(len as u32) as usize;
         let mut stride = 1 + random.below(len.saturating_sub(1).max(1) as u32) as usize;
         while greatest_common_divisor(stride, len) != 1 {
             stride = stride % len + 1;
         }
         Self {
-            place,
+            index,
             stride,
             len,
             left: len,
@@ -40,9 +41,9 @@ impl Iterator for Draw {
     #[inline]
     fn next(&mut self) -> Option<usize> {
         self.left = self.left.checked_sub(1)?;
-        let place = self.place;
-        self.place = (place + self.stride) % self.len;
-        Some(place)
+        let index = self.index;
+        self.index = (index + self.stride) % self.len;
+        Some(index)
     }
 }
 
@@ -66,7 +67,7 @@ mod tests {
                 let mut draw = Draw::new(len, &mut random);
                 let few: BTreeSet<_> = draw.by_ref().take(10).collect();
                 assert_eq!((few.len(), draw.left), (10, len - 10));
-                assert!(few.iter().all(|place| *place < len));
+                assert!(few.iter().all(|index| *index < len));
             }
         }
     }

@@ -1,10 +1,11 @@
-//! Items ordered by position, with the sum of their digests over any range of positions.
+//! A digest tree that sums item digests over any range of positions.
 //!
-//! Anti-entropy compares views by these sums. An item stands for a member, and its position is a hash of the address.
+//! Anti-entropy compares views by these sums. Each item represents a member, positioned by the hash
+//! of its address.
 //!
-//! The items are in a binary tree over prefixes of the position. The tree is in an array like a heap: node `i` has
-//! the children `2i` and `2i + 1`. It grows and shrinks by one leaf at a time, so a change costs its depth and one
-//! leaf at most.
+//! The tree is a binary trie over position prefixes, stored in an array like a heap: node `i` has
+//! the children `2i` and `2i + 1`. It grows and shrinks by one leaf at a time, so an update touches
+//! one path and at most one leaf's items.
 
 use alloc::vec::Vec;
 
@@ -12,14 +13,14 @@ use crate::chunks::Chunks;
 use crate::growth::make_room_for;
 use crate::sort::sort;
 
-/// What is compared of one member: its position, and the digest of its record.
+/// A member's position in the digest tree, and the digest of its record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Item {
     pub position: u32,
     pub digest: u64,
 }
 
-/// Positions from `first` to `last`, both included.
+/// An inclusive range of positions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Range {
     pub first: u32,
@@ -37,8 +38,8 @@ impl Range {
         self.first <= position && position <= self.last
     }
 
-    /// The range of all positions that begin with the first `bits` bits of `first`. `None` if any other bit of
-    /// `first` is set, or if a position has fewer bits.
+    /// Returns the range of positions that share the top `bits` bits of `first`, or `None` if any
+    /// lower bit of `first` is set or `bits` exceeds 32.
     pub fn of_prefix(first: u32, bits: u32) -> Option<Self> {
         let below = u32::MAX.checked_shr(bits).unwrap_or(0);
         let valid = bits <= u32::BITS && first & below == 0;
@@ -48,19 +49,19 @@ impl Range {
         })
     }
 
-    /// The length of the prefix that all positions in this range share. `None` if the range is not all of that prefix.
+    /// Returns the prefix length if this range consists of exactly the positions with one prefix.
     pub fn prefix_bits(self) -> Option<u32> {
         let bits = (self.first ^ self.last).leading_zeros();
         (Self::of_prefix(self.first, bits) == Some(self)).then_some(bits)
     }
 
-    /// The number of parts into which this range can be divided, at most `wanted`.
+    /// Returns `wanted`, capped at the number of positions in this range.
     pub fn parts_max(self, wanted: usize) -> usize {
         usize::try_from(self.last - self.first)
             .map_or(wanted, |rest| rest.saturating_add(1).min(wanted))
     }
 
-    /// Part number `index` out of `parts` equal parts.
+    /// Returns subrange `index` of this range, split into `parts` equal parts.
     pub fn part(self, index: usize, parts: usize) -> Self {
         let width = (self.last - self.first) as u64 + 1;
         let start = |index: usize| self.first as u64 + width * index as u64 / parts as u64;
@@ -70,7 +71,7 @@ impl Range {
         }
     }
 
-    /// The index of the part that has `position`, out of `parts` equal parts.
+    /// Returns the index of the subrange that contains `position`, out of `parts` equal parts.
     const fn part_of(self, position: u32, parts: usize) -> usize {
         let width = (self.last - self.first) as u64 + 1;
         let end = (position - self.first) as u64 + 1;
@@ -95,14 +96,14 @@ impl Sum {
 const NONE: u32 = u32::MAX;
 const UNLINKED: u32 = u32::MAX - 1;
 
-/// Average number of items in a leaf above which the tree grows by a leaf.
+/// Average number of items per leaf above which the tree grows by a leaf.
 const LEAF_ITEMS: usize = 16;
 
 #[derive(Clone, Copy)]
 struct Node {
     digests: u64,
     count: u32,
-    /// The first key in a leaf. `NONE` in other nodes.
+    /// Head of a leaf's linked list of keys. `NONE` in inner nodes.
     first: u32,
 }
 
@@ -124,7 +125,7 @@ impl Node {
     }
 }
 
-/// A key in its leaf.
+/// An item in a leaf's linked list.
 #[derive(Clone, Copy)]
 struct Entry {
     digest: u64,
@@ -148,7 +149,7 @@ impl Entry {
     }
 }
 
-/// Items by key, with sums over ranges of positions.
+/// A map from keys to items that can sum digests over ranges of positions.
 pub struct RangeSums {
     /// Node 0 is not used. The second half of the nodes are the leaves.
     nodes: Vec<Node>,
@@ -164,21 +165,21 @@ impl RangeSums {
         }
     }
 
-    /// The sum over all positions.
+    /// Returns the sum over all items.
     #[inline]
     pub fn total(&self) -> Sum {
         let Node { count, digests, .. } = self.nodes[1];
         Sum { count, digests }
     }
 
-    /// The item of a key.
+    /// Returns the item for `key`.
     #[inline]
     pub fn get(&self, key: u32) -> Option<Item> {
         let entry = self.entries.get(key as usize)?;
         (entry.next != UNLINKED).then_some(entry.item())
     }
 
-    /// Sets the item of a key.
+    /// Inserts or replaces the item for `key`.
     #[inline]
     pub fn set(&mut self, key: u32, item: Item) {
         if let Some(was) = self.get(key) {
@@ -195,7 +196,8 @@ impl RangeSums {
         let index = key as usize;
         self.entries.fill_to(index + 1, &ABSENT);
         let entry = &mut self.entries[index];
-        (entry.digest, entry.position) = (item.digest, item.position);
+        entry.digest = item.digest;
+        entry.position = item.position;
         let leaf = self.update(item.position, |node| node.add(item));
         self.link(leaf, key);
         if self.total().count as usize > LEAF_ITEMS * self.leaves() {
@@ -207,13 +209,14 @@ impl RangeSums {
         let Some(item) = self.get(key) else { return };
         let leaf = self.update(item.position, |node| node.subtract(item));
         self.unlink(leaf, key);
-        // It shrinks at half the load at which it grew, so that no leaf comes and goes with a single item.
+        // Shrink at half the growth threshold, so that a single item cannot make a leaf split and
+        // merge repeatedly.
         if self.leaves() > 1 && self.total().count as usize * 2 < LEAF_ITEMS * (self.leaves() - 1) {
             self.merge();
         }
     }
 
-    /// The sums over `parts` equal parts of a range.
+    /// Returns the sums of `parts` equal subranges of `range`.
     pub fn sums(&self, range: Range, parts: usize) -> Vec<Sum> {
         let mut sums = alloc::vec![Sum::default(); parts];
         let part = |position| range.part_of(position, parts);
@@ -237,8 +240,10 @@ impl RangeSums {
         sums
     }
 
-    /// Positions and keys of the first items in a range, ordered by position: at least `wanted`, and at least one, if there are
-    /// as many. And the part of the range of which these are all.
+    /// Lists the first items in `range` as `(position, key)` pairs sorted by position, along with
+    /// the subrange that they cover completely.
+    ///
+    /// At least `wanted.max(1)` items are returned if the range has that many.
     pub fn list(&self, mut range: Range, wanted: usize) -> (Range, Vec<(u32, u32)>) {
         let mut listed: Vec<(u32, u32)> = Vec::new();
         let is_whole = self.walk(1, Range::ALL, range, &|_| false, &mut |leaf, _| {
@@ -264,9 +269,10 @@ impl RangeSums {
         self.nodes.len() / 2
     }
 
-    /// Changes all nodes that cover a position, and returns its leaf.
+    /// Applies `change` to every node on the path to `position`, and returns the leaf.
     fn update(&mut self, position: u32, change: impl Fn(&mut Node)) -> usize {
-        let (mut node, mut rest) = (1, position);
+        let mut node = 1;
+        let mut rest = position;
         loop {
             change(&mut self.nodes[node]);
             if node >= self.leaves() {
@@ -303,7 +309,7 @@ impl RangeSums {
         }
     }
 
-    /// Adds a leaf: gives the first leaf two children and moves its items there.
+    /// Grows the tree by splitting its first leaf in two.
     fn split(&mut self) {
         let leaf = self.leaves();
         let shift = 31 - leaf.ilog2();
@@ -319,7 +325,7 @@ impl RangeSums {
         }
     }
 
-    /// Removes a leaf: merges the last two leaves into their parent.
+    /// Shrinks the tree by merging its last two leaves into their parent.
     fn merge(&mut self) {
         let parent = self.leaves() - 1;
         for child in [2 * parent, 2 * parent + 1] {
@@ -333,10 +339,11 @@ impl RangeSums {
         self.nodes.truncate(2 * parent);
     }
 
-    /// Visits the nodes that overlap `range`, in the order of positions, until `visit` returns `false`.
+    /// Visits the nodes that overlap `range`, in the order of positions, until `visit` returns
+    /// `false`.
     ///
-    /// It descends to the leaves, or to nodes for whose range `enough` returns `true`. Returns whether all were
-    /// visited.
+    /// It descends to the leaves, or to nodes for whose range `enough` returns `true`. Returns
+    /// whether all were visited.
     fn walk(
         &self,
         node: usize,
@@ -410,14 +417,15 @@ mod tests {
     }
 
     fn random_range(random: &mut Random) -> Range {
-        let (a, b) = (random.word(), random.word());
+        let a = random.word();
+        let b = random.word();
         Range {
             first: a.min(b),
             last: a.max(b),
         }
     }
 
-    /// The range of a random prefix of the position of an item, down to that position alone.
+    /// Returns the range of a random-length prefix of some item's position.
     fn random_prefix(random: &mut Random, model: &BTreeMap<u32, Item>) -> Range {
         let bits = random.below(33);
         let near = model.values().nth(random.below(600) as usize);
@@ -431,7 +439,8 @@ mod tests {
     fn range_sums_and_lists_agree_with_a_scan() {
         for seed in 0..10 {
             let mut random = Random::new(seed);
-            let (ranges, model) = (RangeSums::new(), BTreeMap::new());
+            let ranges = RangeSums::new();
+            let model = BTreeMap::new();
             let mut pair = Pair { ranges, model };
             // Positions that share bits, so that leaves differ in size.
             let mask = if seed % 2 == 0 { u32::MAX } else { 0x0fff_00ff };
@@ -479,7 +488,7 @@ mod tests {
             ranges.set(key as u32, *item);
         }
         let (covered, page) = ranges.list(Range::ALL, 100);
-        assert_eq!(Some(covered.last), page.last().map(|it| it.0));
+        assert_eq!(Some(covered.last), page.last().map(|entry| entry.0));
         assert!((100..200).contains(&page.len()), "{}", page.len());
         assert!(page.is_sorted());
     }

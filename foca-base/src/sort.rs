@@ -1,4 +1,4 @@
-//! A heap sort. The sort of the standard library is quicker, and takes 7 kB of flash in a small program.
+//! Heapsort. The standard library's sort is faster, but costs 7 kB of flash on a microcontroller.
 
 /// Sorts in ascending order, in place.
 pub fn sort<T: Copy + Ord>(items: &mut [T]) {
@@ -12,7 +12,7 @@ pub fn sort<T: Copy + Ord>(items: &mut [T]) {
     }
 }
 
-/// Moves the item at `root` down until none below it is greater.
+/// Sifts the item at `root` down to restore the max-heap property.
 fn sift_down<T: Copy + Ord>(heap: &mut [T], mut root: usize) {
     loop {
         let mut child = 2 * root + 1;

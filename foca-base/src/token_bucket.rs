@@ -2,13 +2,13 @@
 
 use core::num::NonZeroU32;
 
-/// Balances are in millionths of a byte: at one byte per second the bucket gains one in a microsecond.
+/// Balances are in millionths of a byte, so that one byte per second adds one unit per microsecond.
 const UNITS_PER_BYTE: i64 = 1_000_000;
 
 /// A token bucket. It holds one second's worth of bytes and starts full.
 ///
-/// Datagrams that are sent regardless of the limit are charged as well, so the balance can fall to one second's worth
-/// below zero.
+/// Datagrams that are sent regardless of the limit are charged as well, so the balance can fall to
+/// one second's worth below zero.
 ///
 /// `now` is in microseconds, and must not go backwards.
 pub struct TokenBucket {
@@ -20,7 +20,7 @@ pub struct TokenBucket {
 }
 
 impl TokenBucket {
-    /// A full bucket.
+    /// Creates a full bucket. `None` means no limit.
     pub fn new(bytes_per_second: Option<NonZeroU32>) -> Self {
         let bytes_per_second = bytes_per_second.map(Into::into);
         let mut bucket = Self {
@@ -32,7 +32,7 @@ impl TokenBucket {
         bucket
     }
 
-    /// Changes the limit and keeps the balance, as far as the new bucket holds it.
+    /// Changes the rate, keeping the balance up to the new capacity.
     pub fn configure(&mut self, now: u64, bytes_per_second: Option<NonZeroU32>) {
         let next = Self::new(bytes_per_second);
         if self.bytes_per_second != next.bytes_per_second {
@@ -50,7 +50,7 @@ impl TokenBucket {
         }
     }
 
-    /// Bytes that may be sent now. `usize::MAX` without a limit.
+    /// Returns the bytes that may be sent now, or `usize::MAX` without a limit.
     pub fn available(&self, now: u64) -> usize {
         match self.bytes_per_second {
             Some(_) => usize::try_from(self.balance_at(now) / UNITS_PER_BYTE).unwrap_or(0),
@@ -58,7 +58,8 @@ impl TokenBucket {
         }
     }
 
-    /// When `bytes` are available, or when the bucket is full if it never holds that many.
+    /// Returns when `bytes` will be available, or when the bucket will be full if `bytes` exceeds
+    /// its capacity.
     pub fn available_at(&self, now: u64, bytes: usize) -> u64 {
         let Some(rate) = self.bytes_per_second else {
             return now;
@@ -69,12 +70,12 @@ impl TokenBucket {
         now.saturating_add(missing.div_ceil(rate.into()))
     }
 
-    /// Bytes in a full bucket. 0 without a limit.
+    /// Returns the bucket's capacity in bytes, or 0 without a limit.
     pub fn capacity_bytes(&self) -> usize {
         self.bytes_per_second.map_or(0, |rate| rate as usize)
     }
 
-    /// Charges the bucket with a datagram.
+    /// Deducts `bytes` from the balance.
     pub fn charge(&mut self, now: u64, bytes: usize) {
         if self.bytes_per_second.is_none() {
             return;
@@ -146,7 +147,8 @@ mod tests {
     #[test]
     fn token_bucket_loses_nothing_to_rounding() {
         let mut bucket = bucket(2_333);
-        let (mut sent, end) = (0, at_ms(60_000));
+        let mut sent = 0;
+        let end = at_ms(60_000);
         let mut now = at_ms(0);
         while now < end {
             assert!(bucket.available(now) >= 7);

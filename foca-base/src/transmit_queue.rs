@@ -1,24 +1,24 @@
-//! The queue of membership updates and custom broadcasts, ordered by how many times each may still be sent. On a
-//! `BTreeMap` a round of gossip takes ten times as long.
+//! The retransmit queue for membership updates and custom broadcasts, ordered by remaining
+//! transmissions.
 //!
-//! There is one doubly linked list for each remaining number of sends. Queueing, replacing and removing are O(1).
-//! Filling a datagram costs no more than the entries that it takes and a few that do not fit. An empty queue frees
-//! its memory.
+//! It keeps one doubly linked list per remaining count, which makes a gossip round ten times faster
+//! than with a `BTreeMap`. Insertion, replacement and removal are O(1). Filling a datagram visits
+//! only the entries that it takes and a few that do not fit. An empty queue frees its memory.
 
 use alloc::vec::Vec;
 
 use crate::chunks::Chunks;
 use crate::growth::make_room;
 
-/// The most entries that a datagram skips because they do not fit.
-const MISFITS_MAX: u32 = 8;
+/// Maximum number of oversized entries skipped while filling one datagram.
+const SKIPS_MAX: u32 = 8;
 
-/// After this many skipped entries a datagram continues where the last one stopped.
-const MISFITS_IN_ORDER_MAX: u32 = MISFITS_MAX / 2;
+/// After skipping this many entries, filling resumes where the previous datagram stopped.
+const SKIPS_IN_ORDER_MAX: u32 = SKIPS_MAX / 2;
 
 const NONE: u32 = u32::MAX;
 
-/// The place where a key was queued last. By now it may be vacant, or have the entry of another key.
+/// A handle to a key's latest queue entry. It may be stale, because entries are reused.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Ticket(u32);
 
@@ -30,11 +30,11 @@ impl Ticket {
 /// What [`TransmitQueue::fill`] does with an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Take {
-    /// It was written to the datagram: one of its sends is spent.
+    /// The entry was written to the datagram and uses up one transmission.
     Written,
-    /// It does not fit into this datagram, and stays in the queue.
+    /// The entry does not fit in this datagram and stays queued.
     NoRoom,
-    /// It is out of date, and is removed.
+    /// The entry is out of date and is removed.
     Obsolete,
 }
 
@@ -44,7 +44,7 @@ struct Entry {
     previous: u32,
     /// The next entry in its list, or the next vacant one.
     next: u32,
-    /// Sends left. 0 means vacant.
+    /// Remaining transmissions. 0 marks a vacant entry.
     budget: u8,
 }
 
@@ -61,13 +61,13 @@ impl List {
     };
 }
 
-/// Keys with the number of sends that each has left (its budget). Keys with the highest budget are sent first, the
-/// oldest first among equals.
+/// A queue of keys with their remaining transmissions (budget). The highest budget is sent first,
+/// and the oldest entry among equals.
 ///
 /// A key has at most one entry. The caller keeps its [`Ticket`] and passes it to all later calls.
 #[repr(C)]
 pub struct TransmitQueue {
-    /// The first field, because every round of gossip reads it.
+    /// First for cache locality: every gossip round reads it.
     len: usize,
     entries: Chunks<Entry>,
     /// The first vacant entry.
@@ -76,10 +76,10 @@ pub struct TransmitQueue {
     lists: Vec<List>,
     /// One bit for each budget, set if its list has entries.
     occupied: [u64; 4],
-    /// Where the next datagram continues if the entries at the front do not fit. Without it a few long entries at the
-    /// front would keep all others waiting.
+    /// Where to resume if the entries at the front do not fit, so that a few large entries cannot
+    /// block the rest.
     resume: u32,
-    /// Entries in the present datagram, whose budget is still to be lowered.
+    /// Entries written to the current datagram, whose budget is yet to be decremented.
     written: Vec<u32>,
 }
 
@@ -101,7 +101,7 @@ impl TransmitQueue {
         self.len
     }
 
-    /// The highest budget of any entry, or 0 if there is none.
+    /// Returns the highest budget of any entry, or 0 if the queue is empty.
     pub fn highest_budget(&self) -> usize {
         let highest =
             |(word, bits): (usize, &u64)| Some(word * 64 + bits.checked_ilog2()? as usize);
@@ -121,7 +121,7 @@ impl TransmitQueue {
             .is_some_and(|entry| entry.key == key && entry.budget > 0)
     }
 
-    /// Queues `key` behind those of the same budget. Its earlier entry is removed.
+    /// Queues `key` behind entries with the same budget, replacing its previous entry.
     pub fn push(&mut self, key: u32, ticket: Ticket, budget: u8) -> Ticket {
         self.remove(key, ticket);
         if budget == 0 {
@@ -132,7 +132,7 @@ impl TransmitQueue {
         Ticket(at)
     }
 
-    /// Removes `key`. Returns the budget that it had left.
+    /// Removes `key` and returns its remaining budget.
     pub fn remove(&mut self, key: u32, ticket: Ticket) -> u8 {
         if !self.contains(key, ticket) {
             return 0;
@@ -142,7 +142,7 @@ impl TransmitQueue {
         budget
     }
 
-    /// The key with the lowest budget, the oldest among equals.
+    /// Returns the key with the lowest budget, and the oldest among equals.
     pub fn lowest(&self) -> Option<u32> {
         let list = self.lists.iter().find(|list| list.head != NONE)?;
         Some(self.entries[list.head as usize].key)
@@ -150,12 +150,14 @@ impl TransmitQueue {
 
     /// Fills a datagram: offers each entry to `take` at most once, until too many do not fit.
     pub fn fill(&mut self, mut take: impl FnMut(u32) -> Take) {
-        let (mut at, mut misfits) = (self.highest_below(usize::MAX), 0);
+        let mut at = self.highest_below(usize::MAX);
+        let mut skips = 0;
         while at != NONE {
             if at == self.resume {
                 self.resume = NONE;
             }
-            let (key, mut next) = (self.entries[at as usize].key, self.after(at));
+            let key = self.entries[at as usize].key;
+            let mut next = self.after(at);
             match take(key) {
                 Take::Written => {
                     make_room(&mut self.written);
@@ -163,11 +165,11 @@ impl TransmitQueue {
                 }
                 Take::Obsolete => self.discard(at),
                 Take::NoRoom => {
-                    misfits += 1;
-                    if misfits == MISFITS_IN_ORDER_MAX && self.resume != NONE {
+                    skips += 1;
+                    if skips == SKIPS_IN_ORDER_MAX && self.resume != NONE {
                         next = self.resume;
                     }
-                    if misfits == MISFITS_MAX {
+                    if skips == SKIPS_MAX {
                         self.resume = next;
                         break;
                     }
@@ -178,13 +180,14 @@ impl TransmitQueue {
         self.spend();
     }
 
-    /// Lowers the budget of all entries that were written.
+    /// Decrements the budget of all entries written to the datagram.
     #[inline]
     fn spend(&mut self) {
         let mut index = 0;
         while let Some(&first) = self.written.get(index) {
             let budget = self.entries[first as usize].budget;
-            // Neighbours are moved together, because most entries of a datagram come from one list.
+            // Move consecutive entries as one chain, because most entries of a datagram come from
+            // one list.
             let mut last = first;
             loop {
                 let entry = &mut self.entries[last as usize];
@@ -205,7 +208,7 @@ impl TransmitQueue {
         self.written.clear();
     }
 
-    /// The entry that is offered after this one.
+    /// Returns the entry that follows `at` in send order.
     #[inline]
     fn after(&self, at: u32) -> u32 {
         match self.entries[at as usize] {
@@ -216,7 +219,7 @@ impl TransmitQueue {
         }
     }
 
-    /// The first entry of the highest list below this budget.
+    /// Returns the head of the highest non-empty list below `budget`.
     #[inline]
     fn highest_below(&self, budget: usize) -> u32 {
         for (word, bits) in self.occupied.iter().enumerate().rev() {
@@ -231,7 +234,7 @@ impl TransmitQueue {
         NONE
     }
 
-    /// Creates an entry that is in no list yet.
+    /// Allocates an unlinked entry.
     fn add(&mut self, key: u32, budget: u8) -> u32 {
         let entry = Entry {
             key,
@@ -252,7 +255,7 @@ impl TransmitQueue {
         }
     }
 
-    /// Removes an entry from its list and makes its place vacant.
+    /// Unlinks and frees an entry.
     #[inline]
     fn discard(&mut self, at: u32) {
         if at == self.resume {
@@ -263,7 +266,7 @@ impl TransmitQueue {
         self.vacate(at, at);
     }
 
-    /// Makes the places of a chain vacant that is in no list.
+    /// Returns an unlinked chain of entries to the free list.
     #[inline]
     fn vacate(&mut self, first: u32, last: u32) {
         let mut at = first;
@@ -279,7 +282,7 @@ impl TransmitQueue {
         }
     }
 
-    /// Appends a chain to the list of this budget.
+    /// Appends a chain of entries to the list for `budget`.
     #[inline]
     fn append(&mut self, first: u32, last: u32, budget: u8) {
         let list_index = budget as usize;
@@ -300,13 +303,11 @@ impl TransmitQueue {
         self.entries[last as usize].next = NONE;
     }
 
-    /// Removes a chain from the list of this budget.
+    /// Unlinks a chain of entries from the list for `budget`.
     #[inline]
     fn cut(&mut self, first: u32, last: u32, budget: u8) {
-        let (previous, next) = (
-            self.entries[first as usize].previous,
-            self.entries[last as usize].next,
-        );
+        let previous = self.entries[first as usize].previous;
+        let next = self.entries[last as usize].next;
         let list_index = budget as usize;
         let list = &mut self.lists[list_index];
         match next {
@@ -359,7 +360,7 @@ mod tests {
             self.inner.contains(key, self.tickets[key as usize])
         }
 
-        /// Fills a datagram with `room` for entries, each of which has a `length`.
+        /// Fills a datagram of size `room`, where `length` gives each entry's size.
         fn send(&mut self, mut room: usize, length: impl Fn(u32) -> usize) -> Sent {
             let mut sent = Sent::default();
             self.inner.fill(|key| {
@@ -445,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn transmit_queue_skips_a_bounded_number_of_misfits() {
+    fn transmit_queue_bounds_skipped_entries() {
         let mut queue = Queue::new(100, 1);
         let mut offered = 0;
         queue.inner.fill(|key| {
@@ -456,7 +457,7 @@ mod tests {
                 Take::NoRoom
             }
         });
-        assert_eq!(offered, MISFITS_MAX + 1);
+        assert_eq!(offered, SKIPS_MAX + 1);
         assert_eq!(queue.inner.len(), 99);
     }
 
@@ -469,7 +470,7 @@ mod tests {
             // Entries of up to three units: the last ones tried do not fit.
             let sent = queue.send(100, |key| 1 + key as usize % 3);
             assert!(sent.keys.len() >= 33);
-            assert!(sent.offered <= sent.keys.len() + MISFITS_MAX as usize);
+            assert!(sent.offered <= sent.keys.len() + SKIPS_MAX as usize);
         }
     }
 
@@ -481,13 +482,14 @@ mod tests {
             // The long entries are at the front of every list.
             queue.push(key, 2 + (key % 3) as u8);
         }
-        let (mut sent_keys, mut datagrams) = (BTreeSet::new(), 0);
+        let mut sent_keys = BTreeSet::new();
+        let mut datagrams = 0;
         while sent_keys.len() < 100 {
             let sent = queue.send(10, |key| if long(key) { 11 } else { 1 });
             sent_keys.extend(sent.keys);
             datagrams += 1;
             assert!(datagrams <= 500, "{} were sent", sent_keys.len());
-            // New entries, long and short, do not delay them for ever.
+            // New entries of either size must not starve the short ones.
             queue.push(601 + datagrams, 9);
             queue.push(datagrams % 500, 9);
             sent_keys.retain(|key| *key < 600);
@@ -501,7 +503,8 @@ mod tests {
         // Keys with their budgets, in the order in which they were queued.
         let mut expected: Vec<(u32, u8)> = vec![];
         for _ in 0..5_000 {
-            let (key, budget) = (random.below(40), random.below(5) as u8);
+            let key = random.below(40);
+            let budget = random.below(5) as u8;
             match random.below(3) {
                 0 => {
                     queue.remove(key);
