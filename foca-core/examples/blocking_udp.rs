@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A member on a blocking UDP socket, in one thread and without an async runtime.
+//! A single-threaded member on a blocking UDP socket, without an async runtime.
 //!
-//! Start two of them, the second with the address of the first:
+//! Start two, passing the first one's address to the second:
 //!
 //! ```text
-//! cargo run -p foca-core --example by_hand -- 127.0.0.1:9000
-//! cargo run -p foca-core --example by_hand -- 127.0.0.1:9001 127.0.0.1:9000
+//! cargo run -p foca-core --example blocking_udp -- 127.0.0.1:9000
+//! cargo run -p foca-core --example blocking_udp -- 127.0.0.1:9001 127.0.0.1:9000
 //! ```
 
 use std::error::Error;
@@ -21,7 +21,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut args = std::env::args().skip(1);
     let bind: SocketAddr = args
         .next()
-        .ok_or("usage: by_hand BIND_ADDR [SEED_ADDR]")?
+        .ok_or("usage: blocking_udp BIND_ADDR [SEED_ADDR]")?
         .parse()?;
     let seed: Option<SocketAddr> = args.next().map(|addr| addr.parse()).transpose()?;
 
@@ -47,7 +47,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let mut buffer = [0; 65_536];
     loop {
-        // Output: send datagrams, read events, then wait until the next deadline at most.
+        // Output: send datagrams, drain events, then wait until the next deadline at most.
         while let Some(transmit) = foca.poll_transmit(now(), &mut buffer) {
             let (to, len) = (*transmit.to, transmit.len);
             // A send error counts as a lost datagram, which the protocol tolerates.
@@ -60,20 +60,20 @@ fn main() -> Result<(), Box<dyn Error>> {
             }
         }
         let sleep = foca.poll_timeout().map(|at| at.duration_since(now()));
-        // A read time-out of zero is an error.
+        // A read timeout of zero is an error.
         socket.set_read_timeout(sleep.map(|sleep| sleep.max(Duration::from_millis(1))))?;
 
-        // Input: handle a datagram if one has arrived, otherwise the deadline.
+        // Input: handle a datagram if one arrives, and the timeout otherwise.
         match socket.recv_from(&mut buffer) {
             Ok((len, from)) => {
                 if let Err(reject) = foca.handle_datagram(now(), &buffer[..len]) {
-                    println!("from {from}: a datagram {reject}");
+                    println!("rejected datagram from {from}: {reject}");
                 }
             }
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
                 foca.handle_timeout(now());
             }
-            Err(error) => println!("receiving: {error}"),
+            Err(error) => println!("receive failed: {error}"),
         }
     }
 }

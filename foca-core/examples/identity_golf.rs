@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: CC0-1.0
-//! Small identities: three encodings, and the length of a `Ping` with each.
+//! Three compact identity encodings, and the size of a `Ping` with each.
 //!
 //! ```text
 //! cargo run -p foca-core --example identity_golf
@@ -13,14 +13,14 @@ use foca_core::{Codec, Config, Foca, Identity, Instant, MAGIC, Member, NoBroadca
 /// Any IPv4 socket address: six bytes, without a generation.
 type Plain = SocketAddrV4;
 
-/// An address in a network where all members have the same port: only the last two bytes differ.
+/// An address in a /16 subnet where all members use the same port, so two bytes suffice.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 struct InSubnet([u8; 2]);
 
-/// One of 32 numbered seats, with a generation: one byte in all.
+/// One of 32 numbered seats plus a generation, packed into one byte.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Seat {
-    /// 0 to 31. This is the address; the program that sends datagrams must know where each seat is.
+    /// The address, 0 to 31. The transport must know how to reach each seat.
     number: u8,
     /// 0 to 7.
     generation: u8,
@@ -135,7 +135,7 @@ impl Codec<Seat> for Golf {
     }
 }
 
-/// Lets `first` probe `second`, and prints the `Ping`.
+/// Makes `first` probe `second`, and prints the `Ping`.
 fn print_ping<I: Identity>(what: &str, first: I, second: I)
 where
     Golf: Codec<I>,

@@ -1,38 +1,41 @@
-//! Custom broadcasts: the application's policy on what to spread.
+//! Application-defined broadcasts that are gossiped along with membership updates.
 
-/// The application's policy for its custom broadcasts.
+/// Application hook that decides which custom broadcasts are gossiped, and to which members.
 ///
-/// The core calls it synchronously. Implementations must not block or do I/O.
+/// Methods are called synchronously and must not block or do I/O.
 pub trait Broadcasts<I> {
-    /// Decides which broadcasts a new one invalidates: queued ones whose key is less than or equal to its own.
+    /// Invalidation key. A new broadcast replaces all queued broadcasts whose key is less than or
+    /// equal to its own.
     ///
-    /// Broadcasts whose keys cannot be compared do not affect each other.
+    /// Broadcasts with incomparable keys do not affect each other.
     #[doc(alias = "invalidation")]
     type Key: PartialOrd;
 
-    /// Decides what to do with a broadcast, received `from` a member or passed to
-    /// [`Foca::broadcast`](crate::Foca::broadcast) (`None`).
+    /// Handles a broadcast and decides whether to gossip it.
+    ///
+    /// `from` is the sending peer, or `None` if the item was passed to
+    /// [`Foca::broadcast`](crate::Foca::broadcast).
     fn receive(&mut self, item: &[u8], from: Option<&I>) -> Verdict<Self::Key>;
 
-    /// Whether custom broadcasts are sent to `peer`. By default they are sent to every member.
+    /// Returns whether custom broadcasts should be sent to `peer`. Defaults to `true`.
     fn wants(&self, peer: &I) -> bool {
         let _ = peer;
         true
     }
 }
 
-/// What to do with a custom broadcast.
+/// The application's decision on a custom broadcast.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Verdict<K> {
-    /// It is new: spread it.
+    /// The broadcast is new and is gossiped under this invalidation key.
     Spread(K),
-    /// It was seen before or is out of date: drop it.
+    /// The broadcast is a duplicate or out of date, and is dropped.
     Known,
-    /// It is not from this application: drop it and count it in `broadcasts_malformed`.
+    /// The broadcast is invalid. It is dropped and counted in `broadcasts_malformed`.
     Malformed,
 }
 
-/// The policy of a cluster without custom broadcasts: each one is malformed.
+/// A [`Broadcasts`] policy that treats every custom broadcast as malformed.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct NoBroadcasts;
 
@@ -51,8 +54,9 @@ impl<I> Broadcasts<I> for NoBroadcasts {
 /// The result of [`Foca::broadcast`](crate::Foca::broadcast).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Accepted {
-    /// The broadcast is being spread.
+    /// The broadcast was queued for gossip.
     Spread,
-    /// It is known already, or a queued broadcast has a greater key. Nothing is sent.
+    /// The broadcast is a duplicate, or superseded by a queued one with a greater key. Nothing is
+    /// sent.
     Known,
 }

@@ -1,15 +1,15 @@
-//! The encoding of identities, which the application chooses.
+//! Application-defined encoding of identities.
 
 use crate::{Header, Identity, Member};
 
 /// Encodes and decodes identities and addresses and, for `Wire::Foca2`, whole headers and members.
 ///
-/// - An encoder writes to the front of `out` and returns the number of bytes. It returns `None` if there is no room;
-///   the contents of `out` are then unspecified.
-/// - A decoder reads from the front of `input` and advances it past what it read. It returns `None` for bytes that the
-///   encoder would not have written.
-/// - Decoders receive whatever arrives from the network. They must not panic, and must not allocate more than a small
-///   multiple of the input.
+/// - An encoder writes to the front of `out` and returns the number of bytes. It returns `None` if
+///   there is no room; the contents of `out` are then unspecified.
+/// - A decoder reads from the front of `input` and advances it past what it read. It returns `None`
+///   for bytes that the encoder would not have written.
+/// - Decoders receive whatever arrives from the network. They must not panic, and must not allocate
+///   more than a small multiple of the input.
 /// - The encoding must be canonical (equal values have equal bytes) and self-delimiting.
 pub trait Codec<I: Identity> {
     /// Encodes an identity.
@@ -20,32 +20,33 @@ pub trait Codec<I: Identity> {
 
     /// Encodes an address.
     ///
-    /// On `Wire::Native` a member whose encoded address is longer than 512 bytes cannot join: it cannot prove that it
-    /// receives there.
+    /// On `Wire::Native`, a member whose encoded address exceeds 512 bytes fails address validation
+    /// and cannot join.
     fn encode_addr(&self, addr: &I::Addr, out: &mut [u8]) -> Option<usize>;
 
     /// Decodes an address.
     fn decode_addr(&self, input: &mut &[u8]) -> Option<I::Addr>;
 
-    /// Encodes a header for `Wire::Foca2`. A codec for `Wire::Native` alone does not need it.
+    /// Encodes a `Wire::Foca2` header. Not needed if only `Wire::Native` is used.
     fn encode_header(&self, header: &Header<&I>, out: &mut [u8]) -> Option<usize> {
         let _ = (header, out);
         None
     }
 
-    /// Decodes a header of `Wire::Foca2`.
+    /// Decodes a `Wire::Foca2` header.
     fn decode_header(&self, input: &mut &[u8]) -> Option<Header<I>> {
         let _ = input;
         None
     }
 
-    /// Encodes a member for `Wire::Foca2`: `Left` as `Down`, and an incarnation above 65,535 as 65,535.
+    /// Encodes a `Wire::Foca2` member record, writing `Left` as `Down` and capping the incarnation
+    /// at 65,535.
     fn encode_member(&self, member: Member<&I>, out: &mut [u8]) -> Option<usize> {
         let _ = (member, out);
         None
     }
 
-    /// Decodes a member of `Wire::Foca2`.
+    /// Decodes a `Wire::Foca2` member record.
     fn decode_member(&self, input: &mut &[u8]) -> Option<Member<I>> {
         let _ = input;
         None

@@ -1,53 +1,56 @@
-//! The envelope of a `Wire::Native` datagram.
+//! Framing, integrity and encryption hooks for `Wire::Native` datagrams.
 
 use crate::{Instant, Reject};
 
 /// The first two bytes of every `Wire::Native` datagram.
 pub const MAGIC: [u8; 2] = [0xF0, 0xCA];
 
-/// The version of `Wire::Native` that this crate implements: the third byte of a datagram that is not encrypted.
+/// The version of `Wire::Native` that this crate implements: the third byte of a datagram that is
+/// not encrypted.
 pub const VERSION: u8 = 1;
 
-/// Seals datagrams before they are sent, and checks received ones before anything is decoded.
+/// Seals outgoing datagrams and verifies incoming ones before they are decoded.
 ///
-/// A sealed datagram has `prefix_bytes()` bytes that begin with [`MAGIC`] and a version, then the payload, then
-/// `suffix_bytes()` bytes. Both sizes must be constant, and count towards `datagram_bytes_max`.
+/// A sealed datagram consists of `prefix_bytes()` bytes that start with [`MAGIC`] and a version,
+/// the payload, and `suffix_bytes()` bytes. Both sizes must be constant, and count towards
+/// `datagram_bytes_max`.
 ///
-/// An envelope that contains another one must pass on all methods, those with a default as well.
+/// An envelope that wraps another must forward all methods, including provided ones.
 ///
-/// `foca-codec` has one with a checksum, `CheckedEnvelope`, and one that authenticates and encrypts, `SealedEnvelope`.
+/// `foca-codec` provides `CheckedEnvelope` (checksum) and `SealedEnvelope` (authenticated
+/// encryption).
 #[doc(alias = "encryption")]
 #[doc(alias = "authentication")]
 pub trait Envelope: Send {
-    /// Number of bytes before the payload.
+    /// Returns the number of bytes before the payload.
     fn prefix_bytes(&self) -> usize;
 
-    /// Number of bytes after the payload.
+    /// Returns the number of bytes after the payload.
     fn suffix_bytes(&self) -> usize;
 
     /// Writes prefix and suffix of a datagram whose payload is already in place.
     fn seal(&mut self, datagram: &mut [u8]);
 
-    /// Checks a datagram that begins with [`MAGIC`] and returns its payload.
+    /// Verifies a datagram that starts with [`MAGIC`] and returns its payload.
     ///
-    /// An implementation that decrypts needs a buffer of its own.
+    /// An implementation that decrypts needs its own buffer.
     ///
     /// # Errors
     ///
-    /// The first fault, in the order size, version, cluster tag, integrity.
+    /// Returns the first failed check, in the order size, version, cluster tag, integrity.
     fn open<'a>(&'a mut self, datagram: &'a [u8]) -> Result<&'a [u8], Reject>;
 
-    /// As [`seal`](Self::seal), for envelopes that tell the time. The core calls this one.
+    /// Like [`seal`](Self::seal), for envelopes that add a timestamp. The core calls this method.
     fn seal_at(&mut self, now: Instant, datagram: &mut [u8]) {
         let _ = now;
         self.seal(datagram);
     }
 
-    /// As [`open`](Self::open), for envelopes that recognise recorded datagrams. The core calls this one.
+    /// Like [`open`](Self::open), for envelopes with replay protection. The core calls this method.
     ///
     /// # Errors
     ///
-    /// As `open`, and [`Reject::Replayed`].
+    /// Same as `open`, plus [`Reject::Replayed`].
     fn open_at<'a>(&'a mut self, now: Instant, datagram: &'a [u8]) -> Result<Opened<'a>, Reject> {
         let _ = now;
         let payload = self.open(datagram)?;
@@ -57,13 +60,14 @@ pub trait Envelope: Send {
         })
     }
 
-    /// Whether a node may accept datagrams on `Wire::Foca2`, which has no envelope. Settings that do so are refused
-    /// otherwise, with [`ConfigError::Unsealed`](crate::ConfigError::Unsealed).
+    /// Returns whether the node may accept `Wire::Foca2` datagrams, which bypass the envelope. If
+    /// not, settings that accept them fail with
+    /// [`ConfigError::Unsealed`](crate::ConfigError::Unsealed).
     fn accepts_foca2(&self) -> bool {
         true
     }
 
-    /// The same for sending.
+    /// Returns whether the node may send `Wire::Foca2` datagrams, which bypass the envelope.
     fn sends_foca2(&self) -> bool {
         true
     }
@@ -72,9 +76,9 @@ pub trait Envelope: Send {
 /// A datagram that passed the checks of an [`Envelope`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Opened<'a> {
-    /// What the envelope contained.
+    /// The verified payload.
     pub payload: &'a [u8],
-    /// Whether it was sealed so long ago that it may be a recording. Then nothing in it is believed, and its sender gets
-    /// at most a short answer.
+    /// Whether the datagram is old enough to be a replay. If so, its content is ignored and the
+    /// sender gets at most a short reply.
     pub is_old: bool,
 }

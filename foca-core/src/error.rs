@@ -1,4 +1,4 @@
-//! Errors of commands: one small type per operation.
+//! Error types of node operations.
 
 use core::fmt;
 
@@ -9,7 +9,7 @@ macro_rules! errors {
         #[non_exhaustive]
         pub enum $name { $($(#[$variant_doc])* $variant,)+ }
 
-        /// Prints the same text as `Display`, for programs that return the error from `main`.
+        /// Same as `Display`, so that returning the error from `main` prints a readable message.
         impl fmt::Debug for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 fmt::Display::fmt(self, f)
@@ -27,51 +27,53 @@ macro_rules! errors {
 }
 
 errors! {
-    /// Why [`Foca::announce`](crate::Foca::announce) refused an address.
+    /// Error returned by [`Foca::announce`](crate::Foca::announce).
     AnnounceError {
-        /// It is this node's own address.
-        Myself => "this is our own address: join at that of another member",
-        /// `outbox_max` datagrams wait to be sent.
+        /// The address is this node's own.
+        Myself => "cannot join through our own address; use another member's",
+        /// The send queue has reached `outbox_max`.
         OutboxFull =>
-                "too many datagrams wait to be sent: try again later, or raise outbox_max",
+                "send queue is full; retry later or raise outbox_max",
         /// This node has left, or is [`Defunct`](crate::Status::Defunct).
         Stopped =>
-                "this node does not take part any more: it has left, was declared down for good, or was stopped",
+                "node has stopped: it left, was permanently declared down, or was shut down",
     }
-    /// Why [`Foca::broadcast`](crate::Foca::broadcast) refused a custom broadcast.
+    /// Error returned by [`Foca::broadcast`](crate::Foca::broadcast).
     BroadcastError {
-        /// It is empty.
-        Empty => "a broadcast needs at least one byte",
+        /// The broadcast is empty.
+        Empty => "broadcast is empty",
         /// The policy returned [`Verdict::Malformed`](crate::Verdict::Malformed).
-        Malformed => "the broadcast policy calls the item malformed",
+        Malformed => "broadcast policy rejected the item as malformed",
         /// This node has left, or is [`Defunct`](crate::Status::Defunct).
         Stopped =>
-                "this node does not take part any more: it has left, was declared down for good, or was stopped",
-        /// It does not fit into a datagram of `datagram_bytes_max`.
+                "node has stopped: it left, was permanently declared down, or was shut down",
+        /// The broadcast does not fit in a datagram of `datagram_bytes_max`.
         TooLong =>
-                "the item does not fit a datagram: shorten it, or raise datagram_bytes_max",
+                "broadcast is too large; shorten it or raise datagram_bytes_max",
     }
-    /// Why [`Foca::set_identity`](crate::Foca::set_identity) refused an identity.
+    /// Error returned by [`Foca::set_identity`](crate::Foca::set_identity).
     IdentityError {
-        /// It does not fit into a datagram of `datagram_bytes_max`.
+        /// The identity does not fit in a datagram of `datagram_bytes_max`.
         DoesNotFit =>
-                "a datagram has no room for this identity: shorten it, or raise datagram_bytes_max",
-        /// It has this node's address, and its generation is not greater than the present one.
+                "identity is too large; shorten it or raise datagram_bytes_max",
+        /// The identity has this node's address, but not a greater generation.
         NotLater =>
-                "the generation must be greater than the current one: `renew` makes such an identity",
+                "generation must be greater than the current one; use `Identity::renew`",
     }
 }
 
-/// Why a datagram from [`Foca::poll_transmit`](crate::Foca::poll_transmit) was not sent.
+/// The reason that a datagram from [`Foca::poll_transmit`](crate::Foca::poll_transmit) was not
+/// sent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Unsent {
-    /// The socket is full. The caller keeps the datagram, sends it later, and then calls
+    /// The socket would block. The caller keeps the datagram, sends it later, and then calls
     /// [`Foca::handle_sent`](crate::Foca::handle_sent).
     Blocked,
-    /// It will never be sent, for a reason of the local socket: no buffer is left, or the datagram is too long.
+    /// The datagram was dropped because of a local socket error, such as exhausted buffers or an
+    /// oversized datagram.
     ///
-    /// Do not use this if the system reports that the receiver is unreachable. Such a datagram counts as sent, and the
-    /// receiver as silent. Otherwise a dead member would stay listed. For the same reason, stop reporting an error that
+    /// Do not use this for "destination unreachable" errors. Treat those datagrams as sent, or a
+    /// dead member would never be detected. For the same reason, stop reporting an error that
     /// persists for many probe periods.
     Failed,
 }

@@ -5,7 +5,7 @@ use alloc::collections::VecDeque;
 use crate::log::info;
 use crate::{Identity, Member, State};
 
-/// A change of the membership or of this node. Events are delivered in the order in which they happened.
+/// A change in the membership or in the local node's status. Events are delivered in order.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -14,17 +14,19 @@ pub enum Event<I> {
     MemberUp(I),
     /// A member is suspected of having failed. It still counts as active.
     MemberSuspect(I),
-    /// A member is no longer suspected: it refuted the suspicion, or this node withdrew it because it was cut off itself.
+    /// A member is no longer suspected: it refuted the suspicion, or this node withdrew the
+    /// suspicion after being isolated.
     MemberRefuted(I),
-    /// A member failed: it was declared down.
+    /// A member was declared down.
     #[doc(alias = "failed")]
     MemberDown(I),
     /// A member left the cluster. Under `Rules::Foca2` this is reported as `MemberDown`.
     MemberLeft(I),
-    /// A later generation of an address replaced the earlier one, as after a quick restart.
+    /// A later generation of an address replaced the earlier one, for example after a quick
+    /// restart.
     ///
-    /// If the earlier generation was active, there is neither a `MemberDown` for it nor a `MemberUp` for the later one. If
-    /// only the later one is active, `MemberUp` follows.
+    /// If the earlier generation was active, no `MemberDown` or `MemberUp` is emitted. If only the
+    /// later one is active, `MemberUp` follows.
     #[doc(alias = "restarted")]
     Renamed {
         /// The earlier generation.
@@ -32,42 +34,44 @@ pub enum Event<I> {
         /// The later generation.
         to: I,
     },
-    /// A member reports this later generation of this node's own address, and this node cannot outrank it. `Defunct`
-    /// follows.
+    /// A peer reported this later generation of the local address, and the node could not outrank
+    /// it. `Defunct` follows.
     Conflict(I),
-    /// The first other member became active: this node has joined a cluster.
+    /// The first peer became active, so this node has joined a cluster.
     Joined,
-    /// The last active member is gone. This node looks for others from now on.
+    /// The last active peer failed or left. This node now tries to rejoin.
     Alone,
-    /// This node continues as this later generation of its address.
+    /// This node switched to a later generation of its address.
     ///
-    /// It was declared down and could not refute that by incarnation, or a member reported a later generation of its
-    /// address.
+    /// Either it was declared down and could not refute by incarnation, or a peer reported a later
+    /// generation of its address.
     Renewed(I),
-    /// This node was declared down, or met a `Conflict`, and cannot return by itself. It has stopped until the
-    /// application calls [`Foca::set_identity`](crate::Foca::set_identity).
+    /// This node was declared down or had a `Conflict`, and cannot recover. It stays stopped until
+    /// the application calls [`Foca::set_identity`](crate::Foca::set_identity).
     Defunct,
-    /// This node has left: its goodbye was sent as many times as planned.
+    /// The graceful leave has completed: all leave notices were sent.
     Left,
-    /// This many events were lost because `events_max` was reached. Read [`Foca::members`](crate::Foca::members) again.
+    /// This many events were dropped because `events_max` was reached. Resynchronize from
+    /// [`Foca::members`](crate::Foca::members).
     Lost(u64),
 }
 
-/// This node's part in the cluster.
+/// The local node's membership status.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Status {
-    /// It knows no active member, and keeps looking for one.
+    /// The node has no active peer and keeps trying to rejoin.
     Alone,
-    /// It knows at least one active member.
+    /// The node has at least one active peer.
     Joined,
-    /// It has left: it only sends its goodbye, and answers nothing.
+    /// The node has left. It only sends leave notices and does not respond.
     Left,
-    /// It was declared down, or met a conflict, and cannot return by itself. It answers nothing.
+    /// The node was declared down or had an identity conflict, and cannot recover by itself. It
+    /// does not respond.
     Defunct,
 }
 
-/// The queue of events for the application, at most `events_max`. `Foca::poll_event` takes them out.
+/// Event queue, bounded by `events_max` and drained by `Foca::poll_event`.
 pub(crate) struct Events<I> {
     queue: VecDeque<Event<I>>,
     lost_unreported: u64,
@@ -84,7 +88,7 @@ impl<I> Events<I> {
     }
 
     pub(crate) fn push(&mut self, event: Event<I>, events_max: usize) {
-        // A loss is reported at its place in the sequence: later events are lost as well until it was read.
+        // Keep dropping until the loss has been reported, so that `Lost` marks the exact gap.
         if self.lost_unreported > 0 || self.queue.len() >= events_max {
             self.lost_unreported += 1;
             self.lost += 1;
@@ -101,8 +105,8 @@ impl<I> Events<I> {
         Some(Event::Lost(core::mem::take(&mut self.lost_unreported)))
     }
 
-    /// Frees the memory of a burst once the queue is empty, except for `spare` events.
-    pub(crate) fn give_back(&mut self, spare: usize) {
+    /// Shrinks the event queue to a capacity of `spare` if it is empty.
+    pub(crate) fn shrink_to(&mut self, spare: usize) {
         if self.queue.is_empty() && self.queue.capacity() > spare {
             self.queue = VecDeque::with_capacity(spare);
         }
@@ -110,13 +114,14 @@ impl<I> Events<I> {
 }
 
 impl<I: Identity> Events<I> {
-    /// Pushes what follows from a change of a record, from `was` to `new`.
+    /// Queues the events for a member record changing from `was` to `new`.
     pub(crate) fn report(&mut self, was: Option<&Member<I>>, new: &Member<I>, events_max: usize) {
         let was_state = was.map_or(State::Down, |was| was.state);
         let renamed = was.filter(|was| was.id != new.id);
         if let Some(was) = renamed {
             info!(from = ?was.id, to = ?new.id, "member renamed");
-            let (from, to) = (was.id.clone(), new.id.clone());
+            let from = was.id.clone();
+            let to = new.id.clone();
             self.push(Event::Renamed { from, to }, events_max);
         }
         let mut push = |event: fn(I) -> Event<I>| {
@@ -132,7 +137,7 @@ impl<I: Identity> Events<I> {
             (false, State::Alive) => push(Event::MemberUp),
             (false, State::Suspect) => {
                 push(Event::MemberUp);
-                // One change has one line in the log.
+                // Bypass `push`, so that the change is logged only once.
                 self.push(Event::MemberSuspect(new.id.clone()), events_max);
             }
             (true, State::Down) => push(Event::MemberDown),
@@ -175,15 +180,15 @@ mod tests {
         while events.pop().is_some() {
             let before = events.queue.capacity();
             if !events.queue.is_empty() {
-                events.give_back(3);
+                events.shrink_to(3);
                 assert_eq!(events.queue.capacity(), before);
             }
         }
-        events.give_back(3);
+        events.shrink_to(3);
         assert_eq!(events.queue.capacity(), 3);
         events.push(Event::MemberUp(1), 1_000);
         events.pop();
-        events.give_back(3);
+        events.shrink_to(3);
         assert_eq!(events.queue.capacity(), 3);
     }
 }

@@ -1,47 +1,53 @@
-//! What other protocols between members need: they send datagrams of their own, whose content the core does not read.
+//! API for extension protocols, whose datagrams the core carries as opaque payloads.
 
 use crate::{Broadcasts, Codec, Extension, Foca, Identity, Instant, Transmit};
 
-/// Datagrams of extensions, such as those of `foca-meta`. They need
+/// Extension protocols such as `foca-meta`. Requires
 /// [`Settings::extensions`](crate::Settings::extensions).
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
-    /// Takes the content of the datagram that was handled last, if it was one of an extension and its sender is believed.
+    /// Takes the payload of the last handled datagram, if it was an extension datagram from an
+    /// accepted sender.
     #[must_use]
     pub fn take_extension(&mut self) -> Option<Extension<I>> {
-        self.machine.extension.take().map(|it| *it)
+        self.machine.extension.take().map(|extension| *extension)
     }
 
-    /// A random active member that understands such datagrams.
+    /// Returns a random active member that supports extensions.
     pub fn draw_extended(&mut self) -> Option<I> {
         self.machine.draw_extended()
     }
 
-    /// Others have shown that this active member understands such datagrams.
+    /// Records that an active member supports extensions, as reported by a third party.
     pub fn note_extended(&mut self, id: &I) {
         self.machine.note_extended(id);
     }
 
-    /// Whether this active member understands such datagrams. `None` if it has not shown that, or is not active.
+    /// Returns whether a member supports extensions, or `None` if that is unknown or the member is
+    /// not active.
     pub fn is_extended(&self, id: &I) -> Option<bool> {
         let slot = self.machine.members.find_active(id)?;
         self.machine.members.table()[slot].is_extended
     }
 
-    /// Asks an active member whether it understands such datagrams. Its answer usually shows that in
+    /// Pings an active member to learn whether it supports extensions. Its ack usually updates
     /// [`is_extended`](Self::is_extended).
     pub fn greet(&mut self, now: Instant, id: &I) {
         let now = self.advance(now);
         self.machine.greet(now, id);
     }
 
-    /// Writes a datagram to a member that understands it: one of [`draw_extended`](Self::draw_extended), or one that sent such a
-    /// datagram. It goes to `out`, which should have at least `datagram_bytes_max` bytes. `write` fills in its content,
-    /// with the encoding of identities, and returns the length.
+    /// Writes an extension datagram to `out`, which should hold at least `datagram_bytes_max`
+    /// bytes.
     ///
-    /// Send it as one of [`poll_transmit`](Self::poll_transmit), and ask that one first: its datagrams cannot wait.
-    /// `echo` is the nonce of a datagram that this one answers, or 0.
+    /// `to` must support extensions: use [`draw_extended`](Self::draw_extended) or the sender of an
+    /// extension datagram. `write` receives the codec, fills in the payload and returns its length.
+    /// `echo` is the nonce of the datagram being responded to, or 0.
     ///
-    /// Returns `None` if the length is 0, if this node does not take part, or if `bytes_per_second_max` leaves no room.
+    /// Send the result like one from [`poll_transmit`](Self::poll_transmit). Drain that method
+    /// first, because its datagrams are time-critical.
+    ///
+    /// Returns `None` if the payload is empty, the node has stopped, or `bytes_per_second_max` is
+    /// exhausted.
     #[must_use]
     pub fn send_extension(
         &mut self,
@@ -56,7 +62,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         Some(self.seal(now, to.clone(), &mut out[..len]))
     }
 
-    /// The encoding of identities.
+    /// Returns the identity codec.
     pub const fn codec(&self) -> &C {
         &self.machine.addressing.codec
     }

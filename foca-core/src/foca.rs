@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use core::cell::Cell;
+use core::fmt;
 
 use crate::broadcast::Accepted;
 use crate::detector::sent_datagrams::SentDatagrams;
@@ -16,77 +17,98 @@ use crate::{
     Status, Timer, Wire,
 };
 
-/// What a new node needs.
+/// Parameters of [`Foca::new`].
 pub struct Setup<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     /// The identity of this node.
     pub identity: I,
-    /// The settings.
+    /// The node's configuration.
     pub config: Config,
-    /// The encoding of identities. All members must have the same.
+    /// The identity codec. Must be the same on all members.
     pub codec: C,
     /// The policy for custom broadcasts, or [`NoBroadcasts`].
     pub broadcasts: B,
     /// Seals and checks `Wire::Native` datagrams.
     pub envelope: Box<dyn Envelope>,
-    /// Seed of all random choices: equal seeds and equal inputs give equal outputs.
+    /// Seed for the random number generator. Equal seeds and inputs give equal outputs.
     ///
-    /// It must differ between nodes and be unpredictable to outsiders. Address tokens and probe numbers are derived
-    /// from it, and they prove that a member receives at its address.
+    /// It must be unique per node and unpredictable, because address validation tokens and probe
+    /// numbers are derived from it.
     pub seed: u64,
+}
+
+// Omits the seed, which must stay secret.
+impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Setup<I, C, B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Setup")
+            .field("identity", &self.identity)
+            .field("config", &self.config)
+            .finish_non_exhaustive()
+    }
 }
 
 /// A datagram to send. Its bytes are in the caller's buffer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[must_use]
 pub struct Transmit<'a, A> {
-    /// The address to send it to.
+    /// The destination address.
     pub to: &'a A,
-    /// Its length in bytes, from the start of the buffer.
+    /// The datagram's length in bytes, from the start of the buffer.
     pub len: usize,
 }
 
-/// A member of a cluster, as a state machine without input or output of its own ("sans I/O").
+/// A cluster member, implemented as a sans-I/O state machine.
 ///
-/// # How to drive it
+/// # Driving a node
 ///
 /// 1. **Input**: pass every received datagram to [`handle_datagram`](Self::handle_datagram). Call
-///    [`handle_timeout`](Self::handle_timeout) at the time that [`poll_timeout`](Self::poll_timeout) returns. Read
-///    the socket first: an answer that has arrived must be handled before its time-out.
-/// 2. **Commands**: call [`announce`](Self::announce), [`leave`](Self::leave) and the other methods with a `now` at
-///    any time.
-/// 3. **Output**: afterwards, call [`poll_transmit`](Self::poll_transmit) until it returns `None` or the socket is
-///    full. Then call [`poll_event`](Self::poll_event) until it returns `None`. Then set a timer for
-///    [`poll_timeout`](Self::poll_timeout).
+///    [`handle_timeout`](Self::handle_timeout) at the time that
+///    [`poll_timeout`](Self::poll_timeout) returns. Read the socket first, so that an ack that has
+///    arrived is handled before its timeout.
+/// 2. **Commands**: call [`announce`](Self::announce), [`leave`](Self::leave) and other methods
+///    that take `now` at any time.
+/// 3. **Output**: after any input or command, call [`poll_transmit`](Self::poll_transmit) until it
+///    returns `None` or the socket would block. Then drain [`poll_event`](Self::poll_event), and
+///    set a timer for [`poll_timeout`](Self::poll_timeout).
 ///
-/// Methods that take `&self` change nothing.
+/// Methods that take `&self` have no side effects.
 ///
-/// `now` must not go backwards; an earlier moment than the last one counts as the last one. Equal seeds and equal calls
-/// give equal results with the same version of this crate.
+/// `now` must be monotonic; an earlier value is clamped to the latest one seen. For a given version
+/// of this crate, equal seeds and calls give equal results.
 ///
-/// [`poll_transmit`](Self::poll_transmit) assembles each datagram when it is called, so it carries the latest
-/// membership updates. The clock of a probe starts when its `Ping` is returned. If the socket does not take a
-/// datagram, call [`handle_unsent`](Self::handle_unsent).
-// In this order: what every input looks at lies next to the same of the machine.
+/// [`poll_transmit`](Self::poll_transmit) encodes each datagram on demand, so it carries the latest
+/// membership updates. A probe's timeout starts when its `Ping` is returned. If a datagram cannot
+/// be sent, call [`handle_unsent`](Self::handle_unsent).
+// `repr(C)` keeps the fields that every input reads next to each other.
 #[repr(C)]
 pub struct Foca<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
-    /// The latest `now`.
+    /// The latest time passed in by the caller.
     latest: Instant,
-    /// The result of `poll_timeout`, cached until the next change, because callers ask more than once.
+    /// Cached result of `poll_timeout`, cleared on every state change.
     next: Cell<Option<Option<Instant>>>,
     /// The receiver of the last datagram from `poll_transmit`, whose address [`Transmit`] borrows.
     receiver: Option<I>,
-    /// The program chooses it. Programs on `foca-runtime` leave that to its `secrets/wrapping.rs`.
+    /// Chosen by the application, or by `foca-runtime` on its behalf.
     envelope: Box<dyn Envelope>,
     pub(crate) machine: Box<Machine<(I, C, B)>>,
 }
 
+impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Foca<I, C, B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Foca")
+            .field("identity", self.identity())
+            .field("incarnation", &self.incarnation())
+            .field("status", &self.status())
+            .finish_non_exhaustive()
+    }
+}
+
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
-    /// Creates a node that knows no other member.
+    /// Creates a node with no peers.
     ///
     /// # Errors
     ///
-    /// [`ConfigError::DatagramTooSmallForIdentity`] if `datagram_bytes_max` is too small for the identity, and
-    /// [`ConfigError::Unsealed`] if the envelope does not allow the wire.
+    /// Returns [`ConfigError::DatagramTooSmallForIdentity`] if `datagram_bytes_max` is too small
+    /// for the identity, and [`ConfigError::Unsealed`] if the envelope forbids the wire format.
     pub fn new(setup: Setup<I, C, B>, now: Instant) -> Result<Self, ConfigError> {
         let Setup {
             identity,
@@ -116,7 +138,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     ///
     /// # Errors
     ///
-    /// The reason if the datagram was rejected. Then nothing has changed but the counter of that reason.
+    /// Returns the reason if the datagram is rejected. A rejection only increments a counter.
     pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
         let now = self.advance(now);
         self.machine.local.start_datagram();
@@ -129,7 +151,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         result
     }
 
-    /// Does what is due at `now`. Does nothing if it is called early.
+    /// Runs all timers that have expired at `now`. Calling it early has no effect.
     pub fn handle_timeout(&mut self, now: Instant) {
         if self
             .poll_timeout()
@@ -142,85 +164,88 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
 
     /// Reports that the last datagram from [`poll_transmit`](Self::poll_transmit) was not sent.
     ///
-    /// With [`Unsent::Blocked`] the clock of its probe stops until [`handle_sent`](Self::handle_sent). Do not call
-    /// `poll_transmit` meanwhile. With [`Unsent::Failed`] the missing answer raises no suspicion.
-    pub fn handle_unsent(&mut self, now: Instant, why: Unsent) {
+    /// [`Unsent::Blocked`] suspends the datagram's probe timeout until
+    /// [`handle_sent`](Self::handle_sent); do not call `poll_transmit` in between. After
+    /// [`Unsent::Failed`], the missing ack raises no suspicion.
+    pub fn handle_unsent(&mut self, now: Instant, reason: Unsent) {
         let now = self.advance(now);
-        self.machine.on_unsent(now, why);
+        self.machine.on_unsent(now, reason);
     }
 
-    /// Reports that the datagram that was [`Unsent::Blocked`] has now been sent, or that the system reports its
-    /// receiver as unreachable.
+    /// Reports that an [`Unsent::Blocked`] datagram has now been sent, or has failed with
+    /// "destination unreachable".
     pub fn handle_sent(&mut self, now: Instant) {
         let now = self.advance(now);
         self.machine.on_sent(now);
     }
 
-    /// Says that [`handle_refused`](Self::handle_refused) will be called. From then on the node remembers its last 64
-    /// datagrams, by a few bytes of each.
-    pub fn expect_refusals(&mut self) {
+    /// Enables [`handle_port_unreachable`](Self::handle_port_unreachable). The node then keeps a
+    /// hash of its last 64 datagrams to match ICMP errors against.
+    pub fn enable_port_unreachable(&mut self) {
         let sent = &mut self.machine.detector.sent;
         sent.get_or_insert_with(SentDatagrams::new);
     }
 
-    /// Reports that the host at its destination refused a datagram: no process listens there (`detector.refusals`).
+    /// Reports an ICMP port unreachable error for a sent datagram (see `detector.refusals`).
     ///
-    /// `quoted` is the beginning of that datagram, with at least 128 bytes if it has as many. Only what was sent lately
-    /// counts, and nothing without [`expect_refusals`](Self::expect_refusals).
-    pub fn handle_refused(&mut self, now: Instant, quoted: &[u8]) {
+    /// `quoted` is the start of that datagram: at least 128 bytes, or all of a shorter one. The
+    /// error is ignored unless the datagram was sent recently and
+    /// [`enable_port_unreachable`](Self::enable_port_unreachable) was called.
+    pub fn handle_port_unreachable(&mut self, now: Instant, quoted: &[u8]) {
         let now = self.advance(now);
-        self.machine.on_refused(now, quoted);
+        self.machine.on_port_unreachable(now, quoted);
     }
 
-    /// Joins a cluster through the member at this address. [`Event::Joined`] follows when the first member is active.
+    /// Joins a cluster through the member at `to`. [`Event::Joined`] follows once a peer is active.
     ///
     /// # Errors
     ///
-    /// See [`AnnounceError`]. Then nothing is sent.
+    /// See [`AnnounceError`]. Nothing is sent on error.
     #[doc(alias = "join")]
     pub fn announce(&mut self, now: Instant, to: &I::Addr) -> Result<(), AnnounceError> {
         let now = self.advance(now);
         self.machine.announce(now, to)
     }
 
-    /// Leaves the cluster gracefully: notifies every active member, and stops probing and responding.
+    /// Leaves the cluster gracefully: notifies every active member, and stops probing and
+    /// responding.
     ///
-    /// Drive the node until [`Event::Left`] reports that the goodbye was sent as many times as planned. If you stop
-    /// earlier, some members may take the node for failed.
+    /// Keep driving the node until [`Event::Left`]. If it stops earlier, some members may report it
+    /// as failed.
     pub fn leave(&mut self, now: Instant) {
         let now = self.advance(now);
         self.machine.leave(now);
     }
 
-    /// Continues with another identity: a later generation of the present address, or another address.
+    /// Switches to another identity: a later generation of the current address, or another address.
     ///
-    /// This is also how a node returns that has left or is [`Defunct`](Status::Defunct). Then the present identity is
-    /// allowed as well.
+    /// This also restarts a node that has left or is [`Defunct`](Status::Defunct), in which case
+    /// the current identity is allowed too.
     ///
     /// # Errors
     ///
-    /// See [`IdentityError`]. Then nothing has changed.
+    /// See [`IdentityError`]. The node is unchanged on error.
     pub fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
         let now = self.advance(now);
         self.machine.set_identity(now, next)
     }
 
-    /// Replaces all settings, including periods.
+    /// Replaces the configuration, including timer intervals.
     ///
     /// # Errors
     ///
-    /// As [`new`](Self::new). Then nothing has changed.
+    /// Same as [`new`](Self::new). The node is unchanged on error.
     pub fn set_config(&mut self, now: Instant, config: Config) -> Result<(), ConfigError> {
         check_wire(&*self.envelope, &config)?;
         let now = self.advance(now);
         self.machine.set_config(now, config)
     }
 
-    /// Replaces the envelope, for example by one with other keys. Waiting datagrams leave in the new one.
+    /// Replaces the envelope, for example to rotate keys. Queued datagrams use the new envelope.
     ///
     /// # Errors
     ///
-    /// As [`new`](Self::new). Then nothing has changed.
+    /// Same as [`new`](Self::new). The node is unchanged on error.
     pub fn set_envelope(&mut self, envelope: Box<dyn Envelope>) -> Result<(), ConfigError> {
         check_wire(&*envelope, self.config())?;
         let bytes = (envelope.prefix_bytes(), envelope.suffix_bytes());
@@ -229,27 +254,28 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         Ok(())
     }
 
-    /// Spreads a custom broadcast through the cluster, if the policy returns
+    /// Gossips a custom broadcast, if the policy returns
     /// [`Verdict::Spread`](crate::Verdict::Spread).
     ///
     /// # Errors
     ///
-    /// See [`BroadcastError`]. Then nothing is sent.
+    /// See [`BroadcastError`]. Nothing is sent on error.
     pub fn broadcast(&mut self, now: Instant, item: &[u8]) -> Result<Accepted, BroadcastError> {
         let now = self.advance(now);
         self.machine.broadcast(now, item)
     }
 
-    /// Restores members that this node knew before a restart.
+    /// Restores members that this node saved before a restart.
     ///
-    /// They are not gossiped, and they do not make a member active that is known to be down. Suspicions start again.
+    /// Restored records are not gossiped and do not revive members known to be down. Suspicion
+    /// timeouts restart.
     pub fn restore(&mut self, now: Instant, saved: impl IntoIterator<Item = Member<I>>) {
         let now = self.advance(now);
         self.machine.merge(now, saved, Source::Restored);
     }
 
-    /// Merges members that another node knows, and gossips them further. A member that is down among them is down here at
-    /// once.
+    /// Merges another node's member list and gossips the changes. `Down` records take effect
+    /// immediately.
     pub fn merge(&mut self, now: Instant, foreign: impl IntoIterator<Item = Member<I>>) {
         let now = self.advance(now);
         self.machine
@@ -258,12 +284,12 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
 
     /// Writes the next datagram to `out`, which should have at least `datagram_bytes_max` bytes.
     ///
-    /// Returns `None` if there is nothing to send. A datagram that does not fit into `out` is dropped and counted in
-    /// `unsendable`.
+    /// Returns `None` if there is nothing to send. A datagram that does not fit into `out` is
+    /// dropped and counted in `unsendable`.
     #[must_use]
     pub fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<Transmit<'_, I::Addr>> {
         if self.machine.outbox.is_empty() {
-            self.machine.outbox.give_back();
+            self.machine.outbox.shrink();
             return None;
         }
         let now = self.advance(now);
@@ -271,24 +297,26 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         Some(self.seal(now, receiver, &mut out[..len]))
     }
 
-    /// The next event, or `None`. Events come in the order in which they happened.
+    /// Returns the oldest pending event.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<Event<I>> {
         self.machine.members.pop_event()
     }
 
-    /// Takes the member that did not answer this node's last failed probe. It need not be suspected: relays may reach it.
+    /// Takes the target of the most recent failed probe. It is not necessarily suspected, because
+    /// relays may still reach it.
     #[must_use]
-    pub fn take_silent(&mut self) -> Option<I> {
-        self.machine.silent.take()
+    pub fn take_probe_failure(&mut self) -> Option<I> {
+        self.machine.last_probe_failure.take()
     }
 
-    /// When to call [`handle_timeout`](Self::handle_timeout) next. `None`: not before something else happens.
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout) next, or `None` if no timer is
+    /// set.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         let look = || self.machine.next_timer().map(|(at, _)| at);
         if let Some(next) = self.next.get() {
-            debug_assert_eq!(next, look(), "something changed unnoticed");
+            debug_assert_eq!(next, look(), "stale timeout cache");
             return next;
         }
         let next = look();
@@ -296,65 +324,66 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         next
     }
 
-    /// When to call [`handle_timeout`](Self::handle_timeout) next, and for which timer.
+    /// Returns the next deadline and the timer it belongs to.
     #[must_use]
     pub fn next_timer(&self) -> Option<(Instant, Timer)> {
         self.machine.next_timer()
     }
 
-    /// The identity of this node.
+    /// Returns this node's identity.
     pub const fn identity(&self) -> &I {
         self.machine.local.id()
     }
 
-    /// The incarnation of this node: its logical clock, which it raises to refute suspicions.
+    /// Returns this node's incarnation: the logical clock that it increments to refute suspicions.
     pub const fn incarnation(&self) -> u32 {
         self.machine.local.incarnation()
     }
 
-    /// This node's part in the cluster.
+    /// Returns this node's membership status.
     pub const fn status(&self) -> Status {
         self.machine.local.status()
     }
 
-    /// The present settings.
+    /// Returns the current configuration.
     pub const fn config(&self) -> &Config {
         &self.machine.config
     }
 
-    /// The present values of the settings that scale with the cluster size.
+    /// Returns the current values of the settings that scale with the cluster size.
     pub const fn pace(&self) -> &Pace {
         self.machine.members.pace()
     }
 
-    /// The policy for custom broadcasts.
+    /// Returns the custom broadcast policy.
     pub const fn broadcasts(&self) -> &B {
         &self.machine.policy
     }
 
-    /// The policy for custom broadcasts, mutable.
+    /// Returns the custom broadcast policy mutably.
     pub const fn broadcasts_mut(&mut self) -> &mut B {
         &mut self.machine.policy
     }
 
-    /// The member at `addr`, in any state. `None` if it is unknown, or if the address is this node's own.
+    /// Returns the member at `addr`, in any state, or `None` if the address is unknown or this
+    /// node's own.
     pub fn member(&self, addr: &I::Addr) -> Option<&Member<I>> {
         let table = self.machine.members.table();
         table.find(addr).map(|slot| &table[slot].member)
     }
 
-    /// The active members (`Alive` and `Suspect`) without this node, in no particular order.
+    /// Returns the active (`Alive` and `Suspect`) members, excluding this node, in arbitrary order.
     pub fn members(&self) -> impl ExactSizeIterator<Item = &Member<I>> {
         self.machine.members.table().active()
     }
 
-    /// All remembered members in any state, without this node, in no particular order.
+    /// Returns all known members, including tombstones but excluding this node, in arbitrary order.
     pub fn all_members(&self) -> impl Iterator<Item = &Member<I>> {
         let table = self.machine.members.table();
         table.active().chain(table.inactive())
     }
 
-    /// Counters since the start.
+    /// Returns a snapshot of the node's counters.
     pub fn stats(&self) -> Stats {
         self.machine.stats()
     }
@@ -368,7 +397,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
                 (Wire::Native, self.envelope.open_at(now, datagram)?)
             }
             false if self.machine.accepts(Wire::Foca2) => {
-                let (payload, is_old) = (datagram, false);
+                let payload = datagram;
+                let is_old = false;
                 (Wire::Foca2, Opened { payload, is_old })
             }
             _ if datagram.len() < MAGIC.len() => return Err(Reject::TooShort),
@@ -380,7 +410,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.receive(now, wire, opened, datagram.len())
     }
 
-    /// Completes a datagram that was written.
+    /// Applies the envelope to an encoded datagram and records it for ICMP error matching.
     pub(crate) fn seal(
         &mut self,
         now: Instant,
@@ -390,7 +420,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         if self.machine.config.wire() == Wire::Native {
             self.envelope.seal_at(now, datagram);
         }
-        if self.machine.config.hears_refusals() {
+        if self.machine.config.uses_port_unreachable() {
             self.machine.detector.on_sealed(&receiver, datagram);
         }
         Transmit {
@@ -399,7 +429,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         }
     }
 
-    /// Starts every operation that may change something: takes over `now` and clears the cached timeout.
+    /// Advances the clock and clears the cached timeout. Every mutating method calls this first.
     pub(crate) fn advance(&mut self, now: Instant) -> Instant {
         self.next.set(None);
         self.latest = self.latest.max(now);
@@ -407,12 +437,13 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     }
 }
 
-/// Refuses settings with which datagrams go past an envelope that does not allow it.
+/// Rejects settings that would let datagrams bypass an envelope that forbids it.
 fn check_wire(envelope: &dyn Envelope, config: &Config) -> Result<(), ConfigError> {
     let sends = config.wire() == Wire::Foca2;
     let accepts = sends || config.accept() == Accept::Both;
-    match sends && !envelope.sends_foca2() || accepts && !envelope.accepts_foca2() {
-        true => Err(ConfigError::Unsealed),
-        false => Ok(()),
+    if sends && !envelope.sends_foca2() || accepts && !envelope.accepts_foca2() {
+        Err(ConfigError::Unsealed)
+    } else {
+        Ok(())
     }
 }

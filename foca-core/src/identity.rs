@@ -1,37 +1,38 @@
-//! Identities of members: an address and a generation.
+//! Member identities.
 
 use core::fmt;
 use core::hash::Hash;
 use core::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 
-/// The identity of a member: an address and a generation, perhaps more.
+/// The identity of a member: an address, a generation, and optionally application data.
 ///
-/// The generation tells a restarted member from the one before it at the same address. Of two identities with the same
-/// address, the one with the greater [`generation`](Self::generation) replaces the other at all members. Equal address
-/// and equal generation must mean equal identity.
+/// The generation distinguishes a restarted member from its predecessor at the same address. The
+/// identity with the greater [`generation`](Self::generation) replaces the other throughout the
+/// cluster. Identities with equal address and generation must be equal.
 pub trait Identity: Clone + Eq + fmt::Debug {
     /// The address that datagrams are sent to. It is the key of the member table.
     type Addr: Clone + Ord + Hash + fmt::Debug;
 
-    /// The address.
+    /// Returns the member's address.
     fn addr(&self) -> &Self::Addr;
 
-    /// The generation. A later one at the same address must be greater.
+    /// Returns the generation, which must increase with each new identity at an address.
     fn generation(&self) -> u64;
 
-    /// The next generation of this address, with which a node returns if it cannot refute by incarnation that it is
-    /// down.
+    /// Returns the next generation of this identity, or `None` if it cannot be renewed.
     ///
-    /// The generation must be greater. `None` means that this identity cannot be renewed.
+    /// A node switches to it when it is declared down and cannot refute by incarnation. The new
+    /// generation must be greater.
     fn renew(&self) -> Option<Self> {
         None
     }
 
-    /// An identity with this address whose generation is greater than `generation`. `None` if there is none.
+    /// Returns an identity with this address and a generation greater than `generation`, if one
+    /// exists.
     ///
-    /// The core calls it when a peer reports a later generation of this node's own address, at most once per datagram.
-    /// The default calls [`renew`](Self::renew) at most [`RENEWALS_MAX`] times. Override it if a generation can be set
-    /// directly.
+    /// The core calls it when a peer reports a later generation of this node's own address, at most
+    /// once per datagram. The default calls [`renew`](Self::renew) at most [`RENEWALS_MAX`] times.
+    /// Override it if a generation can be set directly.
     fn outrank(&self, generation: u64) -> Option<Self> {
         let mut next = self.renew()?;
         for _ in 1..RENEWALS_MAX {
@@ -43,22 +44,23 @@ pub trait Identity: Clone + Eq + fmt::Debug {
         (next.generation() > generation && next.addr() == self.addr()).then_some(next)
     }
 
-    /// An identity with this address and any generation.
+    /// Returns an identity with this address and an arbitrary generation.
     ///
-    /// It is the destination of an `Announce` to an address whose present generation is not known. The receiver looks
-    /// at the address alone.
+    /// It is used as the destination of an `Announce` when the peer's generation is unknown. The
+    /// receiver checks only the address.
     fn placeholder(addr: &Self::Addr) -> Self;
 }
 
-/// How often the default [`Identity::outrank`] renews before it gives up.
+/// Maximum number of renewals that the default [`Identity::outrank`] attempts.
 ///
-/// This takes a counter that restarts at 0 past any 16-bit value.
+/// This is enough for a counter that restarts at 0 to pass any 16-bit value.
 pub const RENEWALS_MAX: usize = 65_536;
 
 /// Implements [`Identity`] for plain socket addresses.
 macro_rules! plain_address {
     ($($addr:ty),+) => {$(
-        /// A plain address has one generation. It cannot be renewed, and refutes by incarnation under all rules.
+        /// A plain address has one generation. It cannot be renewed, and refutes by incarnation
+        /// under all rules.
         impl Identity for $addr {
             type Addr = Self;
 

@@ -5,10 +5,12 @@ use alloc::boxed::Box;
 use crate::wire::join_signal::JoinSignals;
 use crate::{Broadcasts, Codec, Foca, Identity, Instant, JoinSignal};
 
-/// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide when a node is ready.
+/// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide
+/// when a node is ready.
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
-    /// Enables [`take_join_signal`](Self::take_join_signal). The node then also answers an `Announce` for another address
-    /// with a redirect, so that peers can join through any address that reaches it.
+    /// Enables [`take_join_signal`](Self::take_join_signal). The node then also responds to an
+    /// `Announce` for another address with a redirect, so that peers can join through any address
+    /// that reaches it.
     pub fn enable_join_signals(&mut self) {
         self.machine.join.get_or_insert_with(|| {
             Box::new(JoinSignals {
@@ -18,30 +20,35 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         });
     }
 
-    /// Takes the signal of the last datagram that had one. Call it after each [`handle_datagram`](Self::handle_datagram).
+    /// Takes the most recent join signal. Call it after each
+    /// [`handle_datagram`](Self::handle_datagram).
     #[must_use]
     pub fn take_join_signal(&mut self) -> Option<JoinSignal<I>> {
         self.machine.join.as_mut()?.pending.take()
     }
 
-    /// Sets whether this node tells peers that join through it that it is still looking for the cluster itself.
+    /// Sets whether this node tells peers that join through it that it is still looking for the
+    /// cluster itself.
     ///
-    /// Has no effect without [`enable_join_signals`](Self::enable_join_signals), or on `Wire::Foca2`.
+    /// Has no effect without [`enable_join_signals`](Self::enable_join_signals), or on
+    /// `Wire::Foca2`.
     pub fn set_newcomer(&mut self, is_newcomer: bool) {
         if let Some(join) = &mut self.machine.join {
             join.is_newcomer = is_newcomer;
         }
     }
 
-    /// Whether this node used `nonce` in a recent `Announce` to `addr`. A nonce is valid for one to two minutes.
+    /// Returns whether this node used `nonce` in a recent `Announce` to `addr`. A nonce is valid
+    /// for one to two minutes.
     #[must_use]
     pub fn is_nonce_for(&self, now: Instant, addr: &I::Addr, nonce: u32) -> bool {
         self.machine.addressing.proves(now, addr, nonce)
     }
 
-    /// Abandons the anti-entropy round in progress and starts a new one, with `peer` if that is an active member.
+    /// Abandons the anti-entropy round in progress and starts a new one, with `peer` if that is an
+    /// active member.
     pub fn reconcile_now(&mut self, now: Instant, peer: Option<I>) {
         let now = self.advance(now);
-        self.machine.restart_comparison(now, peer);
+        self.machine.restart_sync(now, peer);
     }
 }

@@ -1,11 +1,12 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![forbid(unsafe_code)]
-// A small build, or one without extensions, leaves out what uses them.
+// Small builds and builds without extensions leave some items unused.
 #![cfg_attr(
     any(foca_small, not(feature = "extensions")),
     allow(dead_code, unreachable_pub)
 )]
+#![warn(missing_debug_implementations)]
 #![warn(clippy::std_instead_of_core, clippy::alloc_instead_of_core)]
 
 extern crate alloc;
@@ -14,6 +15,7 @@ extern crate std;
 
 mod broadcast;
 mod codec;
+mod compat;
 mod config;
 mod detector;
 mod engine;

@@ -1,18 +1,18 @@
-//! Log lines through `tracing`, or none without that feature.
+//! Logging macros that forward to `tracing`, or expand to nothing without that feature.
 //!
-//! Levels: TRACE for each datagram, DEBUG for decisions, INFO for changes of the membership, WARN for what needs a
-//! change of the application.
+//! Levels: TRACE for each datagram, DEBUG for protocol decisions, INFO for membership changes, WARN
+//! for problems that the application must fix.
 
 #[cfg(feature = "tracing")]
 pub(crate) use tracing::{debug, info, trace, warn};
 
 #[cfg(not(feature = "tracing"))]
-mod silent {
-    macro_rules! silent {
+mod noop {
+    macro_rules! noop {
         ($($anything:tt)*) => {};
     }
-    pub(crate) use {silent as debug, silent as info, silent as trace, silent as warning};
+    pub(crate) use {noop as debug, noop as info, noop as trace, noop as warning};
 }
 
 #[cfg(not(feature = "tracing"))]
-pub(crate) use silent::{debug, info, trace, warning as warn};
+pub(crate) use noop::{debug, info, trace, warning as warn};

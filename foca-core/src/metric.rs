@@ -1,4 +1,4 @@
-//! Counters with names, for metrics libraries.
+//! Export of counters to metrics libraries.
 
 use alloc::vec::Vec;
 use core::iter::once;
@@ -6,19 +6,19 @@ use core::time::Duration;
 
 use crate::{Reject, Rejects};
 
-/// One counter or gauge, in the form that metrics libraries need.
+/// A named counter or gauge, ready for export to a metrics library.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Metric {
-    /// The name of its field, such as `probes_failed`.
+    /// The metric's name, such as `probes_failed`.
     pub name: &'static str,
-    /// The kind, for a field that counts several, such as the reason of a rejection. Most libraries call it a label.
+    /// The label value, for metrics that have several series, such as one per rejection reason.
     #[doc(alias = "label")]
     pub kind: Option<&'static str>,
-    /// Its documentation.
+    /// The metric's help text.
     #[doc(alias = "description")]
     pub help: &'static str,
-    /// Its present value.
+    /// The metric's current value.
     pub value: Reading,
 }
 
@@ -26,14 +26,14 @@ pub struct Metric {
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Reading {
-    /// A counter: how often something happened since the start. It never decreases.
+    /// A monotonic counter.
     #[doc(alias = "counter")]
     Count(u64),
-    /// A gauge: a present value. Times are in seconds.
+    /// A gauge. Durations are in seconds.
     Gauge(f64),
 }
 
-/// A field type of `counters!`: it has one reading, or one for each kind.
+/// A field type that `counters!` can export, as one reading or one per label value.
 #[doc(hidden)]
 pub trait Listed {
     fn readings(&self) -> impl Iterator<Item = (Option<&'static str>, Reading)>;
@@ -66,9 +66,9 @@ impl Listed for Rejects {
     }
 }
 
-/// The list that `counters!` builds.
+/// Collects the metrics of a `counters!` struct.
 #[doc(hidden)]
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct Metrics(pub Vec<Metric>);
 
 impl Metrics {
@@ -84,7 +84,8 @@ impl Metrics {
     }
 }
 
-/// Declares a struct of counters with a method that lists them with their documentation, without deprecated ones.
+/// Declares a struct of counters with an `iter` method that exports them. Doc comments become help
+/// texts, and deprecated fields are skipped.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! counters {
@@ -106,9 +107,10 @@ macro_rules! counters {
         )+}
 
         impl $name {
-            /// All counters with name and documentation, for a metrics library.
+            /// Returns all metrics with their names and help texts.
             ///
-            /// Give the names a prefix: the counters of the protocol and of its driver have some names in common.
+            /// Add a prefix when exporting them, because the protocol and its driver share some
+            /// metric names.
             pub fn iter(&self) -> impl Iterator<Item = $crate::Metric> + use<> {
                 let mut metrics = $crate::Metrics::default();
                 $($crate::counters!(@list metrics $field (&self.$field) ($($help),+) $($note)?);)+
@@ -116,7 +118,7 @@ macro_rules! counters {
             }
         }
     };
-    // Nothing counts in a deprecated field.
+    // Deprecated fields are always zero.
     (@list $metrics:ident $field:ident $value:tt $help:tt $note:literal) => {};
     (@list $metrics:ident $field:ident ($value:expr) ($($help:literal),+)) => {
         $metrics.add(stringify!($field), concat!($($help),+), $value);

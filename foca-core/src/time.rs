@@ -1,4 +1,4 @@
-//! Time as the core sees it: microseconds on a clock that the caller reads.
+//! Caller-supplied monotonic time.
 
 use core::fmt;
 use core::ops::Add;
@@ -6,43 +6,43 @@ use core::time::Duration;
 
 use foca_base::micros;
 
-/// A point in time, in microseconds since an origin that the caller chooses, such as the start of the program.
+/// A point in time, in microseconds since an epoch of the caller's choice, such as process start.
 ///
-/// The core never reads a clock. Arithmetic saturates and never panics: a sum is at most [`Instant::MAX`], and the time
-/// since a later moment is zero.
+/// The core never reads a clock. Arithmetic saturates at zero and at [`Instant::MAX`] instead of
+/// panicking.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Instant(u64);
 
 impl Instant {
-    /// The origin.
+    /// The epoch.
     pub const ZERO: Self = Self(0);
-    /// The last moment, some 584,000 years after the origin.
+    /// The latest representable instant, about 584,000 years after the epoch.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// The moment that is `micros` microseconds after the origin.
+    /// Creates an instant `micros` microseconds after the epoch.
     #[must_use]
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
 
-    /// Microseconds since the origin.
+    /// Returns the microseconds since the epoch.
     #[must_use]
     pub const fn as_micros(self) -> u64 {
         self.0
     }
 
-    /// The time since `earlier`, or zero if `earlier` is later than `self`.
-    // 64 bits are long on a processor of 32.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than `self`.
+    // Inlined 64-bit arithmetic bloats the code on 32-bit targets.
     #[must_use]
     #[cfg_attr(target_pointer_width = "32", inline(never))]
     pub const fn duration_since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }
 
-    /// This moment if it is later than `now`, otherwise the first one after `now` that is a whole number of steps
-    /// later.
-    pub(crate) fn next_in_step(self, step: Duration, now: Self) -> Self {
+    /// Returns the first instant after `now` in the series `self`, `self + step`,
+    /// `self + 2 * step`, and so on.
+    pub(crate) fn next_tick(self, step: Duration, now: Self) -> Self {
         let step_us = micros(step).max(1);
         let Some(late_us) = now.0.checked_sub(self.0) else {
             return self;
@@ -90,14 +90,14 @@ mod tests {
         let every = Duration::from_millis(3);
         let next = |from_us, now_us| {
             let from = Instant::from_micros(from_us);
-            let next = from.next_in_step(every, Instant::from_micros(now_us));
+            let next = from.next_tick(every, Instant::from_micros(now_us));
             next.as_micros()
         };
         assert_eq!([next(10, 0), next(10, 9)], [10, 10]);
         assert_eq!([next(10, 10), next(10, 3_009)], [3_010, 3_010]);
         assert_eq!(next(10, 3_010), 6_010);
         assert_eq!(next(10, u64::MAX), u64::MAX);
-        let never = Instant::ZERO.next_in_step(Duration::ZERO, Instant::MAX);
+        let never = Instant::ZERO.next_tick(Duration::ZERO, Instant::MAX);
         assert_eq!(never, Instant::MAX);
     }
 

@@ -1,9 +1,10 @@
-//! Confirmation of a failed probe.
+//! Settings for confirming failed probes through relays.
 
-/// How a failed probe is confirmed with relays before the member is suspected.
+/// Settings for confirming a failed probe before its target is suspected.
 ///
-/// The member is asked again, and relays are asked about it. No other member hears of the failed probe until
-/// `quorum` relays agree. Without effect on `Wire::Foca2`, where a relay cannot report that it got no answer.
+/// The node retries the probe in rounds, both directly and through relays. The suspicion is
+/// gossiped only once `quorum` relays have reported a timeout too. Ignored on `Wire::Foca2`, which
+/// has no `Nack` message.
 #[doc(alias = "confirmation")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(
@@ -13,20 +14,25 @@
 )]
 #[non_exhaustive]
 pub struct Check {
-    /// Rounds in one probe period. 1 to 20; 3 by default. Each round sends a `Ping` to the member and a `PingReq` to
-    /// `observers` relays. Rounds are longer while the local health counter is above 1.
-    pub rounds_per_period: u8,
-    /// Rounds from the failed probe to the Down declaration if `quorum` relays agree. 3 to 100; 5 by default.
+    /// Confirmation rounds per probe period. 1 to 20; 3 by default.
     ///
-    /// The suspicion is gossiped two rounds before the end, so that the member can refute it. Without agreement
-    /// the member is suspected after twice as many rounds, for the usual suspicion timeout. Without any relay it is
-    /// suspected two rounds before the end, for the same time.
+    /// Each round sends a `Ping` to the target and a `PingReq` to `observers` relays. Rounds take
+    /// longer while the local health counter is above 1.
+    pub rounds_per_period: u8,
+    /// Confirmation rounds from a failed probe until the target is declared down, provided that
+    /// `quorum` relays agree. 3 to 100; 5 by default.
+    ///
+    /// The suspicion is gossiped two rounds before the end, so that the target can refute it.
+    /// Without a quorum, the target is suspected after twice as many rounds. If no relay is
+    /// available, it is suspected two rounds before the end. Both cases use the normal suspicion
+    /// timeout.
     pub rounds: u8,
-    /// Relays asked in one round. 1 to 16; 3 by default. Members that were not asked before come first.
+    /// Relays contacted per confirmation round, preferring those not yet used. 1 to 16; 3 by
+    /// default.
     #[doc(alias = "relays")]
     pub observers: u8,
-    /// Relays that must report no answer before the member is suspected. 1 to 16; 2 by default. Where fewer members
-    /// can be asked, all of them must.
+    /// Relays that must send a `Nack` to confirm a failed probe. 1 to 16; 2 by default. If fewer
+    /// relays are available, all of them must.
     pub quorum: u8,
 }
 

@@ -1,15 +1,15 @@
-//! Flap damping: suppressing members that refute suspicions again and again.
+//! Flap damping settings.
 
 use core::time::Duration;
 
-/// Flap damping: when a member that keeps refuting suspicions is suppressed, and for how long.
+/// Flap damping settings, for suppressing members that are repeatedly suspected and refute it.
 ///
-/// A suppressed member is declared down, and its refutations do not count until `out` has passed. This applies to
-/// identities that refute by incarnation. Where `Down` is final, each return is another generation, which starts
-/// without counted refutations.
+/// A suppressed member is declared down, and its refutations are ignored for the duration `out`.
+/// This applies to identities that refute by incarnation. Where `Down` is final, a member returns
+/// as a new generation, whose count starts at zero.
 ///
-/// With `Config::lan()`, a member that loses 80 % of what it sends or receives refutes 1.6 times a minute at any
-/// cluster size. Where every member loses 25 %, each one refutes once in three hours.
+/// With `Config::lan()`, a member with 80% inbound or outbound packet loss refutes 1.6 times a
+/// minute at any cluster size. With 25% loss at all members, each refutes once in three hours.
 #[doc(alias = "flap damping")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(
@@ -19,24 +19,26 @@ use core::time::Duration;
 )]
 #[non_exhaustive]
 pub struct Damping {
-    /// Refutations that are tolerated. 1 to 100; 3 by default. One more suppresses the member.
+    /// Refutations tolerated before the next one suppresses the member. 1 to 100; 3 by default.
     pub refutations_max: u8,
-    /// Time after which one counted refutation is forgiven. At least a microsecond; five minutes by default.
+    /// Interval at which a member's refutation count decreases by one. At least a microsecond; five
+    /// minutes by default.
     pub forgiven_every: Duration,
     /// How long a member is suppressed. At least a microsecond; half an hour by default. A later
     /// generation of its address is accepted at once.
     #[doc(alias = "suppression time")]
     pub out: Duration,
-    /// Largest share of all members, in per cent, that may be refuting or suppressed when a member is suppressed.
-    /// 1 to 100; 25 by default. The member itself counts, and one is always allowed.
+    /// Maximum percentage of members that may be flapping or suppressed for another one to be
+    /// suppressed. 1 to 100; 25 by default. The candidate is included, and one is always allowed.
     ///
-    /// Beyond this share the network is taken to be the cause. No further member is suppressed, which is counted
-    /// in `dampings_refused`.
+    /// Above this share the network is the likely cause, so suppression is skipped and counted in
+    /// `dampings_refused`.
     pub percent_max: u8,
-    /// Members whose refutations are counted at one time, including suppressed ones. At least 2; 256 by default.
+    /// Maximum number of members tracked for flap damping, including suppressed ones. At least 2;
+    /// 256 by default.
     ///
-    /// Refutations of further members are not counted, but add to `watches_refused`. While this many members
-    /// refute or are suppressed, no further member is suppressed.
+    /// At the limit, no further member is suppressed, and refutations by untracked members are
+    /// counted in `watches_refused`.
     pub watched_max: u16,
 }
 
@@ -62,7 +64,8 @@ impl Damping {
             && self.watched_max >= 2
     }
 
-    /// The most members out of `members` that may be refuting or suppressed when one is suppressed.
+    /// Returns how many of `members` may be flapping or suppressed before damping stops
+    /// suppressing.
     pub(crate) fn refuting_max(&self, members: usize) -> usize {
         let share = members.saturating_mul(self.percent_max.into()) / 100;
         share.clamp(1, usize::from(self.watched_max) - 1)

@@ -5,29 +5,31 @@ use core::time::Duration;
 use crate::config::log10::log10_millionths;
 use crate::config::scaled::scale;
 
-/// The wire format tells 63 suspecting members apart; the first one confirms nothing.
+/// The wire format distinguishes 63 accusers, and the first one is not a confirmation.
 const CONFIRMATIONS_MAX: u8 = 62;
 
-/// How the suspicion timeout shrinks as more members confirm the suspicion (Lifeguard, section IV-B).
+/// Parameters that shorten the suspicion timeout as more members confirm the suspicion (Lifeguard,
+/// section IV-B).
 ///
-/// With C confirmations a suspicion lasts `max(Min, Max − (Max − Min) · log(C + 1) / log(K + 1))`. Min is
-/// `Config::suspicion`, Max is `factor` times that, and K is `confirmations`. The first K confirmations are gossiped.
-/// Where fewer than K members could confirm, the suspicion lasts Min.
+/// With C confirmations the timeout is `max(Min, Max − (Max − Min) · log(C + 1) / log(K + 1))`. Min
+/// is `Config::suspicion`, Max is `factor` times that, and K is `confirmations`. The first K
+/// confirmations are gossiped. If fewer than K members could confirm, the timeout is Min.
 ///
-/// Without effect on `Wire::Foca2`, which does not say which member suspects.
+/// Ignored on `Wire::Foca2`, which does not identify the accuser.
 #[doc(alias = "suspicion timeout")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Decay {
-    /// Longest suspicion timeout, as a multiple of the shortest. At least 1; 6 in the paper and in memberlist.
+    /// Longest suspicion timeout, as a multiple of the shortest. At least 1; 6 in the Lifeguard
+    /// paper and in memberlist.
     pub factor: u8,
-    /// Confirmations after which the suspicion timeout is the shortest, 1 to 62. 3 in the paper. memberlist uses its
-    /// suspicion multiplier less two, which is 2 by default.
+    /// Confirmations needed to reach the shortest suspicion timeout. 1 to 62; 3 in the Lifeguard
+    /// paper. memberlist uses its suspicion multiplier minus two, which is 2 by default.
     pub confirmations: u8,
 }
 
 impl Decay {
-    /// The parameters of the paper.
+    /// The parameters of the Lifeguard paper.
     pub const PAPER: Self = Self {
         factor: 6,
         confirmations: 3,
@@ -43,16 +45,21 @@ impl Decay {
         self.factor >= 1 && (1..=CONFIRMATIONS_MAX).contains(&self.confirmations)
     }
 
-    /// The suspicion timeout after `agree` confirmations, where `could_agree` members could confirm.
-    pub(crate) fn time(self, shortest: Duration, agree: u32, could_agree: usize) -> Duration {
+    /// Returns the suspicion timeout after `confirmed` out of `possible_confirmers` confirmations.
+    pub(crate) fn time(
+        self,
+        shortest: Duration,
+        confirmed: u32,
+        possible_confirmers: usize,
+    ) -> Duration {
         let confirmations = u32::from(self.confirmations);
-        if agree >= confirmations || could_agree < confirmations as usize {
+        if confirmed >= confirmations || possible_confirmers < confirmations as usize {
             return shortest;
         }
         let log = |count: u32| log10_millionths(count as usize + 1);
         let more = shortest.saturating_mul(u32::from(self.factor) - 1);
-        let gone = scale(more, log(agree), log(confirmations).max(1));
-        shortest.saturating_add(more.saturating_sub(gone))
+        let reduction = scale(more, log(confirmed), log(confirmations).max(1));
+        shortest.saturating_add(more.saturating_sub(reduction))
     }
 }
 
@@ -62,10 +69,11 @@ mod tests {
 
     const SHORTEST: Duration = Duration::from_secs(10);
 
-    /// The formula in floating point.
-    fn published(decay: Decay, agree: u32) -> f64 {
-        let (min, max) = (10.0, 10.0 * f64::from(decay.factor));
-        let share = f64::from(agree + 1).ln() / (f64::from(decay.confirmations) + 1.0).ln();
+    /// Evaluates the Lifeguard timeout formula in floating point.
+    fn published(decay: Decay, confirmed: u32) -> f64 {
+        let min = 10.0;
+        let max = 10.0 * f64::from(decay.factor);
+        let share = f64::from(confirmed + 1).ln() / (f64::from(decay.confirmations) + 1.0).ln();
         (max - (max - min) * share).max(min)
     }
 
@@ -78,9 +86,9 @@ mod tests {
                     factor,
                     confirmations,
                 };
-                for agree in 0..=10 {
-                    let ours = decay.time(SHORTEST, agree, 100).as_secs_f64();
-                    let theirs = published(decay, agree);
+                for confirmed in 0..=10 {
+                    let ours = decay.time(SHORTEST, confirmed, 100).as_secs_f64();
+                    let theirs = published(decay, confirmed);
                     assert!((ours - theirs).abs() < 1e-3, "{decay:?}: {ours} {theirs}");
                 }
             }
@@ -90,7 +98,7 @@ mod tests {
     /// Rule: SUS-9
     #[test]
     fn suspicion_is_shortest_if_too_few_can_confirm() {
-        let time = |could_agree| Decay::PAPER.time(SHORTEST, 0, could_agree);
+        let time = |possible_confirmers| Decay::PAPER.time(SHORTEST, 0, possible_confirmers);
         assert_eq!([time(0), time(2)], [SHORTEST; 2]);
         assert_eq!(time(3), SHORTEST * 6);
         let longest = Decay::PAPER.time(Duration::MAX, 0, 3);

@@ -1,50 +1,55 @@
-//! The optional parts of the failure detector, each with a switch.
+//! Optional features of the failure detector.
 //!
-//! Lifeguard is Dadgar, Phillips and Currey, "Lifeguard: Local health awareness for more accurate failure
-//! detection" (2017). The paper differs from memberlist, where Lifeguard was first implemented; both variants can be
-//! set. The parts beyond Lifeguard have switches too, so that detectors with published figures can be reproduced.
+//! Lifeguard refers to Dadgar, Phillips and Currey, "Lifeguard: Local health awareness for more
+//! accurate failure detection" (2017). The paper differs from memberlist, its first implementation,
+//! and both variants are supported. Our own additions can be disabled too, so that published
+//! results can be reproduced.
 
 use crate::{Check, ConfigError, Damping, Decay};
 
-/// How much a failed probe adds to the local health counter.
+/// Policy for how much a failed probe raises the local health counter.
 ///
-/// A relay can send a `Nack` only where `nack_percent` is set and `Wire::Native` alone is sent and accepted. Other
-/// relays count as not asked.
+/// Relays are only expected to send a `Nack` if `nack_percent` is set and `Wire::Native` is the
+/// only wire format in use. Otherwise the probe is treated as if it had no relays.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum MissedNacks {
-    /// One, and one more if any relay that was asked sent no `Nack`: Lifeguard, section IV-A.
+    /// Add one, plus one if any relay sent no `Nack` (Lifeguard, section IV-A).
     #[default]
     InAddition,
-    /// One for each relay that was asked and sent no `Nack`, so nothing if all sent one. One if no relay was asked.
-    /// This is what memberlist does.
+    /// Add one for each relay that sent no `Nack`, or one if there were no relays, as memberlist
+    /// does.
     Instead,
 }
 
-/// Local health: a node that fails to hear others probes more slowly (Lifeguard, section IV-A, LHA-Probe).
+/// Local health awareness: a node that misses acks slows its own probing (Lifeguard, section IV-A,
+/// LHA-Probe).
 ///
-/// A counter from 0 (healthy) to `max` falls by one with every answered probe. It rises with every failed probe, as
-/// `missed_nacks` says, and by one with every suspicion that this node refutes. A probe that fails lasts
-/// `probe_period` times the counter plus one.
+/// A counter ranges from 0 (healthy) to `max`. A successful probe lowers it by one. A failed probe
+/// raises it according to `missed_nacks`, and refuting a suspicion raises it by one. A failing
+/// probe lasts `probe_period * (counter + 1)`.
 #[doc(alias = "lifeguard")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LocalHealth {
-    /// Largest value of the counter. At least 1; 8 in the paper, 7 in memberlist.
+    /// Upper limit of the local health counter. At least 1; 8 in the Lifeguard paper, 7 in
+    /// memberlist.
     pub max: u8,
-    /// Whether `probe_rtt` is multiplied like the probe period. It is in the paper, but not in memberlist.
+    /// Whether poor local health also scales `probe_rtt`. True in the Lifeguard paper, false in
+    /// memberlist.
     pub scales_rtt: bool,
-    /// Whether an answered probe lasts the multiplied period as well, as in the paper.
+    /// Whether poor local health also scales the interval after a successful probe, as in the
+    /// Lifeguard paper.
     ///
-    /// Otherwise the next probe begins `probe_period` after the `Ping`, or at once if the answer took longer. This is
-    /// what memberlist does.
+    /// Otherwise the next probe starts `probe_period` after the `Ping`, or immediately if the ack
+    /// took longer, as in memberlist.
     pub scales_pause: bool,
-    /// How much a failed probe adds to the counter.
+    /// How much a failed probe raises the local health counter.
     pub missed_nacks: MissedNacks,
 }
 
 impl LocalHealth {
-    /// The parameters of the paper.
+    /// The parameters of the Lifeguard paper.
     pub const PAPER: Self = Self {
         max: 8,
         scales_rtt: true,
@@ -61,7 +66,7 @@ impl LocalHealth {
     };
 }
 
-/// The optional parts of the failure detector, for experiments. The last seven fields are without effect.
+/// Optional failure detector features, intended for experiments. Deprecated fields are ignored.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[cfg_attr(
     feature = "serde",
@@ -70,103 +75,102 @@ impl LocalHealth {
 )]
 #[non_exhaustive]
 pub struct Detector {
-    /// Local health: a node that fails to hear others probes more slowly. `None`: it never does.
+    /// Local health awareness: a node that misses acks slows its own probing. `None` disables it.
     #[doc(alias = "lifeguard")]
     pub local_health: Option<LocalHealth>,
-    /// Suspicion timeout that shrinks as more members confirm the suspicion. `None`: every suspicion lasts
-    /// [`Config::suspicion`](crate::Config). Without effect on `Wire::Foca2`.
+    /// Shortens the suspicion timeout as more members confirm the suspicion. With `None`, the
+    /// timeout is always [`Config::suspicion`](crate::Config). Ignored on `Wire::Foca2`.
     #[doc(alias = "suspicion timeout")]
     pub decay: Option<Decay>,
-    /// Buddy system: the membership updates in a datagram to a suspected member begin with that suspicion, so that
-    /// it can refute it (Lifeguard, section IV-C).
+    /// Buddy system: datagrams to a suspected member carry that suspicion as their first update, so
+    /// that the member can refute it (Lifeguard, section IV-C).
     #[doc(alias = "buddy system")]
     pub buddy: bool,
-    /// A relay sends a `Nack` if its target has not answered after this share of `probe_rtt`, in per cent. 1 to 100;
-    /// 80 in the paper, 100 in memberlist.
+    /// Percentage of `probe_rtt` after which a relay without an ack from its target sends a `Nack`.
+    /// 1 to 100; 80 in the Lifeguard paper, 100 in memberlist.
     ///
-    /// `None`: relays send no `Nack`. Then no relay can agree in a `check`, which takes three times as long: switch off
-    /// both or neither. Without effect on `Wire::Foca2`, which has no such message.
+    /// `None` disables nacks. A `check` then never reaches its quorum and takes three times as
+    /// long, so disable both or neither. Ignored on `Wire::Foca2`, which has no `Nack` message.
     pub nack_percent: Option<u8>,
 
-    /// Confirms a failed probe with relays before the member is suspected. `None`: the member is suspected at once.
-    /// Without effect on `Wire::Foca2`.
+    /// Confirms a failed probe through relays before suspecting its target. With `None`, the target
+    /// is suspected immediately. Ignored on `Wire::Foca2`.
     #[doc(alias = "confirmation")]
     pub check: Option<Check>,
-    /// Longer suspicion after a return: a member that was declared down and came back in the same generation gets
-    /// twice the time before it is declared down again.
+    /// Suspicion backoff: doubles the timeouts for a member that was declared down and returned in
+    /// the same generation.
     ///
-    /// Another return doubles the time once more, up to four times the usual. One doubling is taken back every 600
-    /// probe periods. Returns that are not remembered are counted in `returns_forgotten`.
+    /// A second return raises the factor to its maximum of four. One doubling expires every 600
+    /// probe periods. Returns that cannot be tracked are counted in `returns_forgotten`.
     #[doc(alias = "adaptive suspicion timeout")]
     pub patience: bool,
-    /// Treats a Down declaration by others as a suspicion until the member has been suspected here for a third of a
-    /// probe period.
+    /// Treats a peer's `Down` update as a suspicion until the member has been suspected locally for
+    /// a third of a probe period.
     ///
-    /// Members that were partitioned together agree that the rest is down, and gossip it when they are back. This gives
-    /// the rest time to refute. Without effect on `Wire::Foca2` and under `Rules::Foca2`.
+    /// When a partition heals, each side gossips that the other side is down. This delay gives
+    /// those members time to refute. Ignored on `Wire::Foca2` and under `Rules::Foca2`.
     pub doubts_early_verdicts: bool,
-    /// Starts the clock of a probe when its `Ping` is sent, not when the probe is due. A probe of which no datagram
-    /// left the node raises no suspicion.
+    /// Starts the probe timeout when the `Ping` is sent instead of when it is queued. A probe that
+    /// sent no datagram raises no suspicion.
     pub sent_probes_only: bool,
-    /// Treats a member that is down like an active one: takes in its updates, answers it and gossips to it. memberlist
-    /// does so, because it does not look at the sender of a datagram.
+    /// Treats down members like active ones: applies their updates, responds to them and gossips to
+    /// them. This matches memberlist, which does not check the sender of a datagram.
     ///
-    /// Otherwise such a member is only told that it is down. Nothing else that it sends counts before it has refuted
-    /// that.
+    /// Otherwise a down member is only notified of its state, and ignored until it refutes.
     pub talks_to_the_down: bool,
-    /// Gossips a refutation to a few members at once, up to four times in a probe period.
+    /// Gossips refutations immediately, up to four times per probe period.
     ///
-    /// Otherwise, and beyond that, a refutation waits for the next datagrams, which is counted in
-    /// `defences_postponed`.
+    /// If disabled or over that limit, a refutation is piggybacked on later datagrams and counted
+    /// in `defences_postponed`.
     pub refutes_at_once: bool,
-    /// Makes an isolated node declare no member down: one that has accepted no datagram for as long as
-    /// `Settings::suspicion`.
+    /// Isolation detection: a node that has accepted no datagram for `Settings::suspicion` declares
+    /// no member down.
     ///
-    /// It probes at the usual pace meanwhile. The rule ends when no member counts as alive any more.
+    /// It keeps probing at the normal rate. The protection ends once no member is listed as alive.
     #[doc(alias = "isolation")]
     pub deafness: bool,
-    /// Notices sooner that a process died whose host lives: the host refuses what is sent to it.
+    /// Uses ICMP port unreachable errors to detect a crashed process on a live host sooner.
     ///
-    /// Such a refusal ends the wait for an answer. It needs a caller that reports it by `Foca::handle_refused`. Without
-    /// effect on `Wire::Foca2`.
+    /// Such an error ends the wait for an ack. The caller must report it with
+    /// `Foca::handle_port_unreachable`. Ignored on `Wire::Foca2`.
     #[doc(alias = "port unreachable")]
     pub refusals: bool,
-    /// Flap damping: suppresses a member that refutes suspicions again and again. `None`, as in every preset: no
-    /// member is suppressed.
+    /// Flap damping: suppresses members that repeatedly refute suspicions. `None` in every preset.
     ///
-    /// Enable it only if every host that can send to the members is trusted, or if the members have a secret. Otherwise a few forged suspicions, or enough replayed questions, suppress any member.
+    /// Enable it only if traffic is authenticated or every host that can reach the cluster is
+    /// trusted. Otherwise a few forged suspicions, or enough replayed requests, can suppress any
+    /// member.
     #[doc(alias = "flap damping")]
     pub damping: Option<Damping>,
 
-    // Without effect. Programs may still set them.
-    /// Without effect: answers that come after their probe.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub late_answers: bool,
-    /// Without effect: a question to members that others suspect.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub own_question: bool,
-    /// Without effect: repeated suspicions.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub repeat_suspicions: bool,
-    /// Without effect: a warning to suspects.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub tell_suspects: bool,
-    /// Without effect: a probe time-out that follows round trips.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub measured_rtt: bool,
-    /// Without effect: late deadlines.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub stalls: bool,
-    /// Without effect: tasks that block on their socket.
-    #[deprecated(note = "without effect")]
+    /// Has no effect; kept for source compatibility.
+    #[deprecated(note = "has no effect")]
     pub tasks_hang: bool,
 }
 
 impl Detector {
-    /// Plain SWIM, as published by Das, Gupta and Motivala (2002), with one difference: suspected members are relays
-    /// only for want of others, as in memberlist.
+    /// Returns plain SWIM as published by Das, Gupta and Motivala (2002), except that suspected
+    /// members are used as relays only as a last resort, as in memberlist.
     #[must_use]
-    #[expect(deprecated, reason = "programs may still name these fields")]
+    #[expect(deprecated, reason = "kept for source compatibility")]
     pub const fn swim() -> Self {
         Self {
             local_health: None,
@@ -192,7 +196,7 @@ impl Detector {
         }
     }
 
-    /// SWIM and Lifeguard with the parameters of the Lifeguard paper.
+    /// Returns SWIM with Lifeguard, using the parameters of the Lifeguard paper.
     #[must_use]
     pub const fn lifeguard() -> Self {
         Self {
@@ -204,7 +208,7 @@ impl Detector {
         }
     }
 
-    /// SWIM and Lifeguard with the parameters of memberlist.
+    /// Returns SWIM with Lifeguard, using the parameters of memberlist.
     #[must_use]
     pub const fn memberlist() -> Self {
         Self {
@@ -215,15 +219,19 @@ impl Detector {
         }
     }
 
-    /// The first invalid part.
-    pub(crate) fn fault(&self) -> Option<ConfigError> {
+    pub(crate) fn first_error(&self) -> Option<ConfigError> {
         use ConfigError as E;
         Some(match () {
-            () if self.local_health.is_some_and(|it| it.max == 0) => E::LocalHealth,
-            () if self.nack_percent.is_some_and(|it| !(1..=100).contains(&it)) => E::NackPercent,
-            () if self.check.is_some_and(|it| !it.is_valid()) => E::Check,
-            () if self.decay.is_some_and(|it| !it.is_valid()) => E::Decay,
-            () if self.damping.is_some_and(|it| !it.is_valid()) => E::Damping,
+            () if self.local_health.is_some_and(|value| value.max == 0) => E::LocalHealth,
+            () if self
+                .nack_percent
+                .is_some_and(|value| !(1..=100).contains(&value)) =>
+            {
+                E::NackPercent
+            }
+            () if self.check.is_some_and(|value| !value.is_valid()) => E::Check,
+            () if self.decay.is_some_and(|value| !value.is_valid()) => E::Decay,
+            () if self.damping.is_some_and(|value| !value.is_valid()) => E::Damping,
             () => return None,
         })
     }
@@ -238,8 +246,8 @@ impl Default for Detector {
             sent_probes_only: true,
             deafness: true,
             refusals: true,
-            // Poor local health gives answers more time. It does not delay the next probe, which would delay the
-            // detection of crashes.
+            // Poor local health extends timeouts but does not delay the next probe, because that
+            // would delay crash detection.
             local_health: Some(LocalHealth {
                 scales_pause: false,
                 ..LocalHealth::PAPER
@@ -261,44 +269,44 @@ mod tests {
             Detector::memberlist(),
             Detector::default(),
         ] {
-            assert_eq!(detector.fault(), None);
+            assert_eq!(detector.first_error(), None);
         }
     }
 
     #[test]
     fn detector_errors_name_the_invalid_part() {
-        let fault = |change: fn(&mut Detector)| {
+        let first_error = |change: fn(&mut Detector)| {
             let mut detector = Detector::lifeguard();
             change(&mut detector);
-            detector.fault()
+            detector.first_error()
         };
         assert_eq!(
-            fault(|it| it.local_health = Some(LocalHealth {
+            first_error(|detector| detector.local_health = Some(LocalHealth {
                 max: 0,
                 ..LocalHealth::PAPER
             })),
             Some(ConfigError::LocalHealth)
         );
         assert_eq!(
-            fault(|it| it.nack_percent = Some(0)),
+            first_error(|detector| detector.nack_percent = Some(0)),
             Some(ConfigError::NackPercent)
         );
         assert_eq!(
-            fault(|it| it.decay = Some(Decay {
+            first_error(|detector| detector.decay = Some(Decay {
                 factor: 0,
                 ..Decay::PAPER
             })),
             Some(ConfigError::Decay)
         );
         assert_eq!(
-            fault(|it| it.damping = Some(Damping {
+            first_error(|detector| detector.damping = Some(Damping {
                 refutations_max: 0,
                 ..Damping::default()
             })),
             Some(ConfigError::Damping)
         );
         assert_eq!(
-            fault(|it| it.nack_percent = Some(101)),
+            first_error(|detector| detector.nack_percent = Some(101)),
             Some(ConfigError::NackPercent)
         );
     }

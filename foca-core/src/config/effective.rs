@@ -1,9 +1,8 @@
-//! Settings as they take effect. Some have no effect on the wire of the published crate. Some are fixed in a small build,
-//! so that the compiler leaves out the other choices.
+//! Effective settings, after accounting for the wire format and the build.
 //!
-//! The small build, `--cfg foca_small`, leaves out parts of the protocol where flash counts.
-//! It is a flag of the compiler, which only the final program sets. Features of a crate add up over a whole program, so a
-//! feature that leaves something out would take it from everybody.
+//! `--cfg foca_small` turns some settings into constants, so that the compiler drops the unused
+//! code and saves flash. It is a compiler flag because only the final binary should choose it.
+//! Cargo features are additive, so a feature would remove the code for every dependent.
 
 use crate::config::decay::Decay;
 use crate::config::settings::{Accept, Config, Rules, Wire};
@@ -46,12 +45,12 @@ impl Config {
         !cfg!(foca_small) && self.0.detector.talks_to_the_down
     }
 
-    /// Whether it counts that the host at a destination refuses a datagram.
-    pub(crate) const fn hears_refusals(&self) -> bool {
+    /// Returns whether ICMP port unreachable errors feed into failure detection.
+    pub(crate) const fn uses_port_unreachable(&self) -> bool {
         !cfg!(foca_small) && matches!(self.wire(), Wire::Native) && self.0.detector.refusals
     }
 
-    /// The key under which views are compared, if they are.
+    /// Returns the hash key for anti-entropy digests, or `None` if anti-entropy is disabled.
     pub(crate) const fn view_key(&self) -> Option<u64> {
         match (self.wire(), self.0.reconciliation) {
             (Wire::Native, Some(_)) if !cfg!(foca_small) => Some(self.0.reconciliation_key),
@@ -59,22 +58,22 @@ impl Config {
         }
     }
 
-    /// How failed probes are confirmed, if they are.
+    /// Returns the settings for confirming failed probes, or `None` if that is disabled.
     pub(crate) fn confirmation_settings(&self) -> Option<Check> {
         self.native(self.0.detector.check)
     }
 
-    /// How suspicions become shorter, if they do.
+    /// Returns the suspicion timeout decay, or `None` if the timeout is fixed.
     pub(crate) fn decay(&self) -> Option<Decay> {
         self.native(self.0.detector.decay)
     }
 
-    /// After which part of `probe_rtt` a relay that gets no answer sends a `Nack`, if it does.
+    /// Returns the percentage of `probe_rtt` after which a relay sends a `Nack`, if enabled.
     pub(crate) fn nack_percent(&self) -> Option<u8> {
         self.native(self.0.detector.nack_percent)
     }
 
-    /// A setting that has no effect on the wire of the published crate.
+    /// Returns `setting` on `Wire::Native` and `None` on `Wire::Foca2`.
     fn native<S>(&self, setting: Option<S>) -> Option<S> {
         setting.filter(|_| self.wire() == Wire::Native)
     }

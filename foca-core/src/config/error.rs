@@ -1,25 +1,26 @@
-//! Errors of invalid settings.
+//! Configuration errors.
 
 use core::fmt;
 
-/// Why [`Settings`](crate::Settings) are invalid.
+/// Error returned for invalid [`Settings`](crate::Settings).
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// `checks_max`, `members_max`, `outbox_max`, `events_max`, `broadcasts_max` or `relays_max` is zero, or
-    /// `members_max` is 2^32 - 1 or more.
+    /// `checks_max`, `members_max`, `outbox_max`, `events_max`, `broadcasts_max` or `relays_max` is
+    /// zero, or `members_max` is 2^32 - 1 or more.
     Bound,
     /// `bytes_per_second_max` is less than 1,400 or less than `datagram_bytes_max`.
     BytesPerSecond,
-    /// A part of `detector.check` is outside its bounds.
+    /// A field of `detector.check` is out of range.
     Check,
-    /// A part of `detector.damping` is outside its bounds.
+    /// A field of `detector.damping` is out of range.
     Damping,
-    /// A part of `detector.decay` is outside its bounds.
+    /// A field of `detector.decay` is out of range.
     Decay,
     /// `datagram_bytes_max` is not within 64 to 65,507.
     DatagramBytes,
-    /// `datagram_bytes_max` leaves no room for the longest header and one update with identities like this node's.
+    /// `datagram_bytes_max` is too small for the longest header plus one update, given the size of
+    /// the local identity.
     DatagramTooSmallForIdentity,
     /// `forget_after` is less than a microsecond.
     ForgetAfter,
@@ -33,7 +34,7 @@ pub enum ConfigError {
     LonelyRetry,
     /// `detector.nack_percent` is not within 1 to 100.
     NackPercent,
-    /// `every` of a periodic task is less than a microsecond, or its `members` is zero.
+    /// A periodic task has an interval below one microsecond or a fan-out of zero.
     Periodic,
     /// `probe_period` is not at least a microsecond more than `probe_rtt`.
     ProbePeriod,
@@ -49,16 +50,17 @@ pub enum ConfigError {
     Suspicion,
     /// `transmissions.least` is zero.
     Transmissions,
-    /// This build leaves out what the settings ask for (`--cfg foca_small`).
+    /// The settings need a feature that `--cfg foca_small` compiles out.
     LeftOut,
-    /// The envelope admits sealed datagrams only, and `Wire::Foca2` has no envelope.
+    /// The envelope requires sealed datagrams, but the settings allow `Wire::Foca2`, which has no
+    /// envelope.
     Unsealed,
     /// `extensions` is combined with `Wire::Foca2`.
     #[cfg(feature = "extensions")]
     Extensions,
 }
 
-/// Prints the same text as `Display`, for programs that return the error from `main`.
+/// Same as `Display`, so that returning the error from `main` prints a readable message.
 impl fmt::Debug for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -68,42 +70,43 @@ impl fmt::Debug for ConfigError {
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Bound => "every bound must be at least 1, and members_max less than 2^32 - 1",
+            Self::Bound => "capacity limits must be at least 1, and members_max less than 2^32 - 1",
             Self::BytesPerSecond => {
                 "bytes_per_second_max must be at least 1,400 and at least datagram_bytes_max"
             }
-            Self::Damping => "a part of detector.damping is outside its bounds: see `Damping`",
-            Self::Decay => "a part of detector.decay is outside its bounds: see `Decay`",
-            Self::Check => "a part of detector.check is outside its bounds: see `Check`",
-            Self::DatagramBytes => "datagram_bytes_max must be within 64 to 65,507",
+            Self::Damping => "detector.damping has a field out of range; see `Damping`",
+            Self::Decay => "detector.decay has a field out of range; see `Decay`",
+            Self::Check => "detector.check has a field out of range; see `Check`",
+            Self::DatagramBytes => "datagram_bytes_max must be between 64 and 65,507",
             Self::DatagramTooSmallForIdentity => {
-                "datagram_bytes_max leaves no room for a message between identities like ours"
+                "datagram_bytes_max is too small for this identity; raise it or use a shorter one"
             }
             #[cfg(feature = "extensions")]
-            Self::Extensions => "metadata, events and other extensions need Wire::Native",
+            Self::Extensions => "metadata, events and other extensions require Wire::Native",
             Self::ForgetAfter => "forget_after must be at least a microsecond",
             Self::GossipBase => "gossip_base_members must be at least 2",
-            Self::IndirectProbes => "indirect_probes must be within 1 to 255",
+            Self::IndirectProbes => "indirect_probes must be between 1 and 255",
             Self::LocalHealth => "detector.local_health.max must be at least 1",
             Self::LeftOut => {
-                "a build with --cfg foca_small has no Wire::Foca2, Accept::Both, Rules::Foca2, damping and talks_to_the_down"
+                "--cfg foca_small does not support Wire::Foca2, Accept::Both, Rules::Foca2, \
+                 damping or talks_to_the_down"
             }
             Self::LonelyRetry => {
                 "lonely_retry_min must be at least a microsecond and at most lonely_retry_max"
             }
-            Self::NackPercent => "detector.nack_percent must be within 1 to 100",
+            Self::NackPercent => "detector.nack_percent must be between 1 and 100",
             Self::Periodic => {
-                "a periodic task needs a period of at least a microsecond, and at least one member"
+                "a periodic task needs an interval of at least a microsecond and a nonzero fan-out"
             }
             Self::ProbePeriod => "probe_period must be at least a microsecond more than probe_rtt",
             Self::ProbeRtt => "probe_rtt must be at least a microsecond",
             Self::Reconciliation => "reconciliation.least must be at least a microsecond",
-            Self::Replies => "replies_max must be within 8 to 60,000",
-            Self::Rules => "Rules::Native needs Wire::Native",
+            Self::Replies => "replies_max must be between 8 and 60,000",
+            Self::Rules => "Rules::Native requires Wire::Native",
             Self::Suspicion => "suspicion.least must be at least a microsecond",
             Self::Transmissions => "transmissions.least must be at least 1",
             Self::Unsealed => {
-                "Wire::Foca2 and Accept::Both let in datagrams that are not sealed: allow plaintext, or use neither"
+                "Wire::Foca2 and Accept::Both bypass encryption; allow plaintext or use neither"
             }
         })
     }

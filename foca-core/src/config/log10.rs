@@ -1,13 +1,13 @@
 //! Decimal logarithms without floating point, for settings that scale with the cluster size.
 
-/// The unit of [`log10_millionths`]: this many are 1.
+/// Fixed-point scale of [`log10_millionths`].
 pub(crate) const MILLION: u32 = 1_000_000;
 
-/// `log10(value)` in millionths, rounded down; 0 for 0 and 1.
+/// Returns `log10(value)` in millionths, rounded down. Returns 0 for 0 and 1.
 pub(crate) const fn log10_millionths(value: usize) -> u32 {
     /// `log10(2)` in units of 2^-32.
     const LOG10_2: u64 = 1_292_913_986;
-    /// Binary digits of the fraction of `log2`.
+    /// Fractional bits computed for `log2`.
     const DIGITS: u32 = 24;
     if value < 2 {
         return 0;
@@ -18,7 +18,8 @@ pub(crate) const fn log10_millionths(value: usize) -> u32 {
         return power * MILLION;
     }
     let whole = value.ilog2();
-    // Each squaring of the mantissa gives one binary digit of log2. The mantissa is in units of 2^-31, below 2.
+    // Each squaring of the mantissa gives one binary digit of log2. The mantissa is in units of
+    // 2^-31, below 2.
     let mut mantissa = match whole {
         0..=31 => (value as u64) << (31 - whole),
         _ => value as u64 >> (whole - 31),
@@ -32,9 +33,11 @@ pub(crate) const fn log10_millionths(value: usize) -> u32 {
         log2 = (log2 << 1) | carry;
         digit += 1;
     }
-    // The product has more than 64 bits: it is shifted by 32 before it is complete.
-    let (log10, million) = (log2 * LOG10_2, MILLION as u64);
-    let (high, low) = (log10 >> 32, log10 & u32::MAX as u64);
+    // The full product would overflow 64 bits, so multiply the halves separately.
+    let log10 = log2 * LOG10_2;
+    let million = MILLION as u64;
+    let high = log10 >> 32;
+    let low = log10 & u32::MAX as u64;
     ((high * million + ((low * million) >> 32)) >> DIGITS) as u32
 }
 

@@ -1,4 +1,4 @@
-//! Settings, presets, and the values that settings have at the present cluster size.
+//! Node settings, validation and presets.
 
 pub(crate) mod confirmation;
 pub(crate) mod damping;

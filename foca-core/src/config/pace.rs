@@ -1,4 +1,4 @@
-//! The present values of the settings that scale with the cluster size.
+//! Current values of the settings that scale with the cluster size.
 
 use core::time::Duration;
 
@@ -6,60 +6,62 @@ use crate::Config;
 use crate::config::log10::log10_millionths;
 use crate::config::scaled::scale;
 
-/// The values are recalculated when the number of members has changed by more than this part of it, so that a burst
-/// of 100,000 new members costs some hundred calculations.
+/// Scaled settings are recomputed when the cluster size changes by more than `1 / DRIFT_PARTS`, so
+/// that 100,000 joins cost only a few hundred recomputations.
 const DRIFT_PARTS: usize = 64;
 
-/// The present values of the settings that scale with the cluster size.
+/// Current values of the settings that scale with the cluster size.
 ///
-/// The number of members that they are for is exact below 64, and within a sixty-fourth above.
+/// The size they are based on is exact below 64 members, and within 1/64 above that.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Pace {
-    /// Active members, including this node, at the last calculation.
+    /// Number of active members, including this node, that the values were computed for.
     pub members: usize,
-    /// Suspicion timeout: how long a suspected member has to refute. See [`Settings::suspicion`](crate::Settings).
+    /// Suspicion timeout: how long a suspected member has to refute. See
+    /// [`Settings::suspicion`](crate::Settings).
     #[doc(alias = "suspicion timeout")]
     pub suspicion: Duration,
     /// How many times a membership update is sent before it is dropped.
     #[doc(alias = "retransmit multiplier")]
     pub transmissions: u8,
-    /// Time between two rounds of gossip while one datagram holds all updates. `None` without `periodic_gossip`.
+    /// Gossip interval while all pending updates fit in one datagram. `None` without
+    /// `periodic_gossip`.
     pub gossip: Option<Duration>,
-    /// Anti-entropy: pause between two comparisons of views. `None` without `reconciliation`.
+    /// Interval between anti-entropy rounds. `None` without `reconciliation`.
     #[doc(alias = "anti-entropy")]
     pub reconciliation: Option<Duration>,
 }
 
 impl Pace {
-    /// The values for `members` members, including this node.
+    /// Computes the scaled settings for a cluster of `members`, including this node.
     pub(crate) fn new(config: &Config, members: usize) -> Self {
         let gossip = config.periodic_gossip.map(|task| task.every);
-        // Once for all: small clusters come here at every change.
+        // Computed once, because small clusters get here on every membership change.
         let decades = log10_millionths(members);
         Self {
             members,
             suspicion: config.suspicion.at_decades(decades),
             transmissions: config.transmissions.at(members),
-            gossip: gossip.map(|every| sooner(every, config.gossip_base_members, decades)),
+            gossip: gossip.map(|every| scale_interval(every, config.gossip_base_members, decades)),
             reconciliation: config.reconciliation.map(|pause| pause.at_decades(decades)),
         }
     }
 
-    /// Recalculates the values if `members` has changed enough.
-    pub(crate) fn follow(&mut self, config: &Config, members: usize) {
+    /// Recomputes the scaled settings if the cluster size has drifted far enough.
+    pub(crate) fn update(&mut self, config: &Config, members: usize) {
         if members.abs_diff(self.members) > members.min(self.members) / DRIFT_PARTS {
             *self = Self::new(config, members);
         }
     }
 }
 
-/// `every · log10(base) / max(log10(base), decades)`, at least a microsecond. `decades` is the logarithm of the number of
-/// members in millionths.
+/// Returns the gossip interval `every · log10(base) / max(log10(base), decades)`, at least a
+/// microsecond. `decades` is log10 of the cluster size, in millionths.
 ///
-/// An update needs a number of rounds that grows with the logarithm of the cluster size. Rounds that come sooner in
-/// proportion keep the time to reach all members about the same.
-fn sooner(every: Duration, base: usize, decades: u32) -> Duration {
+/// An update needs O(log n) rounds to reach all members. Shortening the interval in proportion
+/// keeps dissemination time roughly constant.
+fn scale_interval(every: Duration, base: usize, decades: u32) -> Duration {
     let base_decades = log10_millionths(base);
     let decades = decades.max(base_decades).max(1);
     scale(every, base_decades, decades).max(Duration::from_micros(1))
@@ -73,18 +75,19 @@ mod tests {
     #[test]
     fn gossip_interval_shrinks_with_the_log_of_members() {
         let every = Duration::from_millis(200);
-        let at = |members| sooner(every, 100, log10_millionths(members));
+        let at = |members| scale_interval(every, 100, log10_millionths(members));
         assert_eq!([0, 1, 2, 50, 100].map(at), [every; 5]);
         assert_eq!(at(10_000), every / 2);
         assert_eq!(at(1_000_000), every / 3);
         for members in 1..1_000_000_usize {
-            let (before, after) = (at(members), at(members + 1));
+            let before = at(members);
+            let after = at(members + 1);
             assert!(before >= after, "{members}");
             let step = (before - after).as_secs_f64();
             assert!(step <= 0.1 / members as f64 + 1e-6, "{members}: {step}");
         }
-        assert_eq!(sooner(every, usize::MAX, 6_000_000), every);
-        assert_eq!(sooner(Duration::MAX, 2, 0), Duration::MAX);
+        assert_eq!(scale_interval(every, usize::MAX, 6_000_000), every);
+        assert_eq!(scale_interval(Duration::MAX, 2, 0), Duration::MAX);
     }
 
     /// Rule: SCALE-2
@@ -94,7 +97,7 @@ mod tests {
         let mut pace = Pace::new(&config, 1);
         let sizes = (1..5_000).chain((1..5_000).rev());
         for members in sizes {
-            pace.follow(&config, members);
+            pace.update(&config, members);
             let drift = pace.members.abs_diff(members);
             assert!(drift <= members / DRIFT_PARTS, "{members}");
             assert!(members >= DRIFT_PARTS || drift == 0, "{members}");

@@ -1,4 +1,4 @@
-//! Presets for kinds of networks.
+//! Configuration presets.
 
 use core::num::NonZeroU32;
 use core::time::Duration;
@@ -12,19 +12,21 @@ const TRANSMISSIONS: Scaled<u8> = Scaled {
     per_decade: 4,
 };
 
-/// Probe periods between two comparisons of views, for each factor of ten in the number of members and at least.
+/// Probe periods between anti-entropy rounds: both the minimum and the increase per tenfold cluster
+/// size.
 ///
-/// The pause grows with the cluster so that the cost of a difference that many members find at once does not.
+/// The interval grows so that the cost stays flat when many members find the same difference.
 const RECONCILIATION_PERIODS: u32 = 5;
 
-/// Enough for a joining node to fetch 10,000 members in a second, and no more than two megabits.
+/// Anti-entropy rate limit: under 2 Mbit/s, yet enough for a joining node to fetch 10,000 members
+/// in a second.
 const RECONCILIATION_BYTES_PER_SECOND: NonZeroU32 = NonZeroU32::new(128 * 1_024).unwrap();
 
-/// Bytes per second: nearly twice what full datagrams cost at the base pace of [`Config::lan`] in a small cluster.
-/// Where many updates are missing, comparing views is cheaper.
+/// Gossip burst rate in bytes per second: nearly twice the cost of full datagrams at the base rate
+/// of [`Config::lan`] in a small cluster. Larger backlogs are cheaper to repair by anti-entropy.
 const GOSSIP_BURST: Option<NonZeroU32> = NonZeroU32::new(32 * 1_024);
 
-/// A setting that grows by its smallest value for each factor of ten in the number of members.
+/// Returns a duration of at least `value` that grows by `value` per tenfold cluster size.
 fn scaled(value: Duration) -> Scaled<Duration> {
     Scaled {
         least: value,
@@ -40,7 +42,7 @@ const fn periodic(every_ms: u64, members: usize) -> Option<Periodic> {
 }
 
 impl Settings {
-    /// Settings whose times are multiples of `probe_period`.
+    /// Returns settings with all timeouts derived from `probe_period`.
     fn in_periods(probe_period: Duration, suspicion_periods: u32) -> Self {
         Self {
             probe_period,
@@ -56,7 +58,7 @@ impl Settings {
 }
 
 impl Default for Settings {
-    /// The settings of [`Config::simple`].
+    /// Returns the settings of [`Config::simple`].
     fn default() -> Self {
         Self {
             probe_period: Duration::from_millis(1_500),
@@ -99,22 +101,24 @@ impl Default for Settings {
     }
 }
 
-/// Presets. None needs the cluster size: settings that depend on it scale with it.
+/// Presets. They scale with the cluster size automatically.
 impl Config {
-    /// Fixed timing for a handful of members on any network, without periodic tasks.
+    /// Returns a preset with fixed timeouts and no periodic tasks, for a handful of members on any
+    /// network.
     ///
-    /// Updates are only piggybacked on probes. After a partition the two halves do not look for each other.
+    /// Updates are only piggybacked on probes, and partitions do not heal automatically.
     #[must_use]
     pub fn simple() -> Self {
         Self(Settings::default())
     }
 
-    /// For one data centre: one probe every second.
+    /// Returns the preset for a single data centre, with one probe per second.
     ///
-    /// A pause of more than 2.7 seconds counts as a crash.
+    /// A member that stalls for more than 2.7 seconds is declared down.
     ///
-    /// Among n members a suspicion that relays do not confirm lasts at least `4 · max(1, log10 n)` probe periods. An update is sent
-    /// `4 · log10(n + 1)` times, rounded up, and at least four times.
+    /// With n members, a suspicion that relays do not confirm lasts at least `4 · max(1, log10 n)`
+    /// probe periods. An update is sent `4 · log10(n + 1)` times, rounded up, and at least four
+    /// times.
     #[must_use]
     pub fn lan() -> Self {
         Self(Settings {
@@ -126,9 +130,10 @@ impl Config {
         })
     }
 
-    /// For members across the internet: one probe every five seconds.
+    /// Returns the preset for wide-area networks, with one probe every five seconds.
     ///
-    /// Among n members a suspicion that relays do not confirm lasts at least `6 · max(1, log10 n)` probe periods.
+    /// With n members, a suspicion that relays do not confirm lasts at least `6 · max(1, log10 n)`
+    /// probe periods.
     #[must_use]
     pub fn wan() -> Self {
         Self(Settings {
@@ -142,9 +147,10 @@ impl Config {
         })
     }
 
-    /// For tests and demonstrations on one machine: one probe every 0.4 seconds.
+    /// Returns the preset for tests and demos on one machine, with one probe every 0.4 seconds.
     ///
-    /// Among n members a suspicion that relays do not confirm lasts at least `3 · max(1, log10 n)` probe periods.
+    /// With n members, a suspicion that relays do not confirm lasts at least `3 · max(1, log10 n)`
+    /// probe periods.
     #[must_use]
     pub fn local() -> Self {
         Self(Settings {
@@ -157,11 +163,11 @@ impl Config {
         })
     }
 
-    /// The same configuration for a cluster of the published `foca` crate.
+    /// Returns a copy of this configuration that interoperates with the published `foca` crate.
     ///
-    /// It has `Wire::Foca2`, `Rules::Foca2`, datagrams of up to 1,400 bytes, and no `reconciliation`, which that crate
-    /// does not have, and no `extensions`. All other settings stay. Those that scale with the cluster size have the formulas of that crate's
-    /// presets, apart from rounding.
+    /// It selects `Wire::Foca2`, `Rules::Foca2` and datagrams of up to 1,400 bytes, and disables
+    /// `reconciliation` and `extensions`, which that crate lacks. Other settings are unchanged.
+    /// Scaled settings match the formulas of that crate's presets, apart from rounding.
     #[cfg(not(foca_small))]
     #[must_use]
     pub fn foca2(&self) -> Self {
@@ -194,7 +200,8 @@ mod tests {
     /// Rule: TIME-4
     #[test]
     fn presets_follow_the_published_formulas() {
-        // memberlist rounds the logarithm up before it multiplies: both formulas agree where it is a whole number.
+        // memberlist rounds the logarithm up before it multiplies: both formulas agree where it is
+        // a whole number.
         let transmissions = |members| Config::lan().transmissions.at(members);
         assert_eq!([1, 9, 99, 999, 9_999].map(transmissions), [4, 4, 8, 12, 16]);
         let seconds = Duration::from_secs;

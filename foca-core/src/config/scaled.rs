@@ -4,10 +4,10 @@ use core::time::Duration;
 
 use crate::config::log10::{MILLION, log10_millionths};
 
-/// A setting that grows with the logarithm of the cluster size, as does the number of gossip rounds that reach all
-/// members.
+/// A setting that grows with the logarithm of the cluster size, like the number of gossip rounds
+/// needed to reach all members.
 ///
-/// A plain value converts into a setting that is the same at every size.
+/// Converting from a plain value gives a setting that does not scale.
 ///
 /// ```
 /// use core::time::Duration;
@@ -21,27 +21,27 @@ use crate::config::log10::{MILLION, log10_millionths};
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Scaled<T> {
-    /// Smallest value, at any cluster size.
+    /// Minimum value, at any cluster size.
     pub least: T,
-    /// Increase for each factor of ten in the number of members. Zero for a fixed value.
+    /// Increase per tenfold cluster size. Zero for a fixed value.
     pub per_decade: T,
 }
 
 impl Scaled<Duration> {
-    /// `max(least, per_decade · log10(members))`, or `Duration::MAX` if that is too long for a `Duration`.
+    /// Returns `max(least, per_decade · log10(members))`, saturating at `Duration::MAX`.
     #[must_use]
     pub fn at(self, members: usize) -> Duration {
         self.at_decades(log10_millionths(members))
     }
 
-    /// The same for the logarithm in millionths.
+    /// Like [`at`](Self::at), but takes log10 of the cluster size in millionths.
     pub(crate) fn at_decades(self, decades: u32) -> Duration {
         scale(self.per_decade, decades, MILLION).max(self.least)
     }
 }
 
 impl Scaled<u8> {
-    /// `max(least, per_decade · log10(members + 1))`, rounded up, within 1 to 255.
+    /// Returns `max(least, per_decade · log10(members + 1))`, rounded up and clamped to `1..=255`.
     #[must_use]
     pub fn at(self, members: usize) -> u8 {
         let decades_millionths = u64::from(log10_millionths(members.saturating_add(1)));
@@ -52,7 +52,7 @@ impl Scaled<u8> {
 }
 
 impl<T: Default> From<T> for Scaled<T> {
-    /// A setting that is the same at every size.
+    /// Creates a setting that does not scale with the cluster size.
     fn from(fixed: T) -> Self {
         Self {
             least: fixed,
@@ -61,7 +61,7 @@ impl<T: Default> From<T> for Scaled<T> {
     }
 }
 
-/// `duration · numerator / denominator`, as exact as a duration can be, or `Duration::MAX` if that is too long.
+/// Returns `duration · numerator / denominator`, saturating at `Duration::MAX`.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub(crate) fn scale(duration: Duration, numerator: u32, denominator: u32) -> Duration {
     if numerator == denominator {
@@ -69,7 +69,7 @@ pub(crate) fn scale(duration: Duration, numerator: u32, denominator: u32) -> Dur
     }
     match duration.checked_mul(numerator) {
         Some(product) => product / denominator,
-        // More than a hundred years: what the division loses does not matter.
+        // Precision is irrelevant for durations of more than a century.
         None => (duration / denominator).saturating_mul(numerator),
     }
 }
@@ -100,18 +100,20 @@ mod tests {
         }
     }
 
-    /// No jump at powers of ten: one more member adds what the slope of the logarithm says.
+    /// There is no jump at powers of ten: each step follows the slope of the logarithm.
     ///
     /// Rule: SCALE-1
     #[test]
     fn scaled_settings_grow_in_small_steps() {
         for members in 1..1_000_000_usize {
-            let (before, after) = (TIME.at(members), TIME.at(members + 1));
+            let before = TIME.at(members);
+            let after = TIME.at(members + 1);
             let slope = (1.0 / members as f64).ln_1p() / core::f64::consts::LN_10;
             let step = after.saturating_sub(before).as_secs_f64();
             assert!(before <= after, "{members}");
             assert!(step <= 4.0 * slope + 1e-5, "{members}: {step}");
-            let (before, after) = (TIMES.at(members), TIMES.at(members + 1));
+            let before = TIMES.at(members);
+            let after = TIMES.at(members + 1);
             assert!(before <= after && after <= before + 1, "{members}");
         }
     }

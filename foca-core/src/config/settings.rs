@@ -1,4 +1,4 @@
-//! The settings of a node, and their checks.
+//! Node settings and their validation.
 
 use core::num::NonZeroU32;
 use core::ops::Deref;
@@ -6,16 +6,16 @@ use core::time::Duration;
 
 use crate::{ConfigError, Detector, Scaled};
 
-/// The wire format in which a node sends.
+/// A wire format.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Wire {
     /// The format of the published `foca` crate, 0.17 to 2.x.
     ///
-    /// It verifies an address by one byte only. It has no anti-entropy: the last members of a large cluster may need
-    /// minutes to learn of each other.
+    /// Address validation uses only a one-byte token. There is no anti-entropy, so a large cluster
+    /// may take minutes to converge fully.
     Foca2,
-    /// The format of this project, with a version, a cluster tag and a checksum.
+    /// The native format, with a version, a cluster tag and a checksum.
     #[default]
     Native,
 }
@@ -24,25 +24,26 @@ pub enum Wire {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Accept {
-    /// Only the one in which it sends.
+    /// Accept only the wire format that the node sends.
     #[default]
     Own,
-    /// Both, for a migration. A datagram that begins with [`MAGIC`](crate::MAGIC) is always read as `Native`, any
-    /// other as `Foca2`.
+    /// Accept both wire formats, for a migration. Datagrams that start with [`MAGIC`](crate::MAGIC)
+    /// are decoded as `Native`, all others as `Foca2`.
     Both,
 }
 
-/// The precedence rules: which of two statements about a member overrides the other.
+/// Precedence rules for conflicting updates about a member.
 #[doc(alias = "precedence")]
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Rules {
     /// The rules of the published `foca` crate.
     ///
-    /// `Down` is final for an identity that can be renewed, which then returns as a later generation. Incarnations end
-    /// at 65,535. A member that leaves is recorded as `Down`.
+    /// `Down` is final for a renewable identity, which must return as a later generation. The
+    /// maximum incarnation is 65,535. A member that leaves is recorded as `Down`.
     Foca2,
-    /// A higher incarnation overrides everything. At equal incarnations the greater [`State`](crate::State) does.
+    /// The higher incarnation wins. At equal incarnations, the greater [`State`](crate::State)
+    /// wins.
     #[default]
     Native,
 }
@@ -51,19 +52,20 @@ pub enum Rules {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Periodic {
-    /// Time between two rounds. At least a microsecond.
+    /// Interval between rounds. At least a microsecond.
     pub every: Duration,
-    /// Members contacted in one round. At least 1.
+    /// Members contacted per round. At least 1.
     #[doc(alias = "fan-out")]
     pub members: usize,
 }
 
-/// All settings of a node. [`Config::new`] checks them and makes a [`Config`] of them.
+/// Unvalidated node settings. [`Config::new`] turns them into a [`Config`].
 ///
-/// The first nine are for users, and `wire`, `accept` and `rules` for a migration. All others are for experiments: with
-/// the presets they suit clusters of any size.
+/// The first nine fields are for general use, and `wire`, `accept` and `rules` for migrations. The
+/// rest are for experiments; the presets choose values that suit any cluster size.
 ///
-/// Defaults are those of [`Config::simple`]. No duration may be shorter than a microsecond, and no bound may be zero.
+/// Defaults are those of [`Config::simple`]. Durations must be at least a microsecond, and limits
+/// nonzero.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[cfg_attr(
     feature = "serde",
@@ -72,154 +74,168 @@ pub struct Periodic {
 )]
 #[non_exhaustive]
 pub struct Settings {
-    /// Time from one probe to the next. Must be longer than `probe_rtt`.
+    /// Interval between probes. Must be longer than `probe_rtt`.
     #[doc(alias = "protocol period")]
     pub probe_period: Duration,
-    /// Probe time-out: how long an `Ack` may take before relays are asked to probe the member.
+    /// Probe timeout: how long to wait for an `Ack` before probing indirectly through relays.
     #[doc(alias = "probe timeout")]
     pub probe_rtt: Duration,
     /// Suspicion timeout: how long a suspected member has to refute before it is declared down.
     ///
-    /// It scales with the cluster size, because a refutation needs more rounds of gossip in a larger cluster. With
-    /// `detector.decay` it is the shortest timeout. A confirmation by relays (`detector.check`) ends a suspicion
-    /// sooner.
+    /// It scales with the cluster size, because a refutation needs more gossip rounds in a larger
+    /// cluster. With `detector.decay` this is the minimum timeout. Confirmation by relays
+    /// (`detector.check`) ends a suspicion sooner.
     #[doc(alias = "suspicion timeout")]
     pub suspicion: Scaled<Duration>,
-    /// Longest datagram that is sent or accepted, in bytes, including the envelope. 64 to 65,507;
-    /// 1,232 by default (the IPv6 minimum MTU less headers).
+    /// Maximum size of a sent or received datagram in bytes, including the envelope. 64 to 65,507;
+    /// 1,232 by default (the IPv6 minimum MTU minus headers).
     #[doc(alias = "mtu")]
     pub datagram_bytes_max: usize,
-    /// Members that are remembered, in any state. Less than 2^32 - 1; 1,048,576 by default.
+    /// Capacity of the member table, including tombstones. Less than 2^32 - 1; 1,048,576 by
+    /// default.
     ///
-    /// Beyond that a new member replaces one that has been down or left for ten times `suspicion`, which is counted
-    /// in `members_displaced`. If there is none, or `forget_after` is `None`, the new member is refused, which is
-    /// counted in `members_refused`.
+    /// When the table is full, a new member evicts one that has been down or left for ten times
+    /// `suspicion` (counted in `members_displaced`). If there is none, or `forget_after` is `None`,
+    /// the new member is rejected (counted in `members_refused`).
     pub members_max: usize,
-    /// How long a member that is down or has left is remembered. A day by default. `None`: for ever.
+    /// How long to keep the tombstone of a member that is down or has left. One day by default;
+    /// `None` keeps it forever.
     ///
-    /// A forged record with the highest generation bars its address for that time: each member that starts there is
-    /// declared down for good.
+    /// A forged record with the maximum generation blocks its address for this long: any member
+    /// that starts there is permanently declared down.
     pub forget_after: Option<Duration>,
-    /// Bytes that may be sent per second, without headers of lower layers. At least 1,400 and at least
-    /// `datagram_bytes_max`. `None`: no limit.
+    /// Outbound rate limit in bytes per second, excluding UDP and IP headers. At least 1,400 and at
+    /// least `datagram_bytes_max`. `None` disables it.
     ///
-    /// This is an average; up to one second's worth more may be sent at once. At the limit:
+    /// Bursts of up to one second's worth are allowed. At the limit:
     ///
-    /// - Probes and their answers are still sent, but carry no updates except a suspicion of their receiver
+    /// - Probes and acks are still sent, but carry no updates except a suspicion of their receiver
     ///   (`news_withheld`).
-    /// - Gossip waits until half a second's worth would remain after it (`gossip_postponed`).
-    /// - Announces, answers to members that join or are down, and comparisons of views are dropped while less than
-    ///   `datagram_bytes_max` is left (`datagrams_withheld`).
+    /// - Gossip is delayed until it would leave half a second's worth of budget
+    ///   (`gossip_postponed`).
+    /// - Announces, responses to joining or down members, and anti-entropy messages are dropped
+    ///   while the budget is below `datagram_bytes_max` (`datagrams_withheld`).
     #[doc(alias = "rate limit")]
     pub bytes_per_second_max: Option<NonZeroU32>,
-    /// Whether this node takes part in extensions: other protocols between members, such as that of `foca-meta`.
+    /// Enables extension protocols between members, such as `foca-meta`.
     ///
-    /// It then shows other members that it does, with two more bytes in some `Ping`s and `Ack`s. Needs `Wire::Native`.
+    /// The node advertises support with two extra bytes in some `Ping`s and `Ack`s. Requires
+    /// `Wire::Native`.
     #[cfg(feature = "extensions")]
     pub extensions: bool,
-    /// Key of the hashes by which views are compared. All members must have the same key.
+    /// Hash key for anti-entropy digests. Must be the same on all members.
     ///
-    /// A secret key keeps outsiders from making up members whose hashes hide other members. The default is public.
+    /// A secret key prevents attackers from crafting members whose digests mask those of other
+    /// members. The default key is public.
     pub reconciliation_key: u64,
 
-    // For a migration.
-    /// The wire format in which this node sends.
+    // Migration settings.
+    /// The wire format that this node sends.
     pub wire: Wire,
     /// The wire formats that this node accepts.
     pub accept: Accept,
-    /// The precedence rules. `Rules::Native` needs `Wire::Native`.
+    /// Precedence rules for conflicting updates. `Rules::Native` requires `Wire::Native`.
     #[doc(alias = "precedence")]
     pub rules: Rules,
 
-    // For experiments.
-    /// The optional parts of the failure detector.
+    // Experimental settings.
+    /// Optional failure detector features.
     pub detector: Detector,
-    /// Relays asked when a direct probe is not answered, 1 to 255. Only one is asked if a confirmation can follow
-    /// (`detector.check`).
+    /// Number of relays used when a direct probe times out. 1 to 255. Only one is used if a
+    /// confirmation can follow (`detector.check`).
     ///
-    /// This is also the number of members that receive gossip which cannot wait.
+    /// This is also the fan-out of urgent gossip.
     #[doc(alias = "relays")]
     pub indirect_probes: usize,
     /// How many times a membership update or a custom broadcast is sent before it is dropped.
     ///
-    /// It scales with the cluster size; `least` is 1 to 255, and the result is at most 255. An urgent update, such as a
-    /// Down declaration, is sent up to six more times if `periodic_gossip` and `gossip_burst_bytes_per_second` are set.
+    /// It scales with the cluster size; `least` is 1 to 255, and the result is at most 255. An
+    /// urgent update, such as a Down declaration, is sent up to six more times if `periodic_gossip`
+    /// and `gossip_burst_bytes_per_second` are set.
     #[doc(alias = "retransmit multiplier")]
     pub transmissions: Scaled<u8>,
-    /// Whether this node tells a member that it is down.
+    /// Whether to notify members that they were declared down.
     ///
-    /// It does so when it declares down a member that it alone suspected, and when a member that is down asks it
-    /// something. If no member does, one that was wrongly declared down does not learn what to refute.
+    /// The node does so when it declares down a member that only it suspected, and when a down
+    /// member sends it a request. If no node does, a falsely accused member never learns that it
+    /// must refute.
     pub tell_the_down: bool,
-    /// Anti-entropy: the pause between two comparisons of views with a random member while the views are equal.
+    /// Interval between anti-entropy rounds with a random peer while views are in sync.
     ///
-    /// `None`: views are not compared. The pause scales with the cluster size. Without effect on `Wire::Foca2`, which
-    /// has no messages for it.
+    /// It scales with the cluster size. `None` disables anti-entropy. Ignored on `Wire::Foca2`,
+    /// which has no anti-entropy messages.
     #[doc(alias = "anti-entropy")]
     pub reconciliation: Option<Scaled<Duration>>,
-    /// Bytes per second that comparisons of views may send, without headers of lower layers. 131,072 by default.
+    /// Rate limit for anti-entropy in bytes per second, excluding UDP and IP headers. 131,072 by
+    /// default.
     ///
-    /// This is an average; up to one second's worth more may be sent at once. What is delayed or refused because of
-    /// it is counted in `comparisons_limited`.
+    /// Bursts of up to one second's worth are allowed. Delayed and rejected requests are counted in
+    /// `comparisons_limited`.
     pub reconciliation_bytes_per_second: NonZeroU32,
-    /// Sends `Announce` to random active members, to learn of more members.
+    /// Periodically sends `Announce` to random active members to discover more members.
     ///
-    /// Not done on `Wire::Native` while `reconciliation` is set, which finds missing members.
+    /// Skipped on `Wire::Native` if `reconciliation` is set, because anti-entropy finds missing
+    /// members.
     pub periodic_announce: Option<Periodic>,
-    /// Sends `Announce` to random members that are down, to find those that came back, as after a partition.
+    /// Periodically sends `Announce` to random down members, which heals partitions.
     pub periodic_announce_to_down: Option<Periodic>,
-    /// Gossips to random members, in addition to the updates that are piggybacked on probes.
+    /// Periodically gossips to random members, in addition to piggybacking updates on probes.
     ///
-    /// `every` is the base pace; larger clusters and bursts of updates have more rounds.
+    /// `every` is the base interval; it shrinks in larger clusters and during bursts of updates.
     ///
-    /// With `reconciliation` and `gossip_burst_bytes_per_second`, and without `detector.damping`, rounds are only sent
-    /// for urgent updates, for custom broadcasts, and while more than 16 updates wait.
+    /// With `reconciliation` and `gossip_burst_bytes_per_second`, and without `detector.damping`,
+    /// rounds are only sent for urgent updates, for custom broadcasts, and while more than 16
+    /// updates are queued.
     pub periodic_gossip: Option<Periodic>,
-    /// Largest cluster in which a round of gossip comes every `periodic_gossip.every`. At least 2.
+    /// Largest cluster size that gossips at the base interval `periodic_gossip.every`. At least 2.
     ///
-    /// Among more members, n, rounds come log10(n) / log10(`gossip_base_members`) times as often, so that an update
-    /// takes about as long to reach all of them. `usize::MAX` keeps the same pace at every size.
+    /// A larger cluster of n members gossips log10(n) / log10(`gossip_base_members`) times as
+    /// often, which keeps dissemination time roughly constant. `usize::MAX` disables this scaling.
     pub gossip_base_members: usize,
-    /// Bytes of gossip per second up to which updates are sent sooner than at the base pace. `None`: they never are,
-    /// and every update has rounds of gossip.
+    /// Rate limit, in bytes per second, for gossiping ahead of the regular interval. `None`
+    /// disables bursts, and every update then triggers regular gossip rounds.
     ///
-    /// The next round comes sooner while more updates wait than one datagram holds, and urgent updates are passed on at
-    /// once. Updates are not piggybacked on other datagrams while gossip is more than half a second ahead of this rate,
-    /// which is counted in `news_withheld`.
+    /// Within this limit, urgent updates are forwarded immediately, and rounds come sooner while
+    /// the queue exceeds one datagram. While gossip is more than half a second ahead of this rate,
+    /// updates are not piggybacked on other datagrams (counted in `news_withheld`).
     pub gossip_burst_bytes_per_second: Option<NonZeroU32>,
-    /// First pause between two attempts to find other members while no other member is active.
+    /// Initial backoff between rejoin attempts while no peer is active.
     ///
-    /// The pause doubles up to `lonely_retry_max`. The attempts never stop.
+    /// The backoff doubles up to `lonely_retry_max`. Attempts continue indefinitely.
     #[doc(alias = "rejoin")]
     pub lonely_retry_min: Duration,
-    /// Longest pause between two attempts to find other members while no other member is active.
+    /// Maximum backoff between rejoin attempts while no peer is active.
     #[doc(alias = "rejoin")]
     pub lonely_retry_max: Duration,
-    /// Confirmations that are under way at one time (`detector.check`). 64 by default.
+    /// Maximum number of failed probes being confirmed concurrently (`detector.check`). 64 by
+    /// default.
     ///
-    /// Beyond that a failed probe makes its member suspected at once, which is counted in `checks_refused`.
+    /// Beyond that, the target of a failed probe is suspected immediately (counted in
+    /// `checks_refused`).
     pub checks_max: usize,
-    /// Datagrams that wait to be sent, 4,096 by default. More are dropped, which is counted in `outbox_full`.
+    /// Capacity of the send queue in datagrams. 4,096 by default. Overflow is dropped and counted
+    /// in `outbox_full`.
     pub outbox_max: usize,
-    /// Events that wait to be read, 65,536 by default. More are lost, which is counted in `events_lost`.
+    /// Capacity of the event queue. 65,536 by default. Overflow is dropped and counted in
+    /// `events_lost`.
     pub events_max: usize,
-    /// Custom broadcasts that wait to be sent, 1,024 by default. One more replaces the one that was sent most, which is
-    /// counted in `broadcasts_dropped`.
+    /// Capacity of the custom broadcast queue. 1,024 by default. On overflow, the most-transmitted
+    /// broadcast is evicted and counted in `broadcasts_dropped`.
     pub broadcasts_max: usize,
-    /// Replies that one member can cause within one probe period. 8 to 60,000; 32 by default. More are not sent, which
-    /// is counted in `replies_limited`.
+    /// Reply budget per peer and probe period. 8 to 60,000; 32 by default. Replies over budget are
+    /// dropped and counted in `replies_limited`.
     ///
-    /// A small reply counts 1. A large one, such as `Feed`, `TurnUndead` or `Challenge`, counts 8. Large replies
-    /// leave a quarter of the limit, rounded down, to small ones, if the limit is at least 10.
+    /// A small reply costs 1. A large one, such as `Feed`, `TurnUndead` or `Challenge`, costs 8. If
+    /// the budget is at least 10, a quarter of it (rounded down) is reserved for small replies.
     pub replies_max: u16,
-    /// Indirect probes for other members that are remembered, 1,024 by default.
+    /// Maximum number of indirect probes tracked on behalf of peers. 1,024 by default.
     ///
-    /// Each is remembered until the target answers or the asking member is sent a `Nack`. More are not remembered,
-    /// which is counted in `relays_forgotten`.
+    /// Each is tracked until the target acks or the requester is sent a `Nack`. Probes over the
+    /// limit are relayed untracked and counted in `relays_forgotten`.
     pub relays_max: usize,
 }
 
-/// Valid settings.
+/// Validated [`Settings`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[cfg_attr(
     feature = "serde",
@@ -229,10 +245,11 @@ pub struct Settings {
 pub struct Config(pub(crate) Settings);
 
 impl Config {
-    /// How long to wait for a seed before the next `Foca::announce`, after `unanswered` others before this one.
+    /// Returns how long to wait for a seed before retrying `Foca::announce`, given `unanswered`
+    /// earlier attempts.
     ///
-    /// The first attempts follow each other quickly, because one lost datagram would cost all of `lonely_retry_min`.
-    /// From then on the pause doubles up to `lonely_retry_max`.
+    /// The backoff starts at an eighth of `lonely_retry_min`, so that one lost datagram costs
+    /// little, and doubles up to `lonely_retry_max`.
     #[must_use]
     pub fn announce_pause(&self, unanswered: u32) -> Duration {
         let first = self.lonely_retry_min / 8;
@@ -240,30 +257,30 @@ impl Config {
         doubled.clamp(MICROSECOND, self.lonely_retry_max)
     }
 
-    /// Checks settings.
+    /// Validates `settings`.
     ///
     /// # Errors
     ///
-    /// The first invalid setting.
+    /// Returns the first invalid setting.
     pub fn new(settings: Settings) -> Result<Self, ConfigError> {
-        match settings.fault() {
-            Some(fault) => Err(fault),
+        match settings.first_error() {
+            Some(error) => Err(error),
             None => Ok(Self(settings)),
         }
     }
 
-    /// A copy of this configuration, changed by `change`.
+    /// Returns a copy of this configuration with `change` applied.
     ///
     /// # Errors
     ///
-    /// The first invalid setting.
+    /// Returns the first invalid setting.
     pub fn with(&self, change: impl FnOnce(&mut Settings)) -> Result<Self, ConfigError> {
         let mut settings = self.0.clone();
         change(&mut settings);
         Self::new(settings)
     }
 
-    /// Whether datagrams of extensions are accepted.
+    /// Returns whether extension datagrams are accepted.
     #[cfg(feature = "extensions")]
     pub(crate) const fn has_extensions(&self) -> bool {
         self.0.extensions
@@ -300,12 +317,12 @@ impl From<Config> for Settings {
 /// The resolution of [`Instant`](crate::Instant): anything shorter counts as zero.
 const MICROSECOND: Duration = Duration::from_micros(1);
 
-/// The lowest valid `bytes_per_second_max`: the longest datagram of any preset, also after [`Config::foca2`].
+/// The lowest valid `bytes_per_second_max`: the longest datagram of any preset, also after
+/// [`Config::foca2`].
 const BYTES_PER_SECOND_MIN: usize = 1_400;
 
 impl Settings {
-    /// The first invalid setting.
-    fn fault(&self) -> Option<ConfigError> {
+    fn first_error(&self) -> Option<ConfigError> {
         use ConfigError as E;
         let tasks = [
             self.periodic_announce,
@@ -330,7 +347,12 @@ impl Settings {
             () if !(1..=255).contains(&self.indirect_probes) => E::IndirectProbes,
             () if is_zero(self.suspicion.least) => E::Suspicion,
             () if self.transmissions.least == 0 => E::Transmissions,
-            () if self.reconciliation.is_some_and(|it| is_zero(it.least)) => E::Reconciliation,
+            () if self
+                .reconciliation
+                .is_some_and(|interval| is_zero(interval.least)) =>
+            {
+                E::Reconciliation
+            }
             () if self.gossip_base_members < 2 => E::GossipBase,
             () if rate_max.is_some_and(|max| max < rate_min) => E::BytesPerSecond,
             () if self.forget_after.is_some_and(is_zero) => E::ForgetAfter,
@@ -339,15 +361,15 @@ impl Settings {
             () if bounds.contains(&0) || self.members_max >= u32::MAX as usize => E::Bound,
             () if !(8..=60_000).contains(&self.replies_max) => E::Replies,
             () if self.wire == Wire::Foca2 && self.rules == Rules::Native => E::Rules,
-            () if cfg!(foca_small) && self.needs_more() => E::LeftOut,
+            () if cfg!(foca_small) && self.needs_full_build() => E::LeftOut,
             #[cfg(feature = "extensions")]
             () if self.extensions && self.wire == Wire::Foca2 => E::Extensions,
-            () => return self.detector.fault(),
+            () => return self.detector.first_error(),
         })
     }
 
-    /// Whether they need something that a small build leaves out (`--cfg foca_small`).
-    fn needs_more(&self) -> bool {
+    /// Returns whether the settings use a feature that `--cfg foca_small` compiles out.
+    fn needs_full_build(&self) -> bool {
         self.wire == Wire::Foca2
             || self.accept == Accept::Both
             || self.rules == Rules::Foca2
@@ -438,8 +460,8 @@ mod tests {
             })
         };
         for (bytes_per_second, datagram_bytes_max) in [(1_399, 64), (9_000, 9_001)] {
-            let refused = limited(bytes_per_second, datagram_bytes_max);
-            assert_eq!(refused, Err(ConfigError::BytesPerSecond));
+            let result = limited(bytes_per_second, datagram_bytes_max);
+            assert_eq!(result, Err(ConfigError::BytesPerSecond));
         }
         for (bytes_per_second, datagram_bytes_max) in [(1_400, 64), (9_000, 9_000)] {
             let config = limited(bytes_per_second, datagram_bytes_max).expect("valid");

@@ -1,4 +1,4 @@
-//! The failure detector: members that were asked, round-trip times and local health.
+//! Failure detector state: outstanding probes, round-trip time and local health.
 
 use alloc::vec::Vec;
 
@@ -14,37 +14,37 @@ use crate::{Config, Identity, Instant, Unsent};
 
 /// The state of the failure detector.
 ///
-/// In this order: every datagram looks at what comes first.
+/// Fields that every datagram touches come first, for cache locality.
 #[repr(C)]
 pub(crate) struct FailureDetector<I> {
     pub(crate) relayed: RelayedProbes<I>,
     /// When a datagram was last accepted.
     last_received: Instant,
-    /// When others had time to correct what we concluded while we received nothing.
+    /// End of the grace period after isolation, during which no member is declared down.
     no_down_before: Instant,
-    /// The question in the datagram that was handed out last, if it has one.
-    pub(crate) last_question: Option<Question<I>>,
-    /// The smoothed round-trip time.
+    /// The probe request in the most recently transmitted datagram, if any.
+    pub(crate) last_request: Option<ProbeRequest<I>>,
     pub(crate) round_trip: RoundTrip,
     pub(crate) probe: Option<Probe<I>>,
-    /// Target and number of the probe before, whose `Ack` may still arrive.
+    /// Target and number of the previous probe, whose `Ack` may still arrive.
     previous: Option<(I, u32)>,
     pub(crate) health: Health,
-    /// Probes begun.
+    /// Wrapping count of probes started.
     turns: u8,
     pub(crate) confirmations: Confirmations<I>,
-    /// `None` if no refusal will be reported.
+    /// Recently sent datagrams. `None` unless the caller reports ICMP errors.
     pub(crate) sent: Option<SentDatagrams<I>>,
 }
 
 /// A `Ping`, or a `PingReq` to a relay.
 #[derive(Clone, Debug)]
-pub(crate) struct Question<I> {
-    /// The target itself, or a relay.
+pub(crate) struct ProbeRequest<I> {
+    /// The recipient: either the probe target or a relay.
     pub(crate) to: I,
     pub(crate) target: I,
     pub(crate) number: u32,
-    /// Whether it counts as sent in its confirmation. A datagram may first be blocked and then fail.
+    /// Whether the request is counted as sent in its confirmation. Prevents a double decrement when
+    /// a datagram is first blocked and then fails.
     pub(crate) is_counted: bool,
 }
 
@@ -54,7 +54,7 @@ impl<I: Identity> FailureDetector<I> {
             relayed: RelayedProbes::new(),
             last_received: Instant::ZERO,
             no_down_before: Instant::ZERO,
-            last_question: None,
+            last_request: None,
             round_trip: RoundTrip::default(),
             probe: None,
             previous: None,
@@ -65,7 +65,7 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Which neighbour the next probe asks, 0 or 1. `None` for a random member.
+    /// Returns which ring successor (0 or 1) to probe next, or `None` to probe a random member.
     pub(crate) const fn take_turn(&mut self) -> Option<usize> {
         self.turns = self.turns.wrapping_add(1);
         match self.turns % 4 {
@@ -75,20 +75,21 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Forgets what was asked: the answers will not reach us, or mean nothing any more.
+    /// Cancels all outstanding probes and confirmations.
     pub(crate) fn abandon(&mut self) {
-        (self.probe, self.previous) = (None, None);
+        self.probe = None;
+        self.previous = None;
         self.confirmations = Confirmations(Vec::new());
     }
 
-    /// Whether an answer of this member is due.
-    pub(crate) fn is_asked(&self, target: &I) -> bool {
+    /// Returns whether a probe or confirmation of `target` is outstanding.
+    pub(crate) fn is_probing(&self, target: &I) -> bool {
         let probe = self.probe.as_ref();
         probe.is_some_and(|probe| probe.ping.target == *target)
             || self.confirmations.contains(target)
     }
 
-    /// Applies new settings to the probe under way.
+    /// Applies a new configuration to local health and the current probe.
     pub(crate) fn configure(&mut self, now: Instant, config: &Config, members: &Members<I>) {
         let health = config.detector.local_health;
         self.health = Health(health.map_or(0, |health| self.health.0.min(health.max)));
@@ -99,7 +100,7 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Ends the probe under way and hands it out.
+    /// Ends and returns the current probe.
     pub(crate) fn end_probe(&mut self) -> Option<Probe<I>> {
         let probe = self.probe.take()?;
         self.previous = Some((probe.ping.target.clone(), probe.ping.number));
@@ -107,121 +108,142 @@ impl<I: Identity> FailureDetector<I> {
     }
 }
 
-/// What is sent.
+/// Outgoing datagrams.
 impl<I: Identity> FailureDetector<I> {
-    /// The datagram that was handed out last is complete. Its destination may refuse it.
+    /// Records a sealed datagram so that a later ICMP error can be matched to it.
     pub(crate) fn on_sealed(&mut self, to: &I, datagram: &[u8]) {
         if let Some(sent) = &mut self.sent {
-            let ping = self.last_question.as_ref().filter(|it| it.target == *to);
-            sent.remember(to.clone(), datagram, ping.map(|it| it.number));
+            let ping = self
+                .last_request
+                .as_ref()
+                .filter(|request| request.target == *to);
+            sent.record(to.clone(), datagram, ping.map(|request| request.number));
         }
     }
 
-    /// The last question leaves now. Returns whether that starts the clock of the probe.
-    pub(crate) fn on_question_sent(&mut self, now: Instant, config: &Config) -> bool {
-        let Some(question) = &mut self.last_question else {
+    /// Marks the last probe request as sent. Returns whether this starts the probe timeout.
+    pub(crate) fn on_request_sent(&mut self, now: Instant, config: &Config) -> bool {
+        let Some(request) = &mut self.last_request else {
             return false;
         };
-        let (target, number) = (&question.target, question.number);
-        if !core::mem::replace(&mut question.is_counted, true)
-            && let Some(confirmation) = self.confirmations.asking(target, number)
+        let target = &request.target;
+        let number = request.number;
+        if !core::mem::replace(&mut request.is_counted, true)
+            && let Some(confirmation) = self.confirmations.find_by_number(target, number)
         {
-            confirmation.on_sent(&question.to);
+            confirmation.on_sent(&request.to);
         }
         let probe = self.probe.as_mut();
         probe
-            .filter(|it| config.detector.sent_probes_only && it.ping.is(target, number))
-            .is_some_and(|it| it.on_sent(now, &question.to))
+            .filter(|probe| config.detector.sent_probes_only && probe.ping.is(target, number))
+            .is_some_and(|probe| probe.on_sent(now, &request.to))
     }
 
-    /// The last question has not left. Returns whether relays have to be asked now.
-    pub(crate) fn on_question_unsent(
+    /// Marks the last probe request as unsent. Returns whether to start indirect probing now.
+    pub(crate) fn on_request_unsent(
         &mut self,
         now: Instant,
         config: &Config,
-        why: Unsent,
+        reason: Unsent,
     ) -> bool {
-        let Some(question) = &mut self.last_question else {
+        let Some(request) = &mut self.last_request else {
             return false;
         };
-        let (target, number) = (&question.target, question.number);
-        if core::mem::take(&mut question.is_counted)
-            && let Some(confirmation) = self.confirmations.asking(target, number)
+        let target = &request.target;
+        let number = request.number;
+        if core::mem::take(&mut request.is_counted)
+            && let Some(confirmation) = self.confirmations.find_by_number(target, number)
         {
             confirmation.on_unsent();
         }
         let probe = self.probe.as_mut();
         probe
-            .filter(|it| config.detector.sent_probes_only && it.ping.is(target, number))
-            .is_some_and(|it| it.on_unsent(now, &question.to, why))
+            .filter(|probe| config.detector.sent_probes_only && probe.ping.is(target, number))
+            .is_some_and(|probe| probe.on_unsent(now, &request.to, reason))
     }
 }
 
-/// What arrives.
+/// Incoming datagrams.
 impl<I: Identity> FailureDetector<I> {
-    /// A datagram was accepted.
+    /// Records that a datagram was accepted, which ends isolation.
     pub(crate) fn on_received(&mut self, now: Instant, config: &Config, members: &Members<I>) {
         if self.is_isolated(now, config, members) && now > self.no_down_before {
-            // What we concluded meanwhile waits until others had time to correct it. Further gaps in that time do not
-            // prolong it: nobody would ever be declared down otherwise.
+            // Give peers time to refute suspicions raised during isolation. Further gaps do not
+            // extend the grace period, or no member might ever be declared down.
             self.no_down_before = now + config.probe_period.saturating_mul(2);
         }
         self.last_received = now;
     }
 
-    /// No suspicion ends before this: others need time to correct what we concluded while we received nothing.
+    /// Returns the earliest time at which a suspicion may expire. This is in the future during and
+    /// shortly after isolation, so that peers can refute.
     pub(crate) fn no_down_before(
         &self,
         now: Instant,
         config: &Config,
         members: &Members<I>,
     ) -> Instant {
-        match self.is_isolated(now, config, members) {
-            true => now + config.probe_period,
-            false => self.no_down_before,
+        if self.is_isolated(now, config, members) {
+            now + config.probe_period
+        } else {
+            self.no_down_before
         }
     }
 
-    /// Whether we received nothing for as long as a suspicion lasts, although there are members that should be heard.
+    /// Returns whether nothing has been received for a suspicion timeout although some peers are
+    /// listed as alive.
     pub(crate) fn is_isolated(&self, now: Instant, config: &Config, members: &Members<I>) -> bool {
         config.detector.deafness
             && now.duration_since(self.last_received) >= members.pace().suspicion
             && members.alive_len() > 0
     }
 
-    /// An `Ack` arrived. Returns whether it answers the probe under way, a confirmation, or the probe before.
+    /// Handles an `Ack`. Returns whether it matches the current probe, the previous probe or a
+    /// confirmation.
     pub(crate) fn on_ack(&mut self, now: Instant, config: &Config, from: &I, number: u32) -> bool {
-        let confirms = self.confirmations.end(|it| {
-            it.ping.target == *from && (it.ping.number == number || it.probe_number == number)
+        let confirms = self.confirmations.resolve(|pending| {
+            pending.ping.target == *from
+                && (pending.ping.number == number || pending.probe_number == number)
         });
         let probe = self.probe.as_mut();
-        if let Some(probe) = probe.filter(|it| it.ping.is(from, number))
+        if let Some(probe) = probe.filter(|pending| pending.ping.is(from, number))
             && probe.stage != Stage::Unsent
         {
-            if let Some(sent) = probe.on_answer() {
-                // Longer than a period is a stall, not a round trip.
+            if let Some(sent) = probe.mark_acked() {
+                // A sample longer than a probe period indicates a stall, so cap it.
                 let sample = now.duration_since(sent).min(config.probe_period);
                 self.round_trip.add(sample);
             }
             return true;
         }
-        let is_it = |(target, of): &(I, u32)| target == from && *of == number;
-        confirms || self.previous.as_ref().is_some_and(is_it)
+        let is_previous =
+            |(target, previous_number): &(I, u32)| target == from && *previous_number == number;
+        confirms || self.previous.as_ref().is_some_and(is_previous)
     }
 
-    /// A relay reports an `Ack`.
+    /// Handles an ack forwarded by a relay.
     pub(crate) fn on_forwarded_ack(&mut self, relay: &I, target: &I, number: u32) {
-        let answers = |ping: &Outstanding<I>| ping.is_relayed_by(relay, target, number);
-        match self.probe.as_mut().filter(|it| answers(&it.ping)) {
-            Some(probe) => probe.on_answer().is_some(),
-            None => self.confirmations.end(|it| answers(&it.ping)),
+        let is_match = |ping: &Outstanding<I>| ping.is_relayed_by(relay, target, number);
+        match self
+            .probe
+            .as_mut()
+            .filter(|pending| is_match(&pending.ping))
+        {
+            Some(probe) => probe.mark_acked().is_some(),
+            None => self
+                .confirmations
+                .resolve(|pending| is_match(&pending.ping)),
         };
     }
 
-    /// A relay reports that it got no `Ack`. Returns whether it counts.
+    /// Handles a relay's `Nack`. Returns whether it was expected and is not a duplicate.
     pub(crate) fn on_nack(&mut self, relay: &I, target: &I, number: u32) -> bool {
-        let probe = self.probe.iter_mut().map(|it| &mut it.ping);
-        let confirmed = self.confirmations.0.iter_mut().map(|it| &mut it.ping);
+        let probe = self.probe.iter_mut().map(|pending| &mut pending.ping);
+        let confirmed = self
+            .confirmations
+            .0
+            .iter_mut()
+            .map(|pending| &mut pending.ping);
         probe
             .chain(confirmed)
             .any(|ping| ping.on_nack(relay, target, number))
@@ -230,47 +252,51 @@ impl<I: Identity> FailureDetector<I> {
 
 /// Local health.
 impl<I: Identity> FailureDetector<I> {
-    /// A probe was answered.
+    /// Improves local health after a successful probe.
     pub(crate) fn on_probe_succeeded(&mut self) {
-        self.health.better(1);
+        self.health.improve(1);
         self.confirmations.limit_health_cost(self.health.0);
     }
 
-    /// A probe got no answer. Returns what that cost our local health.
+    /// Degrades local health after a failed probe. Returns the penalty applied.
     pub(crate) fn on_probe_failed(&mut self, config: &Config, ping: &Outstanding<I>) -> u8 {
         let Some(health) = config.detector.local_health else {
             return 0;
         };
-        // While some members speak the other wire, which has no `Nack`, their silence says nothing.
-        let relays = match config.accept() == Accept::Own && config.nack_percent().is_some() {
-            true => ping.relays.len(),
-            false => 0,
+        // Missing nacks mean nothing while some relays may use `Wire::Foca2`, which has none.
+        let relays = if config.accept() == Accept::Own && config.nack_percent().is_some() {
+            ping.relays.len()
+        } else {
+            0
         };
         let before = self.health.0;
         let cost = failure_cost(health.missed_nacks, relays, ping.nacks.len());
-        self.health.worse(cost, health.max);
+        self.health.degrade(cost, health.max);
         self.health.0.saturating_sub(before)
     }
 
-    /// Others agree that the target is silent: the failed probe was not our fault.
-    pub(crate) fn give_back_health(&mut self, confirmation: &mut Confirmation<I>) {
+    /// Refunds the local health penalty of a failed probe once peers confirm that the target is at
+    /// fault.
+    pub(crate) fn refund_health(&mut self, confirmation: &mut Confirmation<I>) {
         self.health
-            .better(core::mem::take(&mut confirmation.health_cost));
+            .improve(core::mem::take(&mut confirmation.health_cost));
     }
 
-    /// Others suspected us: they did not hear us.
+    /// Degrades local health because a peer suspected the local node.
     pub(crate) fn on_suspected(&mut self, config: &Config) {
         if let Some(health) = config.detector.local_health {
-            self.health.worse(1, health.max);
+            self.health.degrade(1, health.max);
         }
     }
 
-    /// How long the stages of a probe last that begins now.
+    /// Returns the timeouts for a probe starting now, scaled by local health.
     pub(crate) fn probe_times(&self, now: Instant, config: &Config, members: &Members<I>) -> Times {
-        // Without any input, probe at normal speed: that is the quickest way to find out that we are isolated.
-        let times = match self.is_isolated(now, config, members) {
-            true => 1,
-            false => u32::from(self.health.0) + 1,
+        // An isolated node probes at the normal rate, which is the quickest way to establish that
+        // it is isolated.
+        let times = if self.is_isolated(now, config, members) {
+            1
+        } else {
+            u32::from(self.health.0) + 1
         };
         let health = config.detector.local_health;
         let times_if = |scales| if scales { times } else { 1 };
@@ -278,7 +304,7 @@ impl<I: Identity> FailureDetector<I> {
         let pause_times = times_if(health.is_some_and(|health| health.scales_pause));
         Times {
             period: config.probe_period.saturating_mul(times),
-            if_answered: config.probe_period.saturating_mul(pause_times),
+            if_acked: config.probe_period.saturating_mul(pause_times),
             rtt: config.probe_rtt.saturating_mul(rtt_times),
         }
     }

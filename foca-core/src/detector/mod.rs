@@ -1,4 +1,4 @@
-//! The failure detector's state: members that do not answer, and local health.
+//! Failure detector state: probes, confirmations and local health.
 
 pub(crate) mod confirmations;
 pub(crate) mod failure_detector;

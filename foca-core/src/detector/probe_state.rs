@@ -1,18 +1,19 @@
-//! The life of a member that does not answer, from its `Ping` until it is declared down.
+//! State machines for probing a member, from the first `Ping` until it is declared down.
 //!
 //! ```text
-//! Probe          Unsent        its Ping waits to be sent
-//!                Direct        it has probe_rtt to answer
-//!                Indirect      relays were asked as well, until the probe period is over
-//! Confirmation   Ask           it and more relays are asked in rounds, and nobody else hears of it
-//!                SuspectUntil  relays agree: all members hear of the suspicion, and it has two rounds to refute
-//!                Suspect       too few agree: all members hear of it as well, and it has the usual time to refute
-//!                End           nobody is asked any more: at its deadline `engine/declare_down.rs` declares it down
+//! Probe         Unsent        the Ping is queued
+//!               Direct        waiting up to probe_rtt for an Ack
+//!               Indirect      relays are probing too, until the probe period ends
+//! Confirmation  Retry         direct and indirect probes repeat; nothing is gossiped yet
+//!               SuspectUntil  quorum reached: gossip the suspicion, allow two rounds to refute
+//!               Suspect       no quorum: gossip the suspicion with the normal timeout
+//!               End           probing stops; `engine/declare_down.rs` handles the timeout
 //! ```
 //!
-//! One answer ends the probe or the confirmation. It does not end a public suspicion, which the member has to refute.
+//! Any ack ends the probe or confirmation. A suspicion that has been gossiped ends only when the
+//! member refutes it.
 //!
-//! There is one probe at a time. It begins without waiting for the confirmations of earlier ones, and may go to a member
+//! One probe runs at a time. It does not wait for earlier confirmations, and may target a member
 //! that is being confirmed.
 
 use alloc::vec::Vec;
@@ -21,28 +22,30 @@ use core::time::Duration;
 use crate::config::confirmation::Check;
 use crate::{Config, Instant, Unsent};
 
-/// The number of a question that no probe asked.
+/// Placeholder probe number for a confirmation that did not start from a probe.
 pub(crate) const NO_PROBE: u32 = u32::MAX;
 
-/// Rounds from the public suspicion to `Down`, in which the suspect can refute.
+/// Confirmation rounds between gossiping a suspicion and declaring the member down.
 const ROUNDS_TO_REFUTE: u8 = 2;
 
-/// How often a suspect that refused is asked in the time of a round, so that it can refute as soon as it hears anything.
-const QUESTIONS_PER_ROUND: u32 = 5;
+/// Pings per round interval to a suspect whose port is unreachable, so that it can refute as soon
+/// as it is back.
+const FAST_PINGS_PER_ROUND: u32 = 5;
 
-/// `Ping`s to a suspect in one round: only the suspect can refute, and it may hear little.
+/// `Ping`s per round to a suspect. Several are sent because only the suspect can refute, and its
+/// link may be lossy.
 const PINGS_TO_SUSPECT: u8 = 4;
 
-/// A member that was asked and has not answered yet.
+/// A ping that awaits a direct or indirect ack.
 ///
-/// In this order: every datagram looks at what comes first.
+/// Fields that every datagram touches come first, for cache locality.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub(crate) struct Outstanding<I> {
-    /// All messages about this carry the number, and so do the answers.
+    /// The probe number, carried by all related requests and acks.
     pub(crate) number: u32,
     pub(crate) target: I,
-    /// The incarnation that we knew when the probe began.
+    /// The target's incarnation when the probe started.
     pub(crate) incarnation: u32,
     /// Members to which a `PingReq` was sent.
     pub(crate) relays: Vec<I>,
@@ -61,24 +64,25 @@ impl<I: Clone + PartialEq> Outstanding<I> {
         }
     }
 
-    /// Whether a message with this number about `target` belongs to this. Numbers may be short, so both count.
+    /// Returns whether a message belongs to this ping. The target is compared too, because numbers
+    /// have only eight bits on `Wire::Foca2`.
     pub(crate) fn is(&self, target: &I, number: u32) -> bool {
         self.number == number && self.target == *target
     }
 
-    /// Whether `relay` was asked this.
+    /// Returns whether a message belongs to this ping and `relay` was sent a `PingReq` for it.
     pub(crate) fn is_relayed_by(&self, relay: &I, target: &I, number: u32) -> bool {
         self.is(target, number) && self.relays.contains(relay)
     }
 
-    /// A `PingReq` was sent to `relay`.
-    fn on_relay_asked(&mut self, relay: &I) {
+    fn add_relay(&mut self, relay: &I) {
         if !self.relays.contains(relay) {
             self.relays.push(relay.clone());
         }
     }
 
-    /// A `Nack` arrived. Returns whether it counts: the first of each relay that was asked.
+    /// Records a `Nack`. Returns `false` for duplicates and for members that are not relays of this
+    /// ping.
     pub(crate) fn on_nack(&mut self, relay: &I, target: &I, number: u32) -> bool {
         let counts = self.is_relayed_by(relay, target, number) && !self.nacks.contains(relay);
         if counts {
@@ -88,49 +92,52 @@ impl<I: Clone + PartialEq> Outstanding<I> {
     }
 }
 
-/// Where a probe stands, and since when.
+/// The stage of a probe.
 ///
-/// Its clock starts when the `Ping` leaves. A `Ping` that waits in a queue says nothing about its receiver.
+/// Timeouts start when the `Ping` is sent, because local queueing delay says nothing about the
+/// target.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Stage {
-    /// The `Ping` waits to be sent.
+    /// The `Ping` is queued.
     Unsent,
-    /// The `Ping` left at this moment.
+    /// The `Ping` was sent at this time.
     Direct(Instant),
-    /// Relays were asked, too, the last one at `asked`.
-    Indirect { sent: Instant, asked: Instant },
-    /// An answer arrived. The `Ping` left at this moment.
-    Answered(Instant),
+    /// The `Ping` was sent at `sent`, and the latest `PingReq` at `relayed`.
+    Indirect { sent: Instant, relayed: Instant },
+    /// The `Ping` that was sent at this time has been acked.
+    Acked(Instant),
 }
 
-/// How long the stages of one probe last.
+/// The timeouts of one probe.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Times {
-    /// From the `Ping` to the end of a probe without an answer.
+    /// Time from the `Ping` until an unacked probe fails.
     pub(crate) period: Duration,
-    /// From the `Ping` to the next probe, if this one is answered.
-    pub(crate) if_answered: Duration,
-    /// How long an answer may take before relays are asked.
+    /// Time from the `Ping` until the next probe, if this one is acked.
+    pub(crate) if_acked: Duration,
+    /// Time to wait for a direct ack before probing through relays.
     pub(crate) rtt: Duration,
 }
 
-/// The probe under way: one member is asked directly, then through relays.
+/// The current probe: a direct ping, followed by indirect pings if it times out.
 ///
-/// In this order: every datagram looks at what comes first.
+/// Fields that every datagram touches come first, for cache locality.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub(crate) struct Probe<I> {
     pub(crate) stage: Stage,
-    /// The stage whose deadline is set. `Unsent` if none is, or if it is to be set again.
+    /// The stage that the probe timer is set for. `Unsent` if the timer needs to be set.
     pub(crate) scheduled: Stage,
-    /// Whether only relays can reach the target, or relays were to be asked. If none was, its silence says nothing.
+    /// Whether the probe depends on relays. If so, and no `PingReq` was sent, a timeout is
+    /// inconclusive.
     pub(crate) needs_relay: bool,
     pub(crate) ping: Outstanding<I>,
     pub(crate) times: Times,
 }
 
 impl<I: Clone + PartialEq> Probe<I> {
-    /// When the next stage is due. `None` if that is set already: new settings may have brought it forward since.
+    /// Returns the deadline of the current stage, once per stage, so that a timer that a
+    /// configuration change has advanced is not overwritten.
     pub(crate) fn take_due(&mut self) -> Option<Instant> {
         let scheduled = core::mem::replace(&mut self.scheduled, self.stage);
         (scheduled != self.stage).then(|| self.due())
@@ -139,40 +146,41 @@ impl<I: Clone + PartialEq> Probe<I> {
     fn due(&self) -> Instant {
         let Times {
             period,
-            if_answered,
+            if_acked,
             rtt,
         } = self.times;
         match self.stage {
             Stage::Unsent => Instant::MAX,
             Stage::Direct(sent) => sent + rtt,
-            // Relays have as much time as if they had been asked at once.
-            Stage::Indirect { sent, asked } => {
-                (sent + period).max(asked + period.saturating_sub(rtt))
+            // Relays get their full time even if the `PingReq` was delayed.
+            Stage::Indirect { sent, relayed } => {
+                (sent + period).max(relayed + period.saturating_sub(rtt))
             }
-            Stage::Answered(sent) => sent + if_answered,
+            Stage::Acked(sent) => sent + if_acked,
         }
     }
 
-    /// The target did not answer the `Ping` that left at `sent`, so these relays are asked now.
+    /// Moves to the indirect stage after the direct ping has timed out.
     pub(crate) fn on_relays_chosen(&mut self, now: Instant, config: &Config, relays: &[I]) {
         let Stage::Direct(sent) = self.stage else {
             return;
         };
         self.needs_relay |= !relays.is_empty();
-        let mut asked = now;
+        let mut relayed = now;
         if !config.detector.sent_probes_only {
-            relays.iter().for_each(|it| self.ping.on_relay_asked(it));
-            asked = sent;
+            relays.iter().for_each(|relay| self.ping.add_relay(relay));
+            relayed = sent;
         }
-        self.stage = Stage::Indirect { sent, asked };
+        self.stage = Stage::Indirect { sent, relayed };
     }
 
-    /// The `Ping` or a `PingReq` leaves for `to`. Returns whether that starts the clock.
+    /// Records that a `Ping` or `PingReq` was sent to `to`. Returns whether this starts the probe
+    /// timeout.
     pub(super) fn on_sent(&mut self, now: Instant, to: &I) -> bool {
         if *to != self.ping.target {
-            self.ping.on_relay_asked(to);
-            if let Stage::Indirect { asked, .. } = &mut self.stage {
-                *asked = now;
+            self.ping.add_relay(to);
+            if let Stage::Indirect { relayed, .. } = &mut self.stage {
+                *relayed = now;
             }
             return false;
         }
@@ -183,33 +191,34 @@ impl<I: Clone + PartialEq> Probe<I> {
         starts
     }
 
-    /// The `Ping` or `PingReq` to this member has not left. Returns whether relays have to be asked now.
-    pub(super) fn on_unsent(&mut self, now: Instant, to: &I, why: Unsent) -> bool {
+    /// Records that a `Ping` or `PingReq` to `to` was not sent. Returns whether to start indirect
+    /// probing now.
+    pub(super) fn on_unsent(&mut self, now: Instant, to: &I, reason: Unsent) -> bool {
         if *to != self.ping.target {
-            self.ping.relays.retain(|asked| asked != to);
+            self.ping.relays.retain(|relayed| relayed != to);
             return false;
         }
-        match (why, self.stage) {
+        match (reason, self.stage) {
             (Unsent::Blocked, Stage::Direct(_)) => self.stage = Stage::Unsent,
-            // Relays were asked before that was reported.
+            // Indirect probing started before the caller reported the blocked send.
             (Unsent::Blocked, Stage::Indirect { .. }) => self.needs_relay = true,
-            (Unsent::Blocked, Stage::Unsent | Stage::Answered(_)) => {}
+            (Unsent::Blocked, Stage::Unsent | Stage::Acked(_)) => {}
             (Unsent::Failed, _) => {
                 self.needs_relay = true;
                 self.stage = Stage::Direct(now);
             }
         }
-        why == Unsent::Failed
+        reason == Unsent::Failed
     }
 
-    /// The target answered. Returns when the `Ping` had left if this is the first answer.
-    pub(super) const fn on_answer(&mut self) -> Option<Instant> {
-        // A repeated answer sets the deadline again, as the latest settings say.
+    /// Marks the probe as acked. Returns the send time of the `Ping` if this is the first ack.
+    pub(super) const fn mark_acked(&mut self) -> Option<Instant> {
+        // A duplicate ack resets the timer, using the current configuration.
         self.scheduled = Stage::Unsent;
         let (Stage::Direct(sent) | Stage::Indirect { sent, .. }) = self.stage else {
             return None;
         };
-        self.stage = Stage::Answered(sent);
+        self.stage = Stage::Acked(sent);
         Some(sent)
     }
 }
@@ -220,36 +229,37 @@ pub(crate) struct Confirmation<I> {
     pub(crate) ping: Outstanding<I>,
     /// Number of the probe that failed. Its `Ack` may still arrive.
     pub(super) probe_number: u32,
-    /// Rounds begun.
+    /// Number of rounds started.
     rounds: u8,
     pub(crate) next_round: Instant,
-    /// Questions of the latest round that were sent.
+    /// Number of probe requests sent in the latest round.
     sent: u16,
-    /// What the failed probes took from our local health, as far as it has not recovered since.
+    /// Local health penalty of the failed probes that can still be refunded.
     pub(crate) health_cost: u8,
-    /// When the target is declared down. Set once enough relays agree and the suspicion is public.
+    /// When to declare the target down. Set once a quorum of relays agrees and the suspicion is
+    /// gossiped.
     down_at: Option<Instant>,
-    /// Whether its host refused a `Ping`.
-    is_refused: bool,
+    /// Whether a `Ping` caused an ICMP port unreachable error.
+    is_unreachable: bool,
 }
 
-/// What comes next for a member that is being confirmed.
+/// The next step in confirming a failed probe.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Next {
-    /// The member and relays are asked again, and that is all until the next round.
-    Ask,
-    /// Enough relays agree: it is suspected, and has until then to refute.
+    /// Probe the target again, directly and through relays.
+    Retry,
+    /// A quorum of relays agrees: suspect the target, with this deadline to refute.
     SuspectUntil(Instant),
-    /// Too few relays agree: it is suspected for the usual time, and nobody is asked any more.
+    /// No quorum was reached: suspect the target with the normal timeout and stop probing.
     Suspect,
-    /// Nobody is asked any more.
+    /// Stop probing.
     End,
 }
 
 impl<I: Clone + PartialEq> Confirmation<I> {
-    /// Begins to confirm a failed probe. `number` is that of all further questions.
+    /// Starts confirming a failed probe. All further requests use the probe number `number`.
     pub(crate) fn new(now: Instant, failed: Outstanding<I>, number: u32, health_cost: u8) -> Self {
-        // Without a failed probe only the new number counts: anybody could guess `NO_PROBE`.
+        // Do not accept acks for `NO_PROBE`, which an attacker could guess.
         let probe_number = match failed.number {
             NO_PROBE => number,
             of_probe => of_probe,
@@ -262,16 +272,17 @@ impl<I: Clone + PartialEq> Confirmation<I> {
             sent: 0,
             health_cost,
             down_at: None,
-            is_refused: false,
+            is_unreachable: false,
         }
     }
 
-    /// Whether enough relays agreed.
+    /// Returns whether a quorum of relays has confirmed the failure.
     pub(crate) const fn is_agreed(&self) -> bool {
         self.down_at.is_some()
     }
 
-    /// What comes next in this round, in which `relays` members could agree. The round after it comes after `pause`.
+    /// Advances the confirmation by one round of length `pause`. `relays` is the number of members
+    /// available as relays.
     pub(crate) fn next(
         &mut self,
         now: Instant,
@@ -282,7 +293,7 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         if self.down_at.is_some_and(|at| at <= now) {
             return Next::End;
         }
-        // A round of which nothing left does not count.
+        // A round in which nothing was sent does not count.
         let is_void = relays > 0 && self.sent == 0;
         let rounds = self.rounds.saturating_sub(is_void.into());
         let public_from = check.rounds - ROUNDS_TO_REFUTE;
@@ -296,43 +307,44 @@ impl<I: Clone + PartialEq> Confirmation<I> {
             0 => public_from,
             _ => check.rounds.saturating_mul(2),
         };
-        let asks_often = self.is_refused && self.is_agreed();
-        if rounds >= rounds_max && !asks_often {
-            return match self.is_agreed() {
-                true => Next::End,
-                false => Next::Suspect,
+        let pings_fast = self.is_unreachable && self.is_agreed();
+        if rounds >= rounds_max && !pings_fast {
+            return if self.is_agreed() {
+                Next::End
+            } else {
+                Next::Suspect
             };
         }
         self.rounds = rounds.saturating_add(1);
         self.sent = 0;
-        self.next_round = now + pause / if asks_often { QUESTIONS_PER_ROUND } else { 1 };
-        Next::Ask
+        self.next_round = now + pause / if pings_fast { FAST_PINGS_PER_ROUND } else { 1 };
+        Next::Retry
     }
 
-    /// `Ping`s to the target in this round, and relays to ask about it.
-    pub(crate) fn questions(&self, check: Check) -> (u8, usize) {
-        match (self.is_agreed(), self.is_refused) {
+    /// Returns the number of direct pings and the number of relays for this round.
+    pub(crate) fn round_size(&self, check: Check) -> (u8, usize) {
+        match (self.is_agreed(), self.is_unreachable) {
             (false, _) => (1, check.observers.into()),
             (true, false) => (PINGS_TO_SUSPECT, check.observers.into()),
             (true, true) => (1, 0),
         }
     }
 
-    /// Its host refused the `Ping`: that is worth a round, once.
-    pub(super) fn on_refused(&mut self) {
-        self.rounds = self.rounds.saturating_add(u8::from(!self.is_refused));
-        self.is_refused = true;
+    /// Records an ICMP port unreachable error. The first one counts as a completed round.
+    pub(super) fn on_port_unreachable(&mut self) {
+        self.rounds = self.rounds.saturating_add(u8::from(!self.is_unreachable));
+        self.is_unreachable = true;
     }
 
-    /// A `Ping` or a `PingReq` leaves for `to`.
+    /// Records that a `Ping` or `PingReq` was sent to `to`.
     pub(super) fn on_sent(&mut self, to: &I) {
         if *to != self.ping.target {
-            self.ping.on_relay_asked(to);
+            self.ping.add_relay(to);
         }
         self.sent = self.sent.saturating_add(1);
     }
 
-    /// A `Ping` or a `PingReq` has not left, or never will.
+    /// Records that a `Ping` or `PingReq` was blocked or dropped locally.
     pub(super) const fn on_unsent(&mut self) {
         self.sent = self.sent.saturating_sub(1);
     }

@@ -1,30 +1,30 @@
-//! Probes that we make for other members, until the target answers or the asker gets a `Nack`.
+//! Tracking of probes relayed for peers, until the target acks or a `Nack` is due.
 
 use crate::Instant;
 use alloc::vec::Vec;
 
-/// Places that are kept while no probe is relayed.
-const PLACES_SPARE_MAX: usize = 64;
+/// Maximum capacity retained while no probe is being relayed.
+const SPARE_CAPACITY_MAX: usize = 64;
 
-/// A probe that another member asked us to make.
+/// An indirect probe performed on behalf of a peer.
 #[derive(Debug)]
 pub(crate) struct RelayedProbe<I> {
-    pub(crate) asker: I,
+    pub(crate) requester: I,
     pub(crate) target: I,
     pub(crate) number: u32,
-    /// When the asker gets a `Nack`.
+    /// When to send the requester a `Nack`.
     pub(crate) due: Instant,
-    /// Length of the request. It limits the answer while the asker's address is not verified.
+    /// Size of the `PingReq`, which limits the size of the reply to an unverified requester.
     pub(crate) request_bytes: usize,
 }
 
 impl<I: PartialEq> RelayedProbe<I> {
-    fn is(&self, asker: &I, target: &I, number: u32) -> bool {
-        self.number == number && self.asker == *asker && self.target == *target
+    fn is(&self, requester: &I, target: &I, number: u32) -> bool {
+        self.number == number && self.requester == *requester && self.target == *target
     }
 }
 
-/// Relayed probes without an answer, the earliest due last.
+/// Outstanding relayed probes, sorted by descending deadline.
 #[derive(Debug)]
 pub(crate) struct RelayedProbes<I>(Vec<RelayedProbe<I>>);
 
@@ -37,39 +37,43 @@ impl<I: PartialEq> RelayedProbes<I> {
         self.0.last().map(|probe| probe.due)
     }
 
-    /// Remembers a probe, unless it is known already. Returns `false` if `max` are.
-    pub(crate) fn begin(&mut self, probe: RelayedProbe<I>, max: usize) -> bool {
+    /// Tracks a relayed probe, ignoring duplicates. Returns `false` if `max` probes are already
+    /// tracked.
+    pub(crate) fn insert(&mut self, probe: RelayedProbe<I>, max: usize) -> bool {
         let mut known = self.0.iter();
-        if known.any(|it| it.is(&probe.asker, &probe.target, probe.number)) {
+        if known.any(|known| known.is(&probe.requester, &probe.target, probe.number)) {
             return true;
         }
         if self.0.len() >= max {
             return false;
         }
-        let place = self.0.partition_point(|it| it.due > probe.due);
-        self.0.insert(place, probe);
+        let index = self.0.partition_point(|known| known.due > probe.due);
+        self.0.insert(index, probe);
         true
     }
 
-    /// Whether a member asked us about this one and has no answer yet.
-    pub(crate) fn is_about(&self, target: &I) -> bool {
-        self.0.iter().any(|it| it.target == *target)
+    /// Returns whether a relayed probe of `target` is outstanding.
+    pub(crate) fn has_target(&self, target: &I) -> bool {
+        self.0.iter().any(|known| known.target == *target)
     }
 
-    /// The target answered.
-    pub(crate) fn end(&mut self, asker: &I, target: &I, number: u32) {
-        let place = self.0.iter().position(|it| it.is(asker, target, number));
-        if let Some(place) = place {
-            self.0.remove(place);
-            self.give_back();
+    /// Stops tracking a relayed probe whose target has acked.
+    pub(crate) fn remove(&mut self, requester: &I, target: &I, number: u32) {
+        let index = self
+            .0
+            .iter()
+            .position(|known| known.is(requester, target, number));
+        if let Some(index) = index {
+            self.0.remove(index);
+            self.shrink_if_empty();
         }
     }
 
-    /// Takes out the next one that is due.
+    /// Removes and returns the earliest relayed probe whose deadline has passed.
     pub(crate) fn pop_due(&mut self, now: Instant) -> Option<RelayedProbe<I>> {
         let is_due = self.due().is_some_and(|due| due <= now);
         let probe = if is_due { self.0.pop() } else { None };
-        self.give_back();
+        self.shrink_if_empty();
         probe
     }
 
@@ -77,8 +81,8 @@ impl<I: PartialEq> RelayedProbes<I> {
         *self = Self::new();
     }
 
-    fn give_back(&mut self) {
-        if self.0.is_empty() && self.0.capacity() > PLACES_SPARE_MAX {
+    fn shrink_if_empty(&mut self) {
+        if self.0.is_empty() && self.0.capacity() > SPARE_CAPACITY_MAX {
             self.clear();
         }
     }
@@ -89,9 +93,9 @@ mod tests {
     use super::*;
     use alloc::vec::Vec;
 
-    fn probe(asker: u32, due: u64) -> RelayedProbe<u32> {
+    fn probe(requester: u32, due: u64) -> RelayedProbe<u32> {
         RelayedProbe {
-            asker,
+            requester,
             target: 9,
             number: 7,
             due: Instant::from_micros(due),
@@ -102,39 +106,41 @@ mod tests {
     #[test]
     fn earliest_due_comes_first_and_not_too_early() {
         let mut probes = RelayedProbes::new();
-        for (asker, due) in [(1, 5), (2, 3), (3, 5), (4, 1)] {
-            assert!(probes.begin(probe(asker, due), 10));
+        for (requester, due) in [(1, 5), (2, 3), (3, 5), (4, 1)] {
+            assert!(probes.insert(probe(requester, due), 10));
         }
         assert!(probes.pop_due(Instant::ZERO).is_none());
-        let end = Instant::from_micros(4);
-        let mut order: Vec<_> = core::iter::from_fn(|| probes.pop_due(end))
-            .map(|it| it.asker)
+        let now = Instant::from_micros(4);
+        let mut order: Vec<_> = core::iter::from_fn(|| probes.pop_due(now))
+            .map(|known| known.requester)
             .collect();
         assert_eq!(order, [4, 2]);
-        order.extend(core::iter::from_fn(|| probes.pop_due(Instant::MAX)).map(|it| it.asker));
+        order.extend(
+            core::iter::from_fn(|| probes.pop_due(Instant::MAX)).map(|known| known.requester),
+        );
         assert_eq!(order, [4, 2, 1, 3], "first come, first served");
     }
 
     #[test]
     fn each_probe_is_kept_once_up_to_the_bound() {
         let mut probes = RelayedProbes::new();
-        assert!(probes.begin(probe(1, 5), 2));
-        assert!(probes.begin(probe(1, 6), 2));
-        assert!(probes.begin(probe(2, 6), 2));
-        assert!(!probes.begin(probe(3, 6), 2));
-        probes.end(&1, &9, 8);
-        probes.end(&1, &8, 7);
+        assert!(probes.insert(probe(1, 5), 2));
+        assert!(probes.insert(probe(1, 6), 2));
+        assert!(probes.insert(probe(2, 6), 2));
+        assert!(!probes.insert(probe(3, 6), 2));
+        probes.remove(&1, &9, 8);
+        probes.remove(&1, &8, 7);
         assert_eq!(probes.due(), Some(Instant::from_micros(5)));
-        probes.end(&1, &9, 7);
+        probes.remove(&1, &9, 7);
         assert_eq!(probes.due(), Some(Instant::from_micros(6)));
-        assert!(probes.begin(probe(3, 7), 2));
+        assert!(probes.insert(probe(3, 7), 2));
     }
 
     #[test]
     fn memory_of_a_burst_is_released() {
         let mut probes = RelayedProbes::new();
-        (0..1_000).for_each(|n| assert!(probes.begin(probe(n, 5), 1_000)));
+        (0..1_000).for_each(|n| assert!(probes.insert(probe(n, 5), 1_000)));
         while probes.pop_due(Instant::MAX).is_some() {}
-        assert!(probes.0.capacity() <= PLACES_SPARE_MAX);
+        assert!(probes.0.capacity() <= SPARE_CAPACITY_MAX);
     }
 }

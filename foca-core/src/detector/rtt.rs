@@ -1,13 +1,14 @@
-//! How long answers to our probes take: a figure for users, on which nothing depends.
+//! Smoothed round-trip time of probes. It is only reported and does not affect the protocol.
 
 use core::time::Duration;
 
 use foca_base::micros;
 
-/// Each answer moves the smoothed time by one part in this many (RFC 6298, section 2).
+/// Inverse weight of a new round-trip sample (RFC 6298, section 2).
 const SAMPLE_SHARE: u64 = 8;
 
-/// The smoothed round-trip time in microseconds, times [`SAMPLE_SHARE`]. 0 before the first answer.
+/// Smoothed round-trip time in microseconds, scaled by [`SAMPLE_SHARE`]. Zero before the first
+/// sample.
 #[derive(Default)]
 pub(crate) struct RoundTrip(u64);
 
@@ -31,14 +32,14 @@ mod tests {
 
     #[test]
     fn smoothing_follows_rfc_6298() {
-        let mut ours = RoundTrip::default();
+        let mut rtt = RoundTrip::default();
         let mut expected = 100.0;
         for (index, sample) in [100, 120, 80, 300, 1, 500].into_iter().enumerate() {
-            ours.add(Duration::from_millis(sample));
+            rtt.add(Duration::from_millis(sample));
             if index > 0 {
                 expected = 0.875 * expected + 0.125 * sample as f64;
             }
-            let smoothed = ours.smoothed().as_secs_f64() * 1e3;
+            let smoothed = rtt.smoothed().as_secs_f64() * 1e3;
             assert!((smoothed - expected).abs() < 2e-3, "{smoothed} {expected}");
         }
     }

@@ -1,26 +1,27 @@
-//! Datagrams that left lately, to know one again that its destination refused.
+//! History of sent datagrams, for matching ICMP port unreachable errors.
 
 use alloc::collections::VecDeque;
 use core::hash::Hasher as _;
 
 use siphasher::sip::SipHasher24;
 
-/// Datagrams that are remembered. A refusal comes after one round trip, or never.
-const REMEMBERED_MAX: usize = 64;
+/// Number of sent datagrams to keep. It can be small, because ICMP errors arrive within one round
+/// trip.
+const HISTORY_LEN: usize = 64;
 
-/// Bytes that a refusal must quote, or all of a shorter datagram. Without a secret, they end behind the number of a
-/// `Ping`.
+/// Length of the datagram prefix that an ICMP error must quote. In an unencrypted `Ping`, it covers
+/// the probe number.
 const QUOTED_BYTES: usize = 128;
 
 pub(crate) struct Sent<I> {
-    /// Hash of the quoted bytes.
-    beginning: u64,
+    /// Hash of the first [`QUOTED_BYTES`] bytes of the datagram.
+    prefix_hash: u64,
     pub(crate) to: I,
-    /// The number of a `Ping` that waits for its `Ack`.
-    pub(crate) question: Option<u32>,
+    /// The probe number, if the datagram is a `Ping` that awaits an `Ack`.
+    pub(crate) ping_number: Option<u32>,
 }
 
-/// The latest datagrams.
+/// Ring buffer of recently sent datagrams.
 pub(crate) struct SentDatagrams<I>(VecDeque<Sent<I>>);
 
 impl<I> SentDatagrams<I> {
@@ -28,23 +29,26 @@ impl<I> SentDatagrams<I> {
         Self(VecDeque::new())
     }
 
-    pub(crate) fn remember(&mut self, to: I, datagram: &[u8], question: Option<u32>) {
-        if self.0.len() == REMEMBERED_MAX {
+    pub(crate) fn record(&mut self, to: I, datagram: &[u8], ping_number: Option<u32>) {
+        if self.0.len() == HISTORY_LEN {
             self.0.pop_front();
         }
-        let beginning = hash(datagram);
+        let prefix_hash = hash(datagram);
         self.0.push_back(Sent {
-            beginning,
+            prefix_hash,
             to,
-            question,
+            ping_number,
         });
     }
 
-    /// Takes out the datagram that begins like this. `None` if none was sent lately.
+    /// Removes and returns the recently sent datagram that starts with `quoted`.
     pub(crate) fn take(&mut self, quoted: &[u8]) -> Option<Sent<I>> {
-        let beginning = hash(quoted);
-        let place = self.0.iter().position(|it| it.beginning == beginning)?;
-        self.0.remove(place)
+        let prefix_hash = hash(quoted);
+        let index = self
+            .0
+            .iter()
+            .position(|entry| entry.prefix_hash == prefix_hash)?;
+        self.0.remove(index)
     }
 }
 
@@ -59,14 +63,14 @@ mod tests {
     use super::*;
 
     fn taken(sent: &mut SentDatagrams<u8>, quoted: &[u8]) -> Option<(u8, Option<u32>)> {
-        sent.take(quoted).map(|it| (it.to, it.question))
+        sent.take(quoted).map(|entry| (entry.to, entry.ping_number))
     }
 
     #[test]
-    fn each_datagram_is_known_once_by_its_beginning() {
+    fn datagram_matches_its_prefix_once() {
         let mut sent = SentDatagrams::new();
-        sent.remember(1, &[1; 300], Some(7));
-        sent.remember(2, &[2; 20], None);
+        sent.record(1, &[1; 300], Some(7));
+        sent.record(2, &[2; 20], None);
         assert_eq!(taken(&mut sent, &[1; 127]), None, "too little is quoted");
         assert_eq!(taken(&mut sent, &[1; 200]), Some((1, Some(7))));
         assert_eq!(taken(&mut sent, &[1; 200]), None);
@@ -74,11 +78,11 @@ mod tests {
     }
 
     #[test]
-    fn latest_datagrams_are_remembered() {
+    fn history_is_bounded() {
         let mut sent = SentDatagrams::new();
-        (0..=REMEMBERED_MAX as u8).for_each(|n| sent.remember(n, &[n], None));
+        (0..=HISTORY_LEN as u8).for_each(|n| sent.record(n, &[n], None));
         assert_eq!(taken(&mut sent, &[0]), None);
         assert_eq!(taken(&mut sent, &[1]), Some((1, None)));
-        assert!(sent.0.capacity() <= REMEMBERED_MAX);
+        assert!(sent.0.capacity() <= HISTORY_LEN);
     }
 }

@@ -1,5 +1,7 @@
-//! Applies statements about members, which we heard or concluded. Which of two statements overrides the other is decided
-//! in `membership/precedence.rs`. Only flap damping and `membership/isolation.rs` change records by themselves.
+//! Application of membership updates, whether received or detected locally.
+//!
+//! `membership/precedence.rs` resolves conflicts. Only flap damping and `membership/isolation.rs`
+//! change records without going through here.
 
 use crate::config::settings::Wire;
 use crate::engine::machine::{Machine, Types};
@@ -8,24 +10,25 @@ use crate::membership::update_source::{Context, Source};
 use crate::wire::accuser::Accuser;
 use crate::{Identity, Instant, Member, Rules, State};
 
-/// Within this part of a probe period a suspicion reaches the suspect, and its refutation everybody else.
+/// A suspicion and its refutation are expected to spread within `1 / REFUTATIONS_PER_PERIOD` of a
+/// probe period.
 const REFUTATIONS_PER_PERIOD: u32 = 3;
 
 impl<T: Types> Machine<T> {
-    /// Applies the updates in the inbox. If `others_know` of the living members among them, these are passed on as rarely as
-    /// what a comparison finds.
-    pub(crate) fn apply_updates(&mut self, now: Instant, others_know: bool) {
+    /// Applies the updates in the inbox. With `already_known`, alive records are assumed to be
+    /// known to peers and get the lower retransmit count of anti-entropy.
+    pub(crate) fn apply_updates(&mut self, now: Instant, already_known: bool) {
         if self.inbox.members.is_empty() {
             return;
         }
         let mut members = core::mem::take(&mut self.inbox.members);
         for (update, accuser) in members.drain(..) {
-            // The update before may have ended us.
+            // An earlier update may have made this node defunct.
             if self.local.has_stopped() {
                 break;
             }
-            if others_know && update.state == State::Alive {
-                self.apply(now, update, Source::Compared { forget_after: None });
+            if already_known && update.state == State::Alive {
+                self.apply(now, update, Source::AntiEntropy { forget_after: None });
             } else {
                 self.apply_reported(now, update, accuser);
             }
@@ -33,10 +36,11 @@ impl<T: Types> Machine<T> {
         self.inbox.members = members;
     }
 
-    /// Applies a statement about a member, or about ourselves. Returns whether it changed something.
+    /// Applies an update about any member, including the local node. Returns whether it changed
+    /// local state.
     pub(crate) fn apply(&mut self, now: Instant, update: Member<T::I>, source: Source) -> bool {
         if update.id.addr() == self.local.id().addr() {
-            return self.on_record_of_us(now, &update, source);
+            return self.handle_local_record(now, &update, source);
         }
         let context = &Context {
             now,
@@ -46,7 +50,7 @@ impl<T: Types> Machine<T> {
         self.members.apply(context, update, source)
     }
 
-    /// Applies an update from another member.
+    /// Applies an update gossiped by a peer.
     pub(crate) fn apply_reported(
         &mut self,
         now: Instant,
@@ -66,17 +70,20 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Whether others may still suppress a member that we list again. Their `Down` says nothing then.
+    /// Returns whether peers may still suppress a member that we have readmitted, in which case
+    /// their `Down` is not evidence of a failure.
     pub(crate) fn may_be_suppressed_elsewhere(&self, now: Instant, slot: Slot) -> bool {
         let damping = self.config.damping();
         damping.is_some_and(|damping| self.members.was_suppressed(now, slot, damping.out))
     }
 
-    /// The `Down` of others is first a suspicion, so that the member can refute: a group that was cut off declares the
-    /// rest of the cluster down as soon as it is back. Returns the member and when the suspicion ends. What a comparison
-    /// brings up is doubted in `apply_compared.rs`.
+    /// Decides whether to downgrade a peer's `Down` to a suspicion. Returns the member's slot and
+    /// the suspicion deadline if so.
+    ///
+    /// A group that was partitioned gossips that everyone else is down when it reconnects, so
+    /// members need a chance to refute. `sync_apply.rs` does the same for anti-entropy.
     fn early_down(&self, now: Instant, update: &Member<T::I>) -> Option<(Slot, Instant)> {
-        // Under the rules of the published crate a member that was declared down takes another identity in any case.
+        // Under `Rules::Foca2`, a member that was declared down changes its identity anyway.
         let applies = self.config.detector.doubts_early_verdicts
             && self.config.wire() == Wire::Native
             && self.config.rules() == Rules::Native;
@@ -89,7 +96,7 @@ impl<T: Types> Machine<T> {
         }
         let known = &self.members[slot].member;
         let is_same_generation = known.id.generation() == update.id.generation();
-        // Our own probe of it failed, too: that is confirmation enough.
+        // Our own probe failed too, which is sufficient confirmation.
         if !is_same_generation || self.detector.confirmations.contains(&known.id) {
             return None;
         }
@@ -98,7 +105,7 @@ impl<T: Types> Machine<T> {
         }
         let since = match known.state {
             State::Alive => now,
-            // It has refuted the suspicion that we know.
+            // The member has refuted the suspicion that we know about.
             State::Suspect if update.incarnation > known.incarnation => now,
             State::Suspect => self.members.suspected_since(slot)?,
             State::Down | State::Left => return None,

@@ -1,4 +1,4 @@
-//! What the application can tell a node to do.
+//! Application commands: announce, broadcast, merge, and changes of identity or configuration.
 
 use alloc::vec::Vec;
 
@@ -27,9 +27,10 @@ impl<T: Types> Machine<T> {
         if to == self.local.id().addr() {
             return Err(AnnounceError::Myself);
         }
-        match self.announce_to(now, T::I::placeholder(to), 0) {
-            true => Ok(()),
-            false => Err(AnnounceError::OutboxFull),
+        if self.announce_to(now, T::I::placeholder(to), 0) {
+            Ok(())
+        } else {
+            Err(AnnounceError::OutboxFull)
         }
     }
 
@@ -45,7 +46,7 @@ impl<T: Types> Machine<T> {
             return Err(IdentityError::NotLater);
         }
         if resumes {
-            self.local.override_goodbye();
+            self.local.override_leave();
             self.resume(now);
             return Ok(());
         }
@@ -57,7 +58,7 @@ impl<T: Types> Machine<T> {
                 self.push_event(Event::MemberDown(lost));
             }
         }
-        let former = self.local.become_another(next);
+        let former = self.local.replace_identity(next);
         if !is_same_address {
             self.apply(now, former, Source::Moved);
         }
@@ -65,20 +66,21 @@ impl<T: Types> Machine<T> {
         Ok(())
     }
 
-    /// Takes part under the current identity, after it stopped or changed.
+    /// Resumes the protocol after a stop or an identity change.
     fn resume(&mut self, now: Instant) {
         if self.local.has_stopped() {
             self.local.set_status(Status::Alone);
             self.notices = LeaveNotices::none();
         }
         self.restart_probes(now);
-        // Answers are for the former identity, and we may be where we asked.
+        // Pending responses are addressed to the old identity, and we may have taken over the
+        // peer's address.
         self.sync.abandon();
         self.schedule.stop(Timer::Reconcile);
-        self.spread_ourselves(now);
-        self.members.follow_size(&self.config);
+        self.gossip_local_record(now);
+        self.members.update_pace(&self.config);
         self.settle(now);
-        self.compare_soon(now);
+        self.schedule_sync(now);
     }
 
     pub(crate) fn set_config(&mut self, now: Instant, config: Config) -> Result<(), ConfigError> {
@@ -95,19 +97,19 @@ impl<T: Types> Machine<T> {
         self.sync.budget.configure(now.as_micros(), Some(budget));
         if self.config.view_key() != view_key {
             self.build_view();
-            self.compare_soon(now);
+            self.schedule_sync(now);
         }
         if self.local.status() == Status::Joined {
             self.schedule_periodic(now);
         }
         let period = now + self.config.probe_period;
-        self.schedule.hasten(Timer::Probe, period);
+        self.schedule.advance_to(Timer::Probe, period);
         let pause = now + self.config.lonely_retry_max;
-        self.schedule.hasten(Timer::Lonely, pause);
+        self.schedule.advance_to(Timer::Lonely, pause);
         Ok(())
     }
 
-    /// Continues with an envelope of another size, if messages still fit.
+    /// Changes the envelope overhead, unless messages would no longer fit in a datagram.
     pub(crate) fn set_envelope_bytes(&mut self, bytes: EnvelopeBytes) -> Result<(), ConfigError> {
         let present = self.addressing.replace_envelope_bytes(bytes);
         if !self.addressing.fits(&self.config, self.local.id()) {
@@ -149,9 +151,10 @@ impl<T: Types> Machine<T> {
         Ok(Accepted::Spread)
     }
 
-    /// A few random active members that want custom broadcasts.
+    /// Picks up to `indirect_probes` random active members that want custom broadcasts.
     fn draw_interested(&mut self) -> Vec<T::I> {
-        let (table, policy) = (self.members.table(), &self.policy);
+        let table = self.members.table();
+        let policy = &self.policy;
         let wanted = self.config.indirect_probes;
         table
             .draw_active(&mut self.random)
@@ -163,7 +166,7 @@ impl<T: Types> Machine<T> {
             .collect()
     }
 
-    /// Applies the state of another node, or our own from before a restart.
+    /// Applies a member list from another node or from before a restart.
     pub(crate) fn merge(
         &mut self,
         now: Instant,

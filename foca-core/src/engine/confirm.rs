@@ -1,9 +1,10 @@
-//! Confirms a failed probe with relays before anybody hears of a suspicion. Settings, counters and [`Timer::Check`] call
-//! that a check.
+//! Confirmation of failed probes through relays, before a suspicion is gossiped. Settings, counters
+//! and [`Timer::Check`] call this a check.
 //!
-//! One lost probe says little: the network may have lost it, and the target or we may be slow. If several relays get no
-//! answer either, the target is probably down. One answer to any of them ends the matter. So a crash is known within
-//! seconds at any cluster size, and a slow member finds no relay that agrees with it.
+//! One failed probe is weak evidence: a datagram may be lost, or either node may be slow. If
+//! several relays time out too, the target is probably down, while any ack cancels the
+//! confirmation. Crashes are thus detected within seconds at any cluster size, and a slow node
+//! cannot reach a quorum against a healthy one.
 
 use core::time::Duration;
 
@@ -19,7 +20,7 @@ use crate::membership::update_source::Source;
 use crate::{Identity, Instant, Member, Message, State};
 
 impl<T: Types> Machine<T> {
-    /// Whether a failed probe of `target` is being confirmed, or could be.
+    /// Returns whether `target` is already being confirmed, or a new confirmation can start.
     pub(crate) fn can_confirm(&self, target: &T::I) -> bool {
         let confirmations = &self.detector.confirmations;
         let has_room = confirmations.0.len() < self.config.checks_max;
@@ -27,8 +28,8 @@ impl<T: Types> Machine<T> {
             && (has_room || confirmations.contains(target))
     }
 
-    /// Begins to confirm a failed probe, which took so much from our local health. The target is suspected at once if that
-    /// cannot be confirmed.
+    /// Starts confirming a failed probe, or suspects its target immediately if that is not
+    /// possible. `health_cost` is the local health penalty that the probe incurred.
     pub(crate) fn confirm(&mut self, now: Instant, failed: Outstanding<T::I>, health_cost: u8) {
         if !self.can_confirm(&failed.target) {
             self.stats.checks_refused += u64::from(self.config.confirmation_settings().is_some());
@@ -45,13 +46,13 @@ impl<T: Types> Machine<T> {
         self.schedule.set(Timer::Check, now);
     }
 
-    /// The next round of a confirmation is due.
+    /// Runs all confirmation rounds that are due.
     pub(crate) fn confirmation_due(&mut self, now: Instant) {
         self.schedule.stop(Timer::Check);
         let Some(check) = self.config.confirmation_settings() else {
             return self.detector.confirmations.0.clear();
         };
-        // Each at most once: at `Instant::MAX` the next round would always be due.
+        // Bound the loop, because at `Instant::MAX` the next round is always due.
         for _ in 0..self.detector.confirmations.0.len() {
             let Some(mut confirmation) = self.detector.confirmations.take_due(now) else {
                 break;
@@ -65,34 +66,43 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Does the next round. Returns whether another one follows.
-    fn run_round(&mut self, now: Instant, check: Check, it: &mut Confirmation<T::I>) -> bool {
-        let Some(slot) = self.find_silent(it) else {
+    /// Runs one confirmation round. Returns whether another follows.
+    fn run_round(
+        &mut self,
+        now: Instant,
+        check: Check,
+        confirmation: &mut Confirmation<T::I>,
+    ) -> bool {
+        let Some(slot) = self.find_unresponsive(confirmation) else {
             return false;
         };
         let pause = self.round_pause(now, check, slot);
-        if self.outbox.holds_ping(&it.ping.target, it.ping.number) {
-            // A socket that takes nothing accuses nobody, and must not pile up questions.
-            it.next_round = now + pause;
+        if self
+            .outbox
+            .holds_ping(&confirmation.ping.target, confirmation.ping.number)
+        {
+            // The previous ping is still queued. A blocked socket must neither count against the
+            // target nor accumulate pings.
+            confirmation.next_round = now + pause;
             return true;
         }
-        let relays = self.count_relays(&it.ping);
+        let relays = self.count_relays(&confirmation.ping);
         loop {
-            match it.next(now, check, pause, relays) {
-                Next::Ask => {
-                    self.ask_again(check, it);
+            match confirmation.next(now, check, pause, relays) {
+                Next::Retry => {
+                    self.send_round(check, confirmation);
                     return true;
                 }
-                // The loop goes on: the suspect is asked again.
+                // Loop again to keep pinging the suspect.
                 Next::SuspectUntil(end) => {
                     self.stats.checks_agreed += 1;
-                    self.detector.give_back_health(it);
-                    self.suspect(now, &it.ping);
-                    // Then `member_due` declares it down.
+                    self.detector.refund_health(confirmation);
+                    self.suspect(now, &confirmation.ping);
+                    // `member_due` declares it down at this deadline.
                     self.members.end_suspicion_by(slot, end);
                 }
                 Next::Suspect => {
-                    self.suspect(now, &it.ping);
+                    self.suspect(now, &confirmation.ping);
                     return false;
                 }
                 Next::End => return false,
@@ -100,43 +110,51 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Time between two rounds.
+    /// Returns the interval between confirmation rounds, scaled by local health and suspicion
+    /// backoff.
     fn round_pause(&mut self, now: Instant, check: Check, slot: Slot) -> Duration {
-        // The failed probe cost our local health one. That alone is no reason to be slow.
+        // The failed probe itself raised the counter by one, which should not slow us down.
         let times = u32::from(self.detector.health.0).max(1);
         let period = self.config.probe_period;
         let pause = period.saturating_mul(times) / check.rounds_per_period.into();
-        let patience = self.members.patience_factor(now, &self.config, slot);
-        pause.saturating_mul(patience).max(Duration::from_micros(1))
+        let backoff = self.members.backoff_factor(now, &self.config, slot);
+        pause.saturating_mul(backoff).max(Duration::from_micros(1))
     }
 
-    /// Where the target is, if we have heard nothing newer of it than the failed probe.
-    fn find_silent(&mut self, it: &mut Confirmation<T::I>) -> Option<Slot> {
-        let slot = self.members.table().find(it.ping.target.addr())?;
+    /// Returns the slot of a confirmation's target, unless it has refuted, restarted or departed
+    /// since the probe.
+    fn find_unresponsive(&mut self, confirmation: &mut Confirmation<T::I>) -> Option<Slot> {
+        let slot = self.members.table().find(confirmation.ping.target.addr())?;
         let known = &self.members[slot].member;
-        if known.id != it.ping.target {
+        if known.id != confirmation.ping.target {
             return None;
         }
-        if known.state == State::Down && !it.is_agreed() {
-            self.detector.give_back_health(it);
+        if known.state == State::Down && !confirmation.is_agreed() {
+            self.detector.refund_health(confirmation);
         }
-        (known.state.is_active() && known.incarnation <= it.ping.incarnation).then_some(slot)
+        (known.state.is_active() && known.incarnation <= confirmation.ping.incarnation)
+            .then_some(slot)
     }
 
-    /// How many members could agree: those that are alive and did not fail a probe themselves.
+    /// Counts the potential relays: alive members that are not themselves being confirmed.
     fn count_relays(&self, ping: &Outstanding<T::I>) -> usize {
         let table = self.members.table();
         let is_alive = |ping: &&Outstanding<T::I>| {
             let slot = table.find(ping.target.addr());
             slot.is_some_and(|slot| table[slot].member.state == State::Alive)
         };
-        let others = self.detector.confirmations.0.iter().map(|it| &it.ping);
-        let silent = others.chain([ping]);
+        let others = self
+            .detector
+            .confirmations
+            .0
+            .iter()
+            .map(|other| &other.ping);
+        let unresponsive = others.chain([ping]);
         let alive = self.members.alive_len();
-        alive.saturating_sub(silent.filter(is_alive).count())
+        alive.saturating_sub(unresponsive.filter(is_alive).count())
     }
 
-    /// Suspects a member that did not answer.
+    /// Marks the target of a failed probe as suspect.
     fn suspect(&mut self, now: Instant, ping: &Outstanding<T::I>) {
         debug!(target = ?ping.target, agree = ping.nacks.len(), "suspected");
         let suspect = Member {
@@ -147,22 +165,22 @@ impl<T: Types> Machine<T> {
         self.apply(now, suspect, Source::Detected);
     }
 
-    /// Asks the target, and relays about it.
-    fn ask_again(&mut self, check: Check, it: &Confirmation<T::I>) {
-        let (pings, observers) = it.questions(check);
+    /// Queues the direct and indirect pings of one confirmation round.
+    fn send_round(&mut self, check: Check, confirmation: &Confirmation<T::I>) {
+        let (pings, observers) = confirmation.round_size(check);
         for _ in 0..pings {
-            let number = it.ping.number;
-            let ping = Outgoing::new(it.ping.target.clone(), Message::Ping { number });
+            let number = confirmation.ping.number;
+            let ping = Outgoing::new(confirmation.ping.target.clone(), Message::Ping { number });
             self.outbox.push_front(ping, self.config.outbox_max);
         }
         let confirmations = &self.detector.confirmations;
         let relays = choose_relays(
             &self.members,
             &mut self.random,
-            &it.ping,
+            &confirmation.ping,
             &|id| !confirmations.contains(id),
             observers,
         );
-        self.send_ping_reqs(relays, &it.ping);
+        self.send_ping_reqs(relays, &confirmation.ping);
     }
 }

@@ -1,4 +1,4 @@
-//! Declares members down when their suspicion ends, and forgets them later.
+//! Expiry of suspicions and tombstones.
 
 use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::SizeLimit;
@@ -8,7 +8,7 @@ use crate::membership::update_source::Source;
 use crate::{Instant, Member, Message, State, Status};
 
 impl<T: Types> Machine<T> {
-    /// The deadline of a member has come: a suspicion ends, or a member that is down is forgotten.
+    /// Handles the earliest per-member deadline: declares a suspect down or removes a tombstone.
     pub(crate) fn member_due(&mut self, now: Instant) {
         let Some((_, slot)) = self.members.next_deadline() else {
             return;
@@ -22,17 +22,16 @@ impl<T: Types> Machine<T> {
             }
             State::Suspect => self.declare_down(now, slot),
             State::Down | State::Left if self.local.status() == Status::Alone => {
-                // We look for these members, and without them we would stay alone. They are forgotten once there is
-                // an active member.
-                let next_search = self.schedule.at(Timer::Lonely);
-                self.members.remember_until(slot, next_search);
+                // Tombstones are our only rejoin targets, so keep them until a peer is active.
+                let next_rejoin = self.schedule.at(Timer::Lonely);
+                self.members.retain_until(slot, next_rejoin);
             }
             State::Down | State::Left => self.members.forget(&self.addressing.codec, slot),
             State::Alive => self.members.clear_deadline(slot),
         }
     }
 
-    /// The suspect did not refute in time.
+    /// Declares a suspect down after its suspicion timeout.
     fn declare_down(&mut self, now: Instant, slot: Slot) {
         let record = &self.members[slot];
         let is_ours = record.is_ours;
@@ -42,7 +41,7 @@ impl<T: Types> Machine<T> {
         };
         let id = down.id.clone();
         self.apply(now, down, Source::Detected);
-        // Unless another member agreed, which would tell it as well.
+        // Notify it only if we were the sole accuser, to avoid duplicate notifications.
         if self.config.tell_the_down && is_ours {
             self.send(id, Message::TurnUndead { echo: 0 }, SizeLimit::Full);
         }

@@ -1,4 +1,4 @@
-//! The search for members: asks active ones for more, and looks for those that are down.
+//! Peer discovery and rejoining through periodic `Announce` messages.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -11,36 +11,36 @@ use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::{Identity, Instant, Message, State};
 
 impl<T: Types> Machine<T> {
-    /// Asks `to` to take us in. `proof` is the token of its `Challenge`, or 0.
+    /// Queues a join request. `proof` is the token from the peer's `Challenge`, or 0.
     pub(crate) fn announce_to(&mut self, now: Instant, to: T::I, proof: u32) -> bool {
         let nonce = self.addressing.token(now, to.addr());
         self.send(to, Message::Announce { nonce, proof }, SizeLimit::Full)
     }
 
-    /// The next search while no active member is known.
-    pub(crate) fn search_due(&mut self, now: Instant) {
-        self.schedule_search(now);
+    /// Tries to rejoin through departed members while no peer is active.
+    pub(crate) fn rejoin_due(&mut self, now: Instant) {
+        self.schedule_rejoin(now);
         let wanted = self.config.indirect_probes;
-        let mut sought = self.draw_inactive(now, State::Down, wanted);
-        if sought.is_empty() {
-            // A member that left may be back, or may never have sent the goodbye that we heard.
-            sought = self.draw_inactive(now, State::Left, wanted);
+        let mut targets = self.draw_inactive(now, State::Down, wanted);
+        if targets.is_empty() {
+            // A member that left may have restarted, or its leave may have been forged.
+            targets = self.draw_inactive(now, State::Left, wanted);
         }
-        for to in sought {
+        for to in targets {
             self.announce_to(now, to, 0);
         }
     }
 
-    pub(crate) fn schedule_search(&mut self, now: Instant) {
-        // In the second half of the pause, so that members do not move in step.
-        let half = self.gossip.discovery.next_alone_pause(&self.config) / 2;
+    pub(crate) fn schedule_rejoin(&mut self, now: Instant) {
+        // Add jitter within the second half of the backoff, so that members do not synchronize.
+        let half = self.gossip.discovery.next_rejoin_backoff(&self.config) / 2;
         let at = now + half + self.random.within(half);
-        // Half of the shortest pause rounds to nothing.
+        // Half of the minimum backoff can round to zero.
         let at = at.max(now + Duration::from_micros(1));
         self.schedule.set(Timer::Lonely, at);
     }
 
-    /// Looks for members that returned after they were declared down.
+    /// Announces to random down members, in case they have recovered.
     pub(crate) fn announce_to_down_due(&mut self, now: Instant) {
         let Some(task) = self.config.periodic_announce_to_down else {
             return self.schedule.stop(Timer::AnnounceToDown);
@@ -51,41 +51,42 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// The task that asks active members for more. Where views are compared, that finds all members.
+    /// Returns the periodic announce task, or `None` if anti-entropy makes it redundant.
     pub(crate) fn announce_task(&self) -> Option<Periodic> {
         self.config
             .periodic_announce
-            .filter(|_| !self.compares_views())
+            .filter(|_| !self.has_anti_entropy())
     }
 
     pub(crate) fn announce_due(&mut self, now: Instant) {
         let Some(task) = self.announce_task() else {
             return self.schedule.stop(Timer::Announce);
         };
-        let pause = self.gossip.discovery.pause_without_answer(task);
+        let pause = self.gossip.discovery.retry_interval(task);
         self.schedule.set(Timer::Announce, now + pause);
         let table = self.members.table();
         let drawn = table.draw_active(&mut self.random).take(task.members);
-        let asked: Vec<T::I> = drawn.map(|slot| table[slot].member.id.clone()).collect();
-        for to in asked {
+        let targets: Vec<T::I> = drawn.map(|slot| table[slot].member.id.clone()).collect();
+        for to in targets {
             self.announce_to(now, to, 0);
         }
     }
 
-    /// A `Feed` listed so many members, of which so many were new.
-    pub(crate) fn on_feed(&mut self, now: Instant, listed: usize, learnt: usize) {
+    /// Adjusts the announce interval after a `Feed` of `listed` members, of which `learned` were
+    /// new.
+    pub(crate) fn on_feed(&mut self, now: Instant, listed: usize, learned: usize) {
         let Some(task) = self.announce_task() else {
             return;
         };
         let known = self.members.table().active_len();
         let discovery = &mut self.gossip.discovery;
-        if let Some(pause) = discovery.on_feed(&self.config, task, (listed, learnt, known)) {
+        if let Some(pause) = discovery.on_feed(&self.config, task, listed, learned, known) {
             let at = now + self.random.around(pause);
-            self.schedule.hasten(Timer::Announce, at);
+            self.schedule.advance_to(Timer::Announce, at);
         }
     }
 
-    /// Random members in this state, not active and not suppressed.
+    /// Picks up to `wanted` random departed members in `state`, skipping suppressed ones.
     pub(crate) fn draw_inactive(&mut self, now: Instant, state: State, wanted: usize) -> Vec<T::I> {
         let members = &self.members;
         let table = members.table();

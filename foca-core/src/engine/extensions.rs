@@ -1,24 +1,27 @@
-//! Datagrams of other protocols between members, and the mark by which members show that they understand them.
+//! Transport for extension protocols, and the mark that advertises support for them.
 //!
-//! A member that knows no extensions gets none of these datagrams. It sees two more bytes in some `Ping`s and `Ack`s.
+//! Members without extension support never receive extension datagrams. They only see two extra
+//! bytes in some `Ping`s and `Ack`s.
 
 use alloc::boxed::Box;
 
 use crate::config::settings::Wire;
 use crate::engine::inbox::{Extended, Extension, MARK};
 use crate::engine::machine::{Machine, Types};
-use crate::engine::outbox::{ANSWER_TIMES, SizeLimit};
+use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
 use crate::membership::table::Slot;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};
 
-/// One `Ping` in so many carries no updates, and neither does its `Ack`, so that both have the mark while there is always
-/// something to tell. The number decides.
+/// One in this many `Ping`s, selected by probe number, carries no updates, and neither does its
+/// `Ack`. Only such datagrams have the extension mark, which would otherwise never be sent under
+/// constant churn.
 const BARE_PINGS: u32 = 8;
 
 impl<T: Types> Machine<T> {
-    /// Notes what a datagram shows about extensions, and keeps the content of one. Returns whether it has such content.
+    /// Records whether the sender supports extensions, and stores any extension payload. Returns
+    /// whether this was an extension datagram.
     #[inline(never)] // Members without extensions never call it, and would pay for its registers.
     pub(crate) fn take_extended(&mut self, slot: Slot, packet: &Packet<'_, T::I>) -> bool {
         let extended = self.inbox.extended;
@@ -34,9 +37,10 @@ impl<T: Types> Machine<T> {
             self.extension = Some(Box::new(Extension {
                 from: packet.header.src.clone(),
                 nonce: packet.header.message.nonce(),
-                room: match record.is_verified {
-                    true => usize::MAX,
-                    false => packet.datagram_bytes * ANSWER_TIMES,
+                room: if record.is_verified {
+                    usize::MAX
+                } else {
+                    packet.datagram_bytes * AMPLIFICATION_FACTOR
                 },
                 content: packet.rest.to_vec(),
             }));
@@ -44,26 +48,27 @@ impl<T: Types> Machine<T> {
         true
     }
 
-    /// Asks the member that let us in for its mark: otherwise we would know nobody to talk to until a probe was answered.
+    /// Pings a member to learn whether it supports extensions. A node that has just joined would
+    /// otherwise have no extension peer until its first probe is acked.
     #[inline(never)] // As `take_extended`.
-    pub(crate) fn ask_for_mark(&mut self, now: Instant, slot: Slot, to: &T::I, limit: SizeLimit) {
+    pub(crate) fn request_mark(&mut self, now: Instant, slot: Slot, to: &T::I, limit: SizeLimit) {
         if self.members[slot].is_extended != Some(true) {
             let number = self.random.word() / BARE_PINGS * BARE_PINGS;
             self.reply(now, slot, to.clone(), Message::Ping { number }, limit);
         }
     }
 
-    /// Asks an active member for its mark again, if it has not shown one.
+    /// Re-checks extension support of an active member that has not advertised it.
     pub(crate) fn greet(&mut self, now: Instant, id: &T::I) {
         if let Some(slot) = self.members.find_active(id)
             && self.members[slot].is_extended != Some(true)
         {
             self.members.set_extended(slot, None);
-            self.ask_for_mark(now, slot, id, SizeLimit::Full);
+            self.request_mark(now, slot, id, SizeLimit::Full);
         }
     }
 
-    /// Whether this message leaves without updates.
+    /// Returns whether a message is sent without updates, to make room for the extension mark.
     pub(crate) fn is_bare(&self, message: &Message<T::I>) -> bool {
         if !self.config.has_extensions() {
             return false;
@@ -74,7 +79,8 @@ impl<T: Types> Machine<T> {
         number % BARE_PINGS == 0
     }
 
-    /// Writes the mark behind the header of a message that carries nothing. Returns its length.
+    /// Writes the extension mark after the header of an empty `Ping` or `Ack`. Returns the bytes
+    /// written.
     pub(crate) fn write_mark(&self, message: &Message<T::I>, rest: &mut [u8]) -> usize {
         let is_marked = self.config.has_extensions()
             && matches!(message, Message::Ping { .. } | Message::Ack { .. });
@@ -87,20 +93,20 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// A random active member that takes part in extensions.
+    /// Returns a random active member that supports extensions.
     pub(crate) fn draw_extended(&mut self) -> Option<T::I> {
         let slot = self.members.draw_extended(&mut self.random)?;
         Some(self.members[slot].member.id.clone())
     }
 
-    /// A member has heard from others that this one takes part in extensions.
+    /// Records extension support that a third party reported for a member.
     pub(crate) fn note_extended(&mut self, id: &T::I) {
         if let Some(slot) = self.members.find_active(id) {
             self.members.set_extended(slot, Some(true));
         }
     }
 
-    /// Writes a datagram, except for the envelope. Returns its whole length.
+    /// Encodes an extension datagram without sealing it. Returns its length including the envelope.
     pub(crate) fn write_extension(
         &mut self,
         now: Instant,
@@ -136,7 +142,7 @@ impl<T: Types> Machine<T> {
         }
         let len = prefix + header + content + suffix;
         self.gossip.on_sent(now, len);
-        self.detector.last_question = None;
+        self.detector.last_request = None;
         self.stats.datagrams_sent += 1;
         self.stats.bytes_sent += len as u64;
         Some(len)

@@ -1,4 +1,5 @@
-//! Rounds of gossip: at a regular pace, sooner for urgent updates, and none while there is nothing to send.
+//! Gossip rounds: periodic, immediate for urgent updates, and paused while there is nothing to
+//! send.
 
 use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{Outgoing, Payload};
@@ -6,7 +7,7 @@ use crate::engine::timers::Timer;
 use crate::{Broadcasts, Instant, Message, State, Status};
 
 impl<T: Types> Machine<T> {
-    /// Sets the next regular round.
+    /// Schedules the next regular gossip round.
     pub(crate) fn schedule_gossip(&mut self, at: Instant) {
         self.gossip.pacer.next_round = at;
         self.schedule.set(Timer::Gossip, at);
@@ -17,8 +18,8 @@ impl<T: Types> Machine<T> {
         if has_left && self.continue_leave(now) {
             return;
         }
-        let is_worth_a_round = self.is_worth_a_round();
-        if is_worth_a_round {
+        let needs_gossip_round = self.needs_gossip_round();
+        if needs_gossip_round {
             let allowed = self.gossip.updates_allowed_at(now, &self.config);
             if allowed > now {
                 self.stats.gossip_postponed += 1;
@@ -27,13 +28,13 @@ impl<T: Types> Machine<T> {
             }
         }
         let every = match self.members.pace().gossip {
-            // Without gossip a goodbye has no other way.
+            // Without periodic gossip, a leave still needs rounds to spread.
             None if has_left => self.config.probe_period,
             None => return self.schedule.stop(Timer::Gossip),
             Some(every) => every,
         };
         self.schedule_gossip(now + every);
-        if !is_worth_a_round {
+        if !needs_gossip_round {
             return self.schedule.stop(Timer::Gossip);
         }
         let task = self.config.periodic_gossip;
@@ -41,40 +42,41 @@ impl<T: Types> Machine<T> {
         self.gossip_to(now, wanted);
     }
 
-    /// Starts the rounds again if there is something to send. They stay in phase, so that those of a cluster stay spread
-    /// out.
+    /// Restarts the gossip timer if there is something to send. Rounds keep their phase, so that
+    /// members stay desynchronized.
     pub(crate) fn resume_gossip(&mut self, now: Instant) {
         if self.local.status() != Status::Joined
             || self.schedule.is_set(Timer::Gossip)
-            || !self.is_worth_a_round()
+            || !self.needs_gossip_round()
         {
             return;
         }
         if let Some(every) = self.members.pace().gossip {
-            let next = self.gossip.pacer.next_round.next_in_step(every, now);
+            let next = self.gossip.pacer.next_round.next_tick(every, now);
             self.schedule_gossip(next);
         }
     }
 
-    /// Whether there is enough to send for a round of gossip.
+    /// Returns whether pending updates or broadcasts justify a dedicated gossip round.
     ///
-    /// Updates for which nobody waits are piggybacked on other datagrams, and anti-entropy finds members that miss them.
-    /// Without either, and for a goodbye, gossip is all there is.
-    fn is_worth_a_round(&self) -> bool {
-        let may_piggyback = self.compares_views()
+    /// Non-urgent updates are normally piggybacked, and anti-entropy repairs any losses. Without
+    /// anti-entropy or gossip bursts, and during a leave, every update needs a round.
+    fn needs_gossip_round(&self) -> bool {
+        let may_piggyback = self.has_anti_entropy()
             && self.config.gossip_burst_bytes_per_second.is_some()
-            // Where refutations are counted, all members have to hear of each.
+            // Flap damping needs every member to see every refutation.
             && self.config.damping().is_none()
             && self.local.status() != Status::Left;
         let updates = self.members.updates();
-        let has_updates = match may_piggyback {
-            true => updates.are_pressing(self.members.pace()),
-            false => !updates.is_empty(),
+        let has_updates = if may_piggyback {
+            updates.need_gossip_round(self.members.pace())
+        } else {
+            !updates.is_empty()
         };
         has_updates || !self.gossip.broadcasts.is_empty()
     }
 
-    /// Sends updates to so many random members.
+    /// Gossips to `wanted` random members.
     fn gossip_to(&mut self, now: Instant, wanted: usize) {
         let down = self.count_down_among(wanted);
         let table = self.members.table();
@@ -88,39 +90,42 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// How many of so many random members are down, if those are drawn as well (`detector.talks_to_the_down`).
+    /// Randomly decides how many of `wanted` gossip targets are down members. Zero unless
+    /// `detector.talks_to_the_down` is set.
     fn count_down_among(&mut self, wanted: usize) -> usize {
         let table = self.members.table();
-        let (active, inactive) = (table.active_len() as u32, table.inactive_len() as u32);
+        let active = table.active_len() as u32;
+        let inactive = table.inactive_len() as u32;
         if !self.config.talks_to_the_down() || inactive == 0 {
             return 0;
         }
         let mut is_down = || self.random.below(active + inactive) >= active;
-        // More do not fit into the outbox.
+        // More would not fit in the outbox.
         let most = wanted.min(self.config.outbox_max);
         (0..most).filter(|_| is_down()).count()
     }
 
-    /// Sends updates to a few random members at once.
+    /// Gossips to `indirect_probes` random members immediately.
     pub(crate) fn gossip_now(&mut self, now: Instant) {
         self.gossip_to(now, self.config.indirect_probes);
     }
 
-    /// Passes urgent updates on at once, as far as `gossip_burst_bytes_per_second` allows. If every member does so, an
-    /// update is everywhere after as many flights as it would take rounds.
+    /// Forwards urgent updates immediately, within `gossip_burst_bytes_per_second`. Each hop then
+    /// takes one network delay instead of one gossip interval.
     pub(crate) fn gossip_if_urgent(&mut self, now: Instant) {
-        let may_hurry = self.members.take_urgent()
+        let may_burst = self.members.take_urgent()
             && self.config.gossip_burst_bytes_per_second.is_some()
             && self.schedule.is_set(Timer::Gossip)
-            && self.gossip.pacer.may_hurry(now)
+            && self.gossip.pacer.may_burst(now)
             && self.gossip.updates_allowed_at(now, &self.config) <= now;
-        if may_hurry {
+        if may_burst {
             self.gossip_now(now);
         }
     }
 
-    /// One datagram could not hold all updates: the next round comes as soon as the burst rate allows.
-    pub(crate) fn hasten_gossip(&mut self) {
+    /// Advances the next gossip round as far as the burst rate allows. Called when pending updates
+    /// exceed one datagram.
+    pub(crate) fn advance_gossip(&mut self) {
         let can_burst = self.config.gossip_burst_bytes_per_second.is_some();
         if can_burst && self.schedule.is_set(Timer::Gossip) && !self.notices.are_pending() {
             let at = self.gossip.pacer.early_round();
@@ -128,7 +133,7 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Queues a custom broadcast. Returns `false` if a queued one replaces it.
+    /// Queues a custom broadcast. Returns `false` if a queued one supersedes it.
     pub(crate) fn queue_broadcast(
         &mut self,
         broadcast: &[u8],

@@ -1,4 +1,4 @@
-//! One datagram, decoded to its last byte. Nothing else changes before that succeeded.
+//! Decoding of incoming datagrams. A datagram is decoded completely before it can change any state.
 
 use alloc::vec::Vec;
 
@@ -6,50 +6,51 @@ use crate::config::settings::Wire;
 use crate::gossip::broadcasts::are_complete;
 use crate::membership::local_member::LocalMember;
 use crate::wire::accuser::Accuser;
-use crate::wire::anti_entropy::Comparison;
+use crate::wire::anti_entropy::SyncBody;
 use crate::wire::encode::COUNT_BYTES;
 use crate::wire::message::Body;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Codec, Header, Identity, Member, Message, Reject};
 
-/// A count of no members, which could be left out. Members that know no extensions read it like none.
+/// The extension mark: an explicit member count of zero, which members without extension support
+/// read as an empty list.
 pub(crate) const MARK: [u8; COUNT_BYTES] = [0; COUNT_BYTES];
 
-/// What a datagram shows about extensions.
+/// What a datagram reveals about its sender's extension support.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Extended {
     #[default]
     Unknown,
-    /// Its sender does not take part in them.
+    /// The sender does not support extensions.
     No,
-    /// Its sender takes part in them.
+    /// The sender supports extensions.
     Yes,
-    /// It belongs to one.
+    /// The datagram carries an extension payload.
     Content,
 }
 
-/// The content of a datagram of an extension.
+/// A received extension datagram.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Extension<I> {
     /// The sender, an active member.
     pub from: I,
-    /// Echo it in an answer. It proves to the sender that its datagram arrived here.
+    /// The sender's address validation token. Echo it in the response to prove receipt.
     pub nonce: u32,
-    /// The most bytes that may be sent in answer, headers and envelopes included. Not limited once the sender has proved
-    /// that it receives at its address.
+    /// Maximum total size of the responses in bytes, including headers and envelopes. Unlimited
+    /// once the sender's address is verified.
     pub room: usize,
-    /// What the sender wrote.
+    /// The extension's payload.
     pub content: Vec<u8>,
 }
 
-/// What was in the datagram behind its header. Kept for its capacity.
+/// The decoded body of the current datagram. Reused to avoid allocations.
 #[repr(C)]
 pub(crate) struct Inbox<I> {
-    /// Members, in their order, and who suspects them.
+    /// Member records in wire order, each with its accuser.
     pub(crate) members: Vec<(Member<I>, Accuser)>,
-    /// The questions or answers of a comparison.
-    pub(crate) comparison: Comparison,
+    /// The body of an anti-entropy request or response.
+    pub(crate) sync_body: SyncBody,
     pub(crate) extended: Extended,
 }
 
@@ -57,17 +58,19 @@ impl<I: Identity> Inbox<I> {
     pub(crate) fn new() -> Self {
         Self {
             members: Vec::new(),
-            comparison: Comparison::default(),
+            sync_body: SyncBody::default(),
             extended: Extended::Unknown,
         }
     }
 
-    /// Decodes a datagram for `local`. Returns its header, and its custom broadcasts or the content of an extension.
+    /// Decodes a datagram addressed to `local`. Returns its header and the remaining bytes, which
+    /// hold custom broadcasts or an extension payload.
     pub(crate) fn decode<'a, C: Codec<I>>(
         &mut self,
         codec: &C,
         local: &LocalMember<I>,
-        (wire, has_extensions): (Wire, bool),
+        wire: Wire,
+        has_extensions: bool,
         payload: &'a [u8],
     ) -> Result<(Header<I>, &'a [u8]), Reject> {
         let is_extension = wire == Wire::Native && payload.first() == Some(&EXTENSION);
@@ -95,14 +98,14 @@ impl<I: Identity> Inbox<I> {
             return Ok((header, rest));
         }
         if has_extensions {
-            self.extended = shown(wire, &header.message, rest);
+            self.extended = extension_support(wire, &header.message, rest);
         }
         self.decode_body(codec, wire, header.message.kind().body, &mut rest)
             .ok_or(Reject::Undecodable)?;
         Ok((header, rest))
     }
 
-    /// Decodes everything behind the header but custom broadcasts, which must be complete.
+    /// Decodes a datagram body. Custom broadcasts are only validated, and left in `rest`.
     fn decode_body<C: Codec<I>>(
         &mut self,
         codec: &C,
@@ -114,12 +117,13 @@ impl<I: Identity> Inbox<I> {
         if body.has_members() && !rest.is_empty() {
             self.decode_members(codec, wire, rest)?;
         }
-        if matches!(body, Body::Questions | Body::Answers) {
-            self.comparison.read(body, codec, rest, &mut self.members)?;
+        if matches!(body, Body::Queries | Body::Responses) {
+            self.sync_body.read(body, codec, rest, &mut self.members)?;
         }
-        let is_complete = match body.has_broadcasts() {
-            true => are_complete(rest),
-            false => rest.is_empty(),
+        let is_complete = if body.has_broadcasts() {
+            are_complete(rest)
+        } else {
+            rest.is_empty()
         };
         is_complete.then_some(())
     }
@@ -141,9 +145,9 @@ impl<I: Identity> Inbox<I> {
     }
 }
 
-/// What the rest of a datagram shows about extensions. A `Ping` or `Ack` that carries nothing ends with [`MARK`] if its
-/// sender takes part in them. On `Wire::Foca2` nobody does.
-fn shown<I>(wire: Wire, message: &Message<I>, rest: &[u8]) -> Extended {
+/// Infers extension support from a datagram body. An empty `Ping` or `Ack` ends with [`MARK`] if
+/// its sender supports extensions, which is never the case on `Wire::Foca2`.
+fn extension_support<I>(wire: Wire, message: &Message<I>, rest: &[u8]) -> Extended {
     if !matches!(message, Message::Ping { .. } | Message::Ack { .. }) {
         Extended::Unknown
     } else if rest.is_empty() || wire == Wire::Foca2 {
@@ -155,8 +159,10 @@ fn shown<I>(wire: Wire, message: &Message<I>, rest: &[u8]) -> Extended {
     }
 }
 
-/// Whether a datagram is for this identity. An `Announce` is for an address. The sender of a `Ping` for an earlier
-/// generation has to learn of the present one.
+/// Returns whether a datagram is addressed to `id`.
+///
+/// An `Announce` matches by address only. So does a `Ping` for an earlier generation, whose sender
+/// needs to learn the current one.
 fn is_for<I: Identity>(id: &I, header: &Header<I>) -> bool {
     let dst = &header.dst;
     let is_for_address = matches!(header.message, Message::Announce { .. })

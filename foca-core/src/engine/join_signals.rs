@@ -1,10 +1,11 @@
-//! Optional parts of the join handshake: redirects from address aliases, and the newcomer mark in a `Feed`.
+//! Optional parts of the join handshake: redirects from address aliases, and the newcomer mark in a
+//! `Feed`.
 //!
 //! The core only sends and reports them. The caller knows the seeds, so it decides what to follow.
 
 use crate::config::settings::Wire;
 use crate::engine::machine::{Machine, Types};
-use crate::engine::outbox::{ANSWER_TIMES, SizeLimit};
+use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::membership::updates::Written;
 use crate::wire::accuser::Accuser;
 use crate::wire::native;
@@ -21,7 +22,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Handles a datagram that failed to decode with `reject`, if it is an `Announce` that arrived through an alias.
+    /// Handles a datagram that failed to decode with `reject`, if it is an `Announce` that arrived
+    /// through an alias.
     #[cold]
     pub(crate) fn receive_misaddressed(
         &mut self,
@@ -46,7 +48,7 @@ impl<T: Types> Machine<T> {
         };
         let to = header.dst.addr().clone();
         if reject == Reject::FromMyself {
-            // `Wire::Foca2` carries no nonce, and proves nothing anyway.
+            // `Wire::Foca2` has no nonce to check.
             let is_ours = wire == Wire::Foca2 || self.addressing.proves(now, &to, nonce);
             if !is_ours || to == *self.local.id().addr() {
                 return Err(reject);
@@ -59,19 +61,19 @@ impl<T: Types> Machine<T> {
         if wire == Wire::Foca2 || self.config.wire() == Wire::Foca2 {
             return Err(reject);
         }
-        if self.may_answer_stranger() {
+        if self.may_reply_to_unverified() {
             // No cookie, because the `Announce` may be a replay that was meant for another member.
             let redirect = Message::Challenge {
                 echo: nonce,
                 cookie: 0,
             };
-            let limit = SizeLimit::HeaderOnly(datagram_bytes * ANSWER_TIMES);
+            let limit = SizeLimit::HeaderOnly(datagram_bytes * AMPLIFICATION_FACTOR);
             self.stats.redirects_sent += u64::from(self.send(header.src, redirect, limit));
         }
         Ok(())
     }
 
-    /// Reports the `Feed` in the inbox.
+    /// Emits the join signal for the `Feed` in the inbox.
     pub(crate) fn signal_feed(&mut self, from: &T::I) {
         let first = self.inbox.members.first();
         let is_newcomer = first.is_some_and(|(member, _)| member.id == *from);
@@ -79,8 +81,8 @@ impl<T: Types> Machine<T> {
         self.signal(JoinSignal::Feed { from, is_newcomer });
     }
 
-    /// Starts the `Feed` of a newcomer with its own record. The header already says the same, so receivers that do not
-    /// know the mark ignore it.
+    /// Starts the `Feed` of a newcomer with its own record. The header already says the same, so
+    /// receivers that do not know the mark ignore it.
     pub(crate) fn write_newcomer_mark(&self, out: &mut [u8]) -> Written {
         let is_marked = self.has_join_signals()
             && self.config.wire() == Wire::Native

@@ -1,7 +1,7 @@
 //! Graceful leave.
 //!
-//! Gossip alone is not enough: members that leave at the same time relay nothing, and we cannot know which ones stay. So
-//! every active member also gets a leave notice of its own.
+//! Gossip alone is not enough: members that leave at the same time relay nothing, and we cannot
+//! know which ones stay. So every active member also gets a leave notice of its own.
 
 use core::time::Duration;
 
@@ -29,7 +29,7 @@ impl<T: Types> Machine<T> {
             self.push_event(Event::Left);
             return;
         }
-        self.members.queue_ourselves();
+        self.members.queue_local_record();
         self.gossip_now(now);
         let every = self
             .members
@@ -53,14 +53,16 @@ impl<T: Types> Machine<T> {
         let table = self.members.table();
         // In a tiny cluster the first gossip round has reached every member.
         if table.active_len() > self.config.indirect_probes {
-            // In random order, or members that leave together would all send to the same peer at the same time.
+            // In random order, or members that leave together would all send to the same peer at
+            // the same time.
             let slots = table.draw_active(&mut self.random);
             self.notices.recipients = slots.map(|slot| table[slot].member.id.clone()).collect();
             self.send_notices(now);
         }
     }
 
-    /// Sends the next batch, and sets the timer for the batch or gossip round after it.
+    /// Sends the next batch of leave notices, and sets the timer for the following batch or gossip
+    /// round.
     fn send_notices(&mut self, now: Instant) {
         let room = self.config.outbox_max.saturating_sub(self.outbox.len());
         for _ in 0..room.min(NOTICES_PER_BATCH) {
@@ -70,14 +72,16 @@ impl<T: Types> Machine<T> {
             self.send_with(to.clone(), Message::Gossip, Payload::OwnRecord);
             self.notices.sent += 1;
         }
-        let next = match self.notices.are_pending() {
-            true => now + BATCH_INTERVAL,
-            false => self.gossip.pacer.next_round.max(now),
+        let next = if self.notices.are_pending() {
+            now + BATCH_INTERVAL
+        } else {
+            self.gossip.pacer.next_round.max(now)
         };
         self.schedule.set(Timer::Gossip, next);
     }
 
-    /// Handles the gossip timer during a leave. Returns `false` if an ordinary gossip round is due instead.
+    /// Handles the gossip timer during a leave. Returns `false` if an ordinary gossip round is due
+    /// instead.
     pub(crate) fn continue_leave(&mut self, now: Instant) -> bool {
         let is_gossiping = self.members.updates().has_own();
         if !self.notices.are_pending() {
@@ -97,13 +101,13 @@ impl<T: Types> Machine<T> {
         true
     }
 
-    /// Whether we left so soon after joining that the `Feed` of our seed may still be in flight.
+    /// Returns whether we left so soon after joining that our seed's `Feed` may still be in flight.
     pub(crate) const fn awaits_feed(&self) -> bool {
         self.notices.accepts_feed
     }
 
-    /// Adds the members in that `Feed` to the recipients. The seed has already gossiped our join to them, and it may be
-    /// leaving too. Every other datagram is rejected.
+    /// Adds the members in a late `Feed` to the recipients of leave notices, and rejects any other
+    /// datagram. The seed has already gossiped our join to them, and may be leaving too.
     pub(crate) fn receive_feed(
         &mut self,
         now: Instant,
@@ -114,7 +118,7 @@ impl<T: Types> Machine<T> {
         let codec = &self.addressing.codec;
         let (header, _) = self
             .inbox
-            .decode(codec, &self.local, (wire, false), opened.payload)
+            .decode(codec, &self.local, wire, false, opened.payload)
             .map_err(|_| Reject::Stopped)?;
         let is_requested = matches!(header.message, Message::Feed { echo }
             if self.addressing.proves(now, header.src.addr(), echo));

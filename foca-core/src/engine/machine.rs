@@ -1,7 +1,8 @@
-//! The protocol machine: the parts of a node, and what follows from a change in them.
+//! The protocol state machine: its components, timer dispatch and status transitions.
 //!
-//! The steps are in files of their own, each an `impl Machine`: `receive` judges a datagram and `respond` answers it,
-//! `commands` does what the application wants, `transmit` writes datagrams, and each timer has the file of its task.
+//! Sibling modules extend `Machine`: `receive` validates a datagram, `respond` replies to it,
+//! `commands` serves the application, `transmit` encodes datagrams, and each timer has its own
+//! module.
 
 use crate::detector::failure_detector::FailureDetector;
 use crate::engine::inbox::{Extension, Inbox};
@@ -20,10 +21,10 @@ use crate::{Broadcasts, Codec, Config, Event, Identity, Instant, Message, Stats,
 use alloc::boxed::Box;
 use foca_base::random::Random;
 
-/// Deadlines served in one call. What is still due then is due in the next call.
+/// Maximum number of timers run per call. The rest stay due for the next call.
 const DEADLINES_MAX: usize = 4_096;
 
-/// The types that a node is made of, as one parameter.
+/// Bundles a node's identity, codec and broadcast policy types into one type parameter.
 pub(crate) trait Types {
     type I: Identity;
     type C: Codec<Self::I>;
@@ -36,10 +37,10 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Types for (I, C, B) {
     type B = B;
 }
 
-/// A whole node but its envelope.
+/// All state of a node except its envelope.
 ///
-/// In this order: every input looks at what comes first. In a process with many nodes none of them is in the cache, and
-/// the number of cache lines counts.
+/// Fields that every input touches come first. In a process with many nodes each one is cold in the
+/// cache, so the number of cache lines matters.
 #[repr(C)]
 pub(crate) struct Machine<T: Types> {
     pub(crate) local: LocalMember<T::I>,
@@ -56,16 +57,16 @@ pub(crate) struct Machine<T: Types> {
     pub(crate) policy: T::B,
     pub(crate) sync: AntiEntropy<T::I>,
     pub(crate) notices: LeaveNotices<T::I>,
-    /// The datagram of an extension that was not taken yet.
+    /// The last extension datagram, until the caller takes it.
     pub(crate) extension: Option<Box<Extension<T::I>>>,
-    /// Who did not answer our last failed probe.
-    pub(crate) silent: Option<T::I>,
+    /// The target of the last failed probe, until the caller takes it.
+    pub(crate) last_probe_failure: Option<T::I>,
     /// `None` unless join signals are enabled.
     pub(crate) join: Option<Box<JoinSignals<T::I>>>,
 }
 
 impl<T: Types> Machine<T> {
-    // Otherwise small programs have the settings twice.
+    // Inlining would duplicate the settings in size-optimized builds.
     #[inline(never)]
     pub(crate) fn new(
         identity: T::I,
@@ -94,7 +95,7 @@ impl<T: Types> Machine<T> {
             notices: LeaveNotices::none(),
             config,
             extension: None,
-            silent: None,
+            last_probe_failure: None,
             join: None,
         })
     }
@@ -103,10 +104,10 @@ impl<T: Types> Machine<T> {
         self.members.push_event(event, self.config.events_max);
     }
 
-    /// All counters, with those that the parts keep.
+    /// Collects the counters of all components.
     pub(crate) fn stats(&self) -> Stats {
         let mut stats = Stats {
-            outbox_full: self.outbox.refused,
+            outbox_full: self.outbox.dropped,
             smoothed_rtt: self.detector.round_trip.smoothed(),
             local_health: self.detector.health.0,
             broadcasts_dropped: self.gossip.broadcasts.dropped,
@@ -117,7 +118,8 @@ impl<T: Types> Machine<T> {
         stats
     }
 
-    /// Queues a message with its usual content, of at most this length.
+    /// Queues a message with its default payload and a size limit. Returns `false` if the outbox is
+    /// full.
     pub(crate) fn send(&mut self, to: T::I, message: Message<T::I>, limit: SizeLimit) -> bool {
         let outgoing = Outgoing {
             limit,
@@ -126,7 +128,8 @@ impl<T: Types> Machine<T> {
         self.outbox.push(outgoing, self.config.outbox_max)
     }
 
-    /// Queues a message with this payload. [`Message::needs_payload`] says whether it is dropped if there is none.
+    /// Queues a message with a specific payload. If that turns out empty,
+    /// [`Message::needs_payload`] decides whether the message is dropped.
     pub(crate) fn send_with(&mut self, to: T::I, message: Message<T::I>, payload: Payload) -> bool {
         let outgoing = Outgoing {
             payload,
@@ -135,47 +138,48 @@ impl<T: Types> Machine<T> {
         self.outbox.push(outgoing, self.config.outbox_max)
     }
 
-    /// Whether views are compared.
-    pub(crate) fn compares_views(&self) -> bool {
+    pub(crate) fn has_anti_entropy(&self) -> bool {
         self.config.view_key().is_some()
     }
 
-    /// Builds the view that is compared with others, or drops it, as the settings say.
+    /// Rebuilds the anti-entropy digests, or drops them if anti-entropy is disabled.
     pub(crate) fn build_view(&mut self) {
         self.sync.abandon();
         self.schedule.stop(Timer::Reconcile);
         self.members
             .build_view(&self.addressing.codec, self.config.view_key());
-        self.publish_ourselves();
+        self.refresh_local_record();
     }
 
-    /// Updates everything that contains our own record, after identity or incarnation changed.
-    pub(crate) fn publish_ourselves(&mut self) {
+    /// Refreshes all state derived from the local record after its identity or incarnation changed.
+    pub(crate) fn refresh_local_record(&mut self) {
         let codec = &self.addressing.codec;
         self.local.encode(codec);
-        let ourselves = self.local.record(self.config.rules());
-        self.members.index_ourselves(codec, ourselves);
+        let local_record = self.local.record(self.config.rules());
+        self.members.index_local_record(codec, local_record);
         let addr = self.local.id().addr();
         let accuser = with_encoded_addr(codec, addr, |addr| {
-            addr.map_or(Accuser::UNKNOWN, Accuser::at)
+            addr.map_or(Accuser::UNKNOWN, Accuser::from_addr)
         });
         self.members.set_own_accuser(accuser);
     }
 
-    /// The earliest deadline and what it is for. Equal ones are in the order of [`Timer`].
+    /// Returns the earliest deadline and its timer. Ties are broken in [`Timer`] order.
     pub(crate) fn next_timer(&self) -> Option<(Instant, Timer)> {
         let next = self.schedule.earliest();
         if self.local.has_stopped() {
             return next;
         }
         let relay = self.detector.relayed.due().map(|at| (at, Timer::Relay));
-        let member = self.members.next_deadline();
-        let member = member.map(|(at, _)| (at, Timer::Member));
+        let member = self
+            .members
+            .next_deadline()
+            .map(|(at, _)| (at, Timer::Member));
         let all = [next, relay, member].into_iter().flatten();
         all.min_by_key(|(at, _)| *at)
     }
 
-    /// Serves all deadlines that have come.
+    /// Runs all expired timers.
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
         for _ in 0..DEADLINES_MAX {
             let Some((_, timer)) = self.next_timer().filter(|(due, _)| *due <= now) else {
@@ -187,8 +191,8 @@ impl<T: Types> Machine<T> {
                 Timer::Gossip => self.gossip_due(now),
                 Timer::Announce => self.announce_due(now),
                 Timer::AnnounceToDown => self.announce_to_down_due(now),
-                Timer::Lonely => self.search_due(now),
-                Timer::Reconcile => self.comparison_due(now),
+                Timer::Lonely => self.rejoin_due(now),
+                Timer::Reconcile => self.sync_due(now),
                 Timer::Relay => self.nack_due(now),
                 Timer::Member => self.member_due(now),
             }
@@ -196,7 +200,7 @@ impl<T: Types> Machine<T> {
         self.settle(now);
     }
 
-    /// Brings status and timers in line with the members, after they may have changed.
+    /// Updates the node's status and timers after a possible membership change.
     pub(crate) fn settle(&mut self, now: Instant) {
         self.resume_gossip(now);
         self.gossip_if_urgent(now);
@@ -211,7 +215,7 @@ impl<T: Types> Machine<T> {
             && self.members.table().inactive_len() > 0
             && !self.schedule.is_set(Timer::Lonely)
         {
-            self.schedule_search(now);
+            self.schedule_rejoin(now);
         }
     }
 
@@ -220,19 +224,19 @@ impl<T: Types> Machine<T> {
         self.push_event(Event::Joined);
         self.schedule.stop(Timer::Lonely);
         self.schedule_periodic(now);
-        let begin = now + self.random.within(self.config.probe_period);
-        self.schedule.set(Timer::Probe, begin);
-        self.compare_soon(now);
+        let first_probe = now + self.random.within(self.config.probe_period);
+        self.schedule.set(Timer::Probe, first_probe);
+        self.schedule_sync(now);
     }
 
     fn become_alone(&mut self) {
         self.local.set_status(Status::Alone);
         self.push_event(Event::Alone);
-        self.begin_anew();
+        self.reset();
         self.members.withdraw(&self.config, &self.addressing.codec);
     }
 
-    /// Starts the timer of each periodic task at a random moment of its period.
+    /// Starts each periodic timer at a random offset within its interval.
     pub(crate) fn schedule_periodic(&mut self, now: Instant) {
         match self.members.pace().gossip {
             Some(every) => {
@@ -251,16 +255,16 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Stops taking part.
+    /// Stops the protocol and drops all queued messages.
     pub(crate) fn stop(&mut self, status: Status) {
         self.local.set_status(status);
-        self.begin_anew();
+        self.reset();
         self.detector.relayed.clear();
         self.outbox.clear();
     }
 
-    /// Forgets what it asked and planned, as if no member had ever been active.
-    fn begin_anew(&mut self) {
+    /// Cancels all timers, probes and anti-entropy rounds, and resets the rejoin backoff.
+    fn reset(&mut self) {
         self.schedule.stop_all();
         self.detector.abandon();
         self.sync.on_alone();

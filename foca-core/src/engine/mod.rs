@@ -1,4 +1,4 @@
-//! The protocol machine. Only files in this folder change more than one part of it.
+//! The protocol engine. Only this module coordinates changes across components.
 
 pub(crate) mod apply_update;
 pub(crate) mod commands;

@@ -1,7 +1,8 @@
-//! Datagrams that the host at their destination refused: no process listens there.
+//! Handling of ICMP port unreachable errors.
 //!
-//! That is no proof. A firewall refuses as well, and a process may restart. So it only ends the wait for an `Ack`, or
-//! makes us ask: relays confirm as always, and the suspect can refute.
+//! Such an error does not prove a failure, because a firewall may send it or the process may be
+//! restarting. It only ends the wait for an `Ack` or starts a confirmation. Relays still have to
+//! agree, and the suspect can still refute.
 
 use crate::detector::probe_state::{NO_PROBE, Outstanding, Stage};
 use crate::engine::machine::{Machine, Types};
@@ -10,52 +11,57 @@ use crate::membership::reply_limit::COST_HIGH;
 use crate::{Instant, Member, State};
 
 impl<T: Types> Machine<T> {
-    /// The host at its destination refused a datagram that begins like this.
-    pub(crate) fn on_refused(&mut self, now: Instant, quoted: &[u8]) {
-        if !self.config.hears_refusals() {
+    /// Handles an ICMP port unreachable error for the datagram that starts with `quoted`.
+    pub(crate) fn on_port_unreachable(&mut self, now: Instant, quoted: &[u8]) {
+        if !self.config.uses_port_unreachable() {
             return;
         }
         let sent = self.detector.sent.as_mut();
-        let Some(refused) = sent.and_then(|sent| sent.take(quoted)) else {
+        let Some(datagram) = sent.and_then(|sent| sent.take(quoted)) else {
             return;
         };
-        let target = refused.to;
+        let target = datagram.to;
         let Some(slot) = self.members.find_active(&target) else {
             return;
         };
-        if let Some(number) = refused.question {
-            if self.detector.confirmations.on_refused(&target, number) {
+        if let Some(number) = datagram.ping_number {
+            if self
+                .detector
+                .confirmations
+                .on_port_unreachable(&target, number)
+            {
                 return;
             }
             if let Some(probe) = &self.detector.probe
                 && probe.ping.is(&target, number)
                 && let Stage::Direct(sent) = probe.stage
             {
-                let next_probe = sent + probe.times.if_answered;
+                let next_probe = sent + probe.times.if_acked;
                 return self.end_wait(now, &target, next_probe);
             }
         }
-        // Another member confirms it already if it is suspected, or if we were asked about it. One crash must not make all
-        // members ask.
+        // If the target is suspected, or we are relaying a probe to it, a peer is already
+        // confirming it. One crash must not make every member start a confirmation.
         let Member {
             state, incarnation, ..
         } = self.members[slot].member;
-        let is_checked = state != State::Alive || self.detector.relayed.is_about(&target);
-        let is_asked = is_checked || self.detector.is_asked(&target);
-        if !is_asked && self.can_confirm(&target) && self.may_reply(now, slot, COST_HIGH) {
+        let is_checked = state != State::Alive || self.detector.relayed.has_target(&target);
+        let is_pending = is_checked || self.detector.is_probing(&target);
+        if !is_pending && self.can_confirm(&target) && self.may_reply(now, slot, COST_HIGH) {
             self.confirm(now, Outstanding::new(target, incarnation, NO_PROBE), 0);
         }
     }
 
-    /// No `Ack` will come from the target of the probe.
+    /// Stops waiting for the current probe's direct `Ack`, because the target's port is
+    /// unreachable.
     fn end_wait(&mut self, now: Instant, target: &T::I, next_probe: Instant) {
         if !self.can_confirm(target) {
-            return self.ask_relays(now);
+            return self.start_indirect_probe(now);
         }
         if let Some(probe) = self.detector.end_probe() {
             self.schedule.set(Timer::Probe, next_probe);
-            // Our own health has no part in it.
-            self.on_silent(now, probe.ping, 0);
+            // An ICMP error carries no local health penalty.
+            self.on_probe_failure(now, probe.ping, 0);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Probes one member after the other: sends the `Ping`, asks relays if no `Ack` comes, and ends the probe.
+//! The probe cycle: direct ping, indirect pings on timeout, and probe completion.
 
 use alloc::vec::Vec;
 
@@ -13,35 +13,37 @@ use crate::membership::table::Slot;
 use crate::{Instant, Message, Status};
 
 impl<T: Types> Machine<T> {
-    /// The next stage of the probe is due.
+    /// Advances the current probe when its timer fires, and starts the next one once it has ended.
     pub(crate) fn probe_due(&mut self, now: Instant) {
         self.schedule.stop(Timer::Probe);
         match self.detector.probe.as_ref().map(|probe| probe.stage) {
-            // The clock starts when the `Ping` leaves.
+            // The timeout starts when the `Ping` is sent.
             Some(Stage::Unsent) => return,
-            Some(Stage::Direct(_)) => return self.ask_relays(now),
+            Some(Stage::Direct(_)) => return self.start_indirect_probe(now),
             Some(Stage::Indirect { .. }) => self.fail_probe(now),
-            Some(Stage::Answered(_)) => {
+            Some(Stage::Acked(_)) => {
                 self.detector.end_probe();
                 self.detector.on_probe_succeeded();
             }
             None => {}
         }
-        self.begin_probe(now);
+        self.start_probe(now);
     }
 
-    fn begin_probe(&mut self, now: Instant) {
+    fn start_probe(&mut self, now: Instant) {
         let Some(slot) = self.next_to_probe(now) else {
             return;
         };
         let member = &self.members[slot].member;
-        let (to, incarnation) = (member.id.clone(), member.incarnation);
+        let to = member.id.clone();
+        let incarnation = member.incarnation;
         let number = self.draw_probe_number();
         let if_sent = self.config.detector.sent_probes_only;
         self.detector.probe = Some(Probe {
-            stage: match if_sent {
-                true => Stage::Unsent,
-                false => Stage::Direct(now),
+            stage: if if_sent {
+                Stage::Unsent
+            } else {
+                Stage::Direct(now)
             },
             scheduled: Stage::Unsent,
             needs_relay: false,
@@ -50,8 +52,8 @@ impl<T: Types> Machine<T> {
         });
         let ping = Outgoing::new(to, Message::Ping { number });
         if if_sent {
-            // The deadline is set when it leaves (`on_sent` in `transmit.rs`). The next probe begins after that or when it
-            // was given up, so there is never more than one.
+            // `on_sent` in `transmit.rs` sets the timer. The next probe starts only after that, or
+            // after this one is abandoned, so at most one such `Ping` is queued.
             return self.outbox.push_probe(ping);
         }
         self.stats.probes_started += 1;
@@ -59,11 +61,14 @@ impl<T: Types> Machine<T> {
         self.outbox.push(ping, self.config.outbox_max);
     }
 
-    /// Every second time one of two neighbours, so that chance leaves nobody without a visitor for long. Otherwise a random
-    /// member: both regular visitors of a member may have failed with it.
+    /// Picks the next probe target, alternating between one of two ring successors and a random
+    /// member.
+    ///
+    /// Successors ensure that every member is probed regularly. Random targets cover a member whose
+    /// predecessors failed along with it.
     fn next_to_probe(&mut self, now: Instant) -> Option<Slot> {
         let which = self.detector.take_turn();
-        let is_regular = self.compares_views()
+        let is_regular = self.has_anti_entropy()
             && self.config.confirmation_settings().is_some()
             && !self.detector.is_isolated(now, &self.config, &self.members);
         let confirmations = &self.detector.confirmations;
@@ -71,20 +76,20 @@ impl<T: Types> Machine<T> {
             .filter(|_| is_regular)
             .and_then(|which| {
                 self.members
-                    .neighbour(which, |it| !confirmations.contains(it))
+                    .ring_successor(which, |id| !confirmations.contains(id))
             })
             .or_else(|| self.members.next_to_probe(&mut self.random))
     }
 
-    /// A random number, which the answers repeat.
+    /// Returns a random probe number for matching acks.
     pub(crate) fn draw_probe_number(&mut self) -> u32 {
-        // An answer on the wire of the published crate has room for eight bits.
+        // `Wire::Foca2` carries only eight bits of the number.
         let own_wire_only =
             self.config.accept() == Accept::Own && self.config.wire() == Wire::Native;
         self.random.word() & if own_wire_only { u32::MAX } else { 0xff }
     }
 
-    /// Sets the deadline of the stage that the probe has reached.
+    /// Sets the probe timer for the current stage.
     pub(crate) fn schedule_probe(&mut self) {
         let probe = self.detector.probe.as_mut();
         if let Some(due) = probe.and_then(Probe::take_due) {
@@ -92,18 +97,19 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// No `Ack` came in time, or none can come: relays may reach the target.
-    pub(crate) fn ask_relays(&mut self, now: Instant) {
+    /// Probes the target through relays after the direct ping has timed out or failed.
+    pub(crate) fn start_indirect_probe(&mut self, now: Instant) {
         let Some(mut probe) = self.detector.probe.take() else {
             return;
         };
         let target = &probe.ping.target;
-        // One is enough where more relays confirm a failed probe: every request makes a slow relay slower.
-        let wanted = match self.can_confirm(target) {
-            true => 1,
-            false => self.config.indirect_probes,
+        // One relay is enough if a confirmation follows, and spares slow relays extra load.
+        let wanted = if self.can_confirm(target) {
+            1
+        } else {
+            self.config.indirect_probes
         };
-        // None if the target is not active any more, or has another identity.
+        // Use no relays if the target has departed or restarted.
         let relays = match self.members.find_active(target) {
             Some(_) => {
                 let random = &mut self.random;
@@ -127,31 +133,38 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// The probe ended without an answer. That says nothing if relays were needed and none was asked.
+    /// Ends a probe that got no ack. It is inconclusive if it needed relays and none was contacted.
     fn fail_probe(&mut self, now: Instant) {
         let Some(probe) = self.detector.end_probe() else {
             return;
         };
-        let (ping, needs_relay) = (probe.ping, probe.needs_relay);
-        // A later generation of the target is another process.
+        let ping = probe.ping;
+        let needs_relay = probe.needs_relay;
+        // A later generation of the target is a different process.
         let is_active = self.members.find_active(&ping.target).is_some();
         if needs_relay && ping.relays.is_empty() || !is_active {
             self.stats.probes_void += 1;
             return;
         }
         let health_cost = self.detector.on_probe_failed(&self.config, &ping);
-        self.on_silent(now, ping, health_cost);
+        self.on_probe_failure(now, ping, health_cost);
     }
 
-    /// A probe failed, which took so much from our local health.
-    pub(crate) fn on_silent(&mut self, now: Instant, ping: Outstanding<T::I>, health_cost: u8) {
-        debug!(target = ?ping.target, "no answer");
+    /// Counts a failed probe and starts confirming it. `health_cost` is the local health penalty
+    /// that it incurred.
+    pub(crate) fn on_probe_failure(
+        &mut self,
+        now: Instant,
+        ping: Outstanding<T::I>,
+        health_cost: u8,
+    ) {
+        debug!(target = ?ping.target, "probe failed");
         self.stats.probes_failed += 1;
-        self.silent = Some(ping.target.clone());
+        self.last_probe_failure = Some(ping.target.clone());
         self.confirm(now, ping, health_cost);
     }
 
-    /// Makes sure that a next probe is due while there are members to probe.
+    /// Schedules a probe if the node has peers and none is running or scheduled.
     pub(crate) fn schedule_idle_probe(&mut self, now: Instant) {
         let is_idle = self.detector.probe.is_none() && !self.schedule.is_set(Timer::Probe);
         if is_idle && self.local.status() == Status::Joined {
@@ -160,12 +173,13 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Gives up the probe and all confirmations: the answers are for the identity that we had.
+    /// Abandons the current probe and all confirmations, whose acks would be addressed to the old
+    /// identity.
     pub(crate) fn restart_probes(&mut self, now: Instant) {
         self.detector.abandon();
         self.schedule.stop(Timer::Check);
-        // An earlier deadline stays, or others could put off the next probe again and again.
+        // Keep an earlier deadline, or peers could postpone the next probe indefinitely.
         let next = now + self.config.probe_period;
-        self.schedule.hasten(Timer::Probe, next);
+        self.schedule.advance_to(Timer::Probe, next);
     }
 }

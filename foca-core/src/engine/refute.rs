@@ -1,4 +1,4 @@
-//! Refutes what others say about us: suspicions, `Down`, and later generations of our address.
+//! Refutation of claims about the local node: suspicions, `Down` records and later generations.
 
 use core::cmp::Ordering;
 
@@ -12,8 +12,9 @@ use crate::membership::update_source::Source;
 use crate::{Event, Identity, Instant, Member, State, Status};
 
 impl<T: Types> Machine<T> {
-    /// Handles a statement about our own address. Returns whether our identity or incarnation changed.
-    pub(crate) fn on_record_of_us(
+    /// Handles an update about the local address. Returns whether our identity or incarnation
+    /// changed.
+    pub(crate) fn handle_local_record(
         &mut self,
         now: Instant,
         update: &Member<T::I>,
@@ -25,7 +26,7 @@ impl<T: Types> Machine<T> {
         match update.id.generation().cmp(&self.local.id().generation()) {
             Ordering::Less => false,
             Ordering::Greater => self.outrank(now, &update.id),
-            // What we knew before a restart accuses nobody.
+            // A record restored after a restart is not an accusation.
             Ordering::Equal if matches!(source, Source::Restored) => false,
             Ordering::Equal => match update.state {
                 State::Alive => self.catch_up(now, update.incarnation),
@@ -35,13 +36,14 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// A member says that we are down. Its record of us is among the members that it sent.
+    /// Handles a `TurnUndead`. The sender's record of the local node, if any, is in the inbox.
     pub(crate) fn on_declared_down(&mut self, now: Instant, wire: Wire, from: T::I) {
-        let (mut has_record, mut changed) = (false, false);
+        let mut has_record = false;
+        let mut changed = false;
         while let Some((update, accuser)) = self.inbox.members.pop() {
             if update.id.addr() == self.local.id().addr() {
                 has_record = true;
-                changed |= self.on_record_of_us(now, &update, Source::Reported(accuser));
+                changed |= self.handle_local_record(now, &update, Source::Reported(accuser));
             }
         }
         if !has_record && wire == Wire::Foca2 {
@@ -52,17 +54,17 @@ impl<T: Types> Machine<T> {
             && let Some(slot) = self.members.table().find(from.addr())
             && self.may_reply(now, slot, COST_HIGH)
         {
-            // It sees what we have become, and sends a `Feed` if it lists us again.
+            // Announce the new identity or incarnation. The peer sends a `Feed` if it readmits us.
             self.announce_to(now, from, 0);
         }
     }
 
-    /// A member says that we are down, but not at which incarnation.
+    /// Refutes a `Down` notification that names no incarnation.
     fn refute_blindly(&mut self, now: Instant) -> bool {
-        // Members of the published crate repeat this for as long as they remember us, whatever our incarnation. Refuting
-        // each time would use up the incarnations.
+        // The published `foca` crate repeats this until our tombstone expires, whatever our
+        // incarnation. Refuting every time would exhaust the incarnations.
         let every = self.members.pace().suspicion;
-        if Order::of(&self.config, self.local.id()) == Order::Greater
+        if Order::for_identity(&self.config, self.local.id()) == Order::Greater
             && !self.local.may_refute_blindly(now, every)
         {
             return false;
@@ -70,20 +72,20 @@ impl<T: Types> Machine<T> {
         self.refute_down(now, self.local.incarnation())
     }
 
-    /// Overrides a `Down`: by a higher incarnation if that is enough, otherwise as a later generation.
+    /// Refutes a `Down` with a higher incarnation, or with a new generation if `Down` is final.
     fn refute_down(&mut self, now: Instant, incarnation: u32) -> bool {
-        let changed = match Order::of(&self.config, self.local.id()) {
+        let changed = match Order::for_identity(&self.config, self.local.id()) {
             Order::Greater => self.refute(now, incarnation),
             Order::DownIsFinal => self.renew(now),
         };
-        // Once per probe period: it looks at every member.
+        // At most once per probe period, because it scans all members.
         if changed && self.local.may_withdraw(now, self.config.probe_period) {
             self.members.withdraw(&self.config, &self.addressing.codec);
         }
         changed
     }
 
-    /// Overrides a suspicion by a higher incarnation.
+    /// Refutes a suspicion with a higher incarnation.
     fn refute(&mut self, now: Instant, incarnation: u32) -> bool {
         if incarnation < self.local.incarnation() {
             return false;
@@ -95,14 +97,15 @@ impl<T: Types> Machine<T> {
         self.stats.refutations += 1;
         self.detector.on_suspected(&self.config);
         debug!(incarnation = self.local.incarnation(), "refuting");
-        self.spread_ourselves(now);
+        self.gossip_local_record(now);
         true
     }
 
-    /// Continues above the incarnation that an earlier process of ours had reached. Nobody would believe us below it. One
-    /// above it, so that what is still said about that process does not apply to us.
+    /// Raises the local incarnation above one that peers remember from before a restart.
     ///
-    /// At the last incarnation there is nothing to override, and this never costs a generation.
+    /// Peers ignore lower incarnations, and an equal one would inherit claims about the old
+    /// process. At the maximum incarnation there is nothing to refute, so this never starts a new
+    /// generation.
     fn catch_up(&mut self, now: Instant, known: u32) -> bool {
         let own = self.local.incarnation();
         if known <= own || own >= incarnation_max(self.config.rules()) {
@@ -111,14 +114,14 @@ impl<T: Types> Machine<T> {
         self.local.raise_above(known, self.config.rules());
         self.stats.incarnations_resumed += 1;
         debug!(incarnation = self.local.incarnation(), "catching up");
-        self.spread_ourselves(now);
+        self.gossip_local_record(now);
         true
     }
 
-    /// Sends our own record to a few members at once, if that did not happen too often in this probe period.
-    pub(crate) fn spread_ourselves(&mut self, now: Instant) {
-        self.publish_ourselves();
-        self.members.queue_ourselves();
+    /// Queues the local record and gossips it immediately, subject to a limit per probe period.
+    pub(crate) fn gossip_local_record(&mut self, now: Instant) {
+        self.refresh_local_record();
+        self.members.queue_local_record();
         let epoch = epoch(now, &self.config);
         if self.config.detector.refutes_at_once && self.local.may_gossip(epoch) {
             self.gossip_now(now);
@@ -127,13 +130,14 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Continues as the next generation of our address, or gives up.
+    /// Switches to the next generation of the local identity, or becomes defunct.
     fn renew(&mut self, now: Instant) -> bool {
         let own = self.local.id();
         self.continue_as(now, own.renew(), own.generation(), None)
     }
 
-    /// Another member has seen a later generation of our address: continues as a later one still, or gives up.
+    /// Switches to a generation above the one that a peer reported for our address, or becomes
+    /// defunct.
     fn outrank(&mut self, now: Instant, theirs: &T::I) -> bool {
         if !self.local.may_outrank() {
             // A peer that really knows this generation reports it again.
@@ -144,8 +148,9 @@ impl<T: Types> Machine<T> {
         if next.is_none() {
             warn!(
                 generation = theirs.generation(),
-                "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
-                 gives up after {} renewals, so a custom identity may need to implement it",
+                "peers know a later generation of our address, and `Identity::outrank` found none \
+                 above it; its default gives up after {} renewals, so a custom identity may need \
+                 to implement it",
                 crate::RENEWALS_MAX
             );
         }
@@ -153,7 +158,8 @@ impl<T: Types> Machine<T> {
         self.continue_as(now, next, theirs.generation(), Some(conflict))
     }
 
-    /// Continues as `next`, if that is a generation of our address above this one. Otherwise gives up.
+    /// Switches to `next` if it has our address and a generation greater than `above`. Otherwise
+    /// becomes defunct.
     fn continue_as(
         &mut self,
         now: Instant,
@@ -165,12 +171,14 @@ impl<T: Types> Machine<T> {
         let next = next.filter(|next| next.generation() > above && next.addr() == addr);
         if let Some(next) = next {
             debug!(identity = ?next, "renewed");
-            self.local.become_another(next);
+            self.local.replace_identity(next);
             self.restart_probes(now);
             self.push_event(Event::Renewed(self.local.id().clone()));
-            self.spread_ourselves(now);
+            self.gossip_local_record(now);
         } else {
-            conflict.into_iter().for_each(|it| self.push_event(it));
+            conflict
+                .into_iter()
+                .for_each(|event| self.push_event(event));
             self.stop(Status::Defunct);
             self.push_event(Event::Defunct);
         }

@@ -1,27 +1,45 @@
-//! Answers the message of a member, within the limits of what one member can make us say.
+//! Replies to members, subject to per-peer rate limits and the anti-amplification limit.
 
 use crate::config::settings::Wire;
 use crate::engine::machine::{Machine, Types};
-use crate::engine::outbox::{ANSWER_TIMES, Outgoing, Payload, SizeLimit};
-use crate::engine::receive::{Packet, Shown};
+use crate::engine::outbox::{AMPLIFICATION_FACTOR, Outgoing, Payload, SizeLimit};
+use crate::engine::receive::{Packet, SenderInfo};
 use crate::membership::precedence::Order;
 use crate::membership::reply_limit::{COST_HIGH, COST_LOW};
 use crate::membership::table::Slot;
 use crate::{Header, Identity, Instant, JoinSignal, Message, State};
 
-/// Bytes by which a `Ping` without a body may be longer than the `Announce` that it answers.
+/// Maximum number of bytes by which an empty `Ping` exceeds the `Announce` that triggered it.
 const PING_BYTES_MORE: usize = 4;
 
+struct JoinRequest {
+    nonce: u32,
+    is_new: bool,
+    datagram_bytes: usize,
+}
+
+impl JoinRequest {
+    const fn new(nonce: u32, sender: SenderInfo, datagram_bytes: usize) -> Self {
+        Self {
+            nonce,
+            is_new: sender.is_new,
+            datagram_bytes,
+        }
+    }
+}
+
 impl<T: Types> Machine<T> {
-    /// Answers the member in `slot`.
+    /// Dispatches a message from the member in `slot` and queues any reply.
     pub(crate) fn respond(
         &mut self,
         now: Instant,
         slot: Slot,
-        shown: Shown,
+        sender: SenderInfo,
         packet: Packet<'_, T::I>,
     ) {
-        let (wire, header, datagram_bytes) = (packet.wire, packet.header, packet.datagram_bytes);
+        let wire = packet.wire;
+        let header = packet.header;
+        let datagram_bytes = packet.datagram_bytes;
         let behind = self.is_behind(slot, &header).then(|| header.src.clone());
         let src = header.src;
         let limit = self.reply_size(slot, datagram_bytes);
@@ -33,15 +51,15 @@ impl<T: Types> Machine<T> {
             Message::PingReq { target, number } => {
                 self.relay_probe(now, slot, (src, target, number), datagram_bytes);
             }
-            // On the way back, the target is the member that asked.
+            // In the ack, `target` names the original requester.
             Message::IndirectPing { origin, number } => {
                 let target = origin;
                 let message = Message::IndirectAck { target, number };
                 self.reply(now, slot, src, message, limit);
             }
             Message::IndirectAck { target, number } => {
-                let asker = target;
-                self.relay_ack(now, slot, (asker, src, number), datagram_bytes);
+                let requester = target;
+                self.relay_ack(now, slot, (requester, src, number), datagram_bytes);
             }
             Message::ForwardedAck { origin, number } => {
                 self.detector.on_forwarded_ack(&src, &origin, number);
@@ -52,43 +70,45 @@ impl<T: Types> Machine<T> {
                 self.stats.nacks_accepted += u64::from(counts);
             }
             Message::Announce { nonce, .. } => {
-                let about = (shown.is_new, datagram_bytes);
-                self.feed(now, slot, wire, src, nonce, about);
+                let request = JoinRequest::new(nonce, sender, datagram_bytes);
+                self.handle_announce(now, slot, wire, src, request);
             }
             Message::TurnUndead { .. } => self.on_declared_down(now, wire, src),
             Message::Challenge { cookie, .. } => {
-                let is_compared = self.comparison_challenged(now, &src, cookie);
+                let is_compared = self.handle_sync_challenge(now, &src, cookie);
                 if !is_compared && self.may_reply(now, slot, COST_HIGH) {
                     self.announce_to(now, src, cookie);
                 }
             }
             Message::Compare { nonce, .. } => {
-                // Large answers need a proof in this very datagram.
-                let limit = answer_size(shown.proof, datagram_bytes);
-                self.answer_comparison(now, slot, src, nonce, limit);
+                // A large response requires a valid token in this very datagram.
+                let limit = amplification_limit(sender.proof, datagram_bytes);
+                self.handle_sync_request(now, slot, src, nonce, limit);
             }
-            Message::Differences { nonce, .. } if shown.proof => {
-                self.comparison_answered(now, slot, &src, nonce);
+            Message::Differences { nonce, .. } if sender.proof => {
+                self.handle_sync_response(now, slot, &src, nonce);
             }
             Message::Feed { .. } => {
                 if self.config.has_extensions() {
-                    self.ask_for_mark(now, slot, &src, limit);
+                    self.request_mark(now, slot, &src, limit);
                 }
-                self.compare_with_feeder(now, src);
+                self.sync_after_feed(now, src);
             }
             Message::Differences { .. } | Message::Gossip | Message::Broadcast => {}
         }
         if let Some(behind) = behind.filter(|_| !self.local.has_stopped()) {
-            self.remind(now, slot, behind);
+            self.send_current_record(now, slot, behind);
         }
     }
 
-    /// How long an answer may be: three times the datagram, unless the member has proved its address.
+    /// Returns the size limit for a reply: three times the request, unless the member's address is
+    /// verified.
     pub(crate) fn reply_size(&self, slot: Slot, datagram_bytes: usize) -> SizeLimit {
-        answer_size(self.members[slot].is_verified, datagram_bytes)
+        amplification_limit(self.members[slot].is_verified, datagram_bytes)
     }
 
-    /// Whether the member in `slot` may cause another reply in this probe period.
+    /// Charges `cost` to a member's reply budget for this probe period. Returns `false` if it is
+    /// exhausted.
     pub(crate) fn may_reply(&mut self, now: Instant, slot: Slot, cost: u16) -> bool {
         let is_allowed = self.members.may_reply(now, &self.config, slot, cost);
         self.stats.replies_limited += u64::from(!is_allowed);
@@ -114,8 +134,8 @@ impl<T: Types> Machine<T> {
         self.members.verify(slot);
     }
 
-    /// An `Ack` that answers no probe may answer the `Ping` that asked a member on the other wire for proof of its address.
-    /// Then it gets a full `Feed`.
+    /// Handles an `Ack` that matches no probe. On `Wire::Foca2` it may echo a one-byte address
+    /// validation token, in which case the sender gets a full `Feed`.
     fn on_weak_proof(&mut self, now: Instant, slot: Slot, wire: Wire, src: T::I, number: u32) {
         let is_weak = wire == Wire::Foca2 || self.config.wire() == Wire::Foca2;
         let is_verified = self.members[slot].is_verified;
@@ -129,11 +149,12 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Whether the sender shows a lower incarnation than we know. It was restarted and forgot how high it was, so nobody
-    /// would believe its goodbye.
+    /// Returns whether the sender uses a lower incarnation than our record, as it does after a
+    /// restart. Peers would then ignore its leave.
     ///
-    /// Not for suspects, which learn of it anyway, nor for `Announce`, whose sender may not know us yet. Without a
-    /// verified address the answer alone may take all the bytes that are allowed.
+    /// Suspects are excluded because they learn their record anyway, and senders of `Announce`
+    /// because they may not know us yet. Unverified senders are excluded because the reply may use
+    /// their whole amplification budget.
     fn is_behind(&self, slot: Slot, header: &Header<T::I>) -> bool {
         let record = &self.members[slot];
         let known = &record.member;
@@ -142,11 +163,11 @@ impl<T: Types> Machine<T> {
             && known.state == State::Alive
             && known.id == header.src
             && !matches!(header.message, Message::Announce { .. })
-            && Order::of(&self.config, &known.id) == Order::Greater
+            && Order::for_identity(&self.config, &known.id) == Order::Greater
     }
 
-    /// Sends a member its own record, and nothing else: a member that never learns costs little.
-    fn remind(&mut self, now: Instant, slot: Slot, to: T::I) {
+    /// Sends a member only its own record, which stays cheap even if the member never catches up.
+    fn send_current_record(&mut self, now: Instant, slot: Slot, to: T::I) {
         if self.may_reply(now, slot, COST_HIGH)
             && self.send_with(to, Message::Gossip, Payload::ReceiverRecord)
         {
@@ -154,16 +175,21 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Answers an `Announce`. Without a verified address the answer has at most three times the bytes of the question.
-    fn feed(
+    /// Responds to an `Announce` with a `Feed`. An unverified sender is asked to validate its
+    /// address, within three times the size of its request.
+    fn handle_announce(
         &mut self,
         now: Instant,
         slot: Slot,
         wire: Wire,
         to: T::I,
-        nonce: u32,
-        (is_new, datagram_bytes): (bool, usize),
+        request: JoinRequest,
     ) {
+        let JoinRequest {
+            nonce,
+            is_new,
+            datagram_bytes,
+        } = request;
         if !self.may_reply(now, slot, COST_HIGH) {
             return;
         }
@@ -171,28 +197,30 @@ impl<T: Types> Machine<T> {
             if self.has_join_signals() {
                 self.signal(JoinSignal::Announced { from: to.clone() });
             }
-            let feed = Outgoing {
-                payload: match is_new {
-                    true => Payload::AllMembers,
-                    false => Payload::Usual,
+            let handle_announce = Outgoing {
+                payload: if is_new {
+                    Payload::AllMembers
+                } else {
+                    Payload::Usual
                 },
                 ..Outgoing::new(to, Message::Feed { echo: nonce })
             };
-            self.outbox.push(feed, self.config.outbox_max);
+            self.outbox.push(handle_announce, self.config.outbox_max);
             return;
         }
-        let bytes_max = datagram_bytes * ANSWER_TIMES;
+        let bytes_max = datagram_bytes * AMPLIFICATION_FACTOR;
         if wire == Wire::Native && self.config.wire() == Wire::Native {
             return self.send_challenge(now, to, nonce, bytes_max);
         }
-        // The other wire can echo one byte: the number of a `Ping`. The `Ack` proves the address, weakly.
+        // `Wire::Foca2` can echo only one byte, the probe number, so the `Ack` serves as weak
+        // address validation.
         let number = self.addressing.token(now, to.addr()) & 0xff;
         if self.config.wire() == Wire::Native {
             let limit = SizeLimit::HeaderOnly(bytes_max);
             self.send(to, Message::Ping { number }, limit);
             return;
         }
-        // Both datagrams together stay within that limit.
+        // The `Feed` and the `Ping` share the amplification budget.
         let ping_bytes = datagram_bytes + PING_BYTES_MORE;
         let limit = SizeLimit::Bytes(bytes_max.saturating_sub(ping_bytes));
         self.send(to.clone(), Message::Feed { echo: nonce }, limit);
@@ -204,10 +232,11 @@ impl<T: Types> Machine<T> {
     }
 }
 
-/// How long the answer to a datagram of an address may be, which is proved or not.
-const fn answer_size(is_proved: bool, datagram_bytes: usize) -> SizeLimit {
-    match is_proved {
-        true => SizeLimit::Full,
-        false => SizeLimit::Bytes(datagram_bytes * ANSWER_TIMES),
+/// Returns the size limit for a reply to a request of `datagram_bytes`.
+const fn amplification_limit(is_proved: bool, datagram_bytes: usize) -> SizeLimit {
+    if is_proved {
+        SizeLimit::Full
+    } else {
+        SizeLimit::Bytes(datagram_bytes * AMPLIFICATION_FACTOR)
     }
 }

@@ -1,4 +1,4 @@
-//! Applies what another member lists in a comparison of views, as its question or as its answer.
+//! Merging of member records received in anti-entropy requests and responses.
 
 use core::time::Duration;
 
@@ -8,40 +8,40 @@ use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
-use crate::wire::anti_entropy::FOR_EVER_SECONDS;
+use crate::wire::anti_entropy::FOREVER_SECONDS;
 use crate::{Identity, Instant, Member, Message, State};
 
-/// Probe periods in which a member can refute a `Down` that a comparison brought up.
+/// Probe periods that a member has to refute a `Down` learned through anti-entropy.
 const PERIODS_TO_REFUTE: u32 = 2;
 
 impl<T: Types> Machine<T> {
-    /// Applies the statements of a comparison. Returns how many changed something.
-    pub(crate) fn apply_compared(&mut self, now: Instant, from: Slot) -> u16 {
+    /// Applies the anti-entropy records in the inbox. Returns how many changed local state.
+    pub(crate) fn apply_sync_records(&mut self, now: Instant, from: Slot) -> u16 {
         let mut members = core::mem::take(&mut self.inbox.members);
         let mut applied = 0_u16;
         for (number, (member, _)) in members.drain(..).enumerate() {
-            let forget_seconds = self.inbox.comparison.forget_seconds[number];
-            let changed = self.apply_found(now, from, member, forget_seconds);
+            let forget_seconds = self.inbox.sync_body.forget_seconds[number];
+            let changed = self.apply_sync_record(now, from, member, forget_seconds);
             applied = applied.saturating_add(changed.into());
         }
         self.inbox.members = members;
         applied
     }
 
-    /// Applies a statement that a comparison brought up. Returns whether it changed something.
-    fn apply_found(
+    /// Applies one anti-entropy record. Returns whether it changed local state.
+    fn apply_sync_record(
         &mut self,
         now: Instant,
         from: Slot,
         mut member: Member<T::I>,
         forget_seconds: u32,
     ) -> bool {
-        // The statement before may have ended us.
+        // An earlier record may have made this node defunct.
         if self.local.has_stopped() {
             return false;
         }
         if member.id.addr() == self.local.id().addr() {
-            return self.on_record_of_us(now, &member, Source::Reported(Accuser::UNKNOWN));
+            return self.handle_local_record(now, &member, Source::Reported(Accuser::UNKNOWN));
         }
         if !member.state.is_active() && forget_seconds == 0 {
             return false;
@@ -53,25 +53,26 @@ impl<T: Types> Machine<T> {
             if self.may_be_suppressed_elsewhere(now, slot) {
                 return false;
             }
-            // After a partition both halves list each other as down. A living member has to be able to refute that.
+            // After a partition, each side lists the other as down. Downgrade to a suspicion so
+            // that a live member can refute it.
             member.state = State::Suspect;
             disputed = Some((member.id.clone(), member.incarnation));
         }
-        let forget_after = (forget_seconds != FOR_EVER_SECONDS)
-            .then(|| Duration::from_secs(forget_seconds.into()));
-        let changed = self.apply(now, member, Source::Compared { forget_after });
+        let forget_after =
+            (forget_seconds != FOREVER_SECONDS).then(|| Duration::from_secs(forget_seconds.into()));
+        let changed = self.apply(now, member, Source::AntiEntropy { forget_after });
         self.stats.members_compared += u64::from(changed);
         if let Some(disputed) = disputed {
-            self.ask_to_refute(now, from, disputed, changed);
+            self.request_refutation(now, from, disputed, changed);
         }
         changed
     }
 
-    /// Another member says that a suspect of ours is down: the suspect learns of it now, and has less time to refute.
+    /// Notifies a suspect that a peer lists it as down, and shortens its suspicion timeout.
     ///
-    /// The reply limit of the other member bounds how many suspects are told at once. The rest learn of it with the next
-    /// datagram that they get, and have the usual time.
-    fn ask_to_refute(
+    /// Notifications are charged to that peer's reply budget. Suspects beyond the budget learn of
+    /// it from their next datagram and keep the normal timeout.
+    fn request_refutation(
         &mut self,
         now: Instant,
         from: Slot,
@@ -90,9 +91,9 @@ impl<T: Types> Machine<T> {
         }
         self.members.end_suspicion_by(slot, end);
         let payload = match self.config.detector.buddy {
-            // The suspicion comes first. The other updates help two halves to merge.
+            // The suspicion is written first; the other updates help partitions merge.
             true => Payload::Usual,
-            // An old suspicion may not be among the updates any more.
+            // An old suspicion may no longer be in the update queue.
             false => Payload::ReceiverRecord,
         };
         self.send_with(id, Message::Gossip, payload);

@@ -1,4 +1,4 @@
-//! Anti-entropy, the side that answers. It remembers nothing of the member that asks.
+//! The responding side of anti-entropy, which keeps no per-peer state.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -8,10 +8,10 @@ use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{Outgoing, Payload, SizeLimit};
 use crate::membership::reply_limit::COST_LOW;
 use crate::membership::table::{Slot, key_of, slot_of};
-use crate::sync::request::{Answer, Request, is_quick};
+use crate::sync::request::{Request, Response, is_quick};
 use crate::sync::session::WINDOW_MAX;
 use crate::wire::anti_entropy::{
-    BUSY, Entry, FOR_EVER_SECONDS, FULL, HEAD_BYTES_MAX, Statement, write_equal, write_members,
+    BUSY, Entry, FOREVER_SECONDS, FULL, HEAD_BYTES_MAX, SyncRecord, write_equal, write_members,
     write_sums,
 };
 use crate::{Identity, Instant, Message};
@@ -19,21 +19,21 @@ use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 use foca_base::sort::sort;
 
-/// Parts into which a range is divided to find where two views differ.
+/// Number of subranges that a range is split into to locate differences.
 const PARTS: usize = 16;
 
-/// Questions of one datagram that are answered: as many as we would ask.
-const QUESTIONS_ANSWERED_MAX: usize = WINDOW_MAX;
+/// Maximum number of range queries served per datagram, equal to the initiator's largest window.
+const QUERIES_SERVED_MAX: usize = WINDOW_MAX;
 
-/// The least bytes of a statement about a member.
-const STATEMENT_BYTES_MIN: usize = 6;
+/// Minimum encoded size of a member record.
+const RECORD_BYTES_MIN: usize = 6;
 
-/// This part of `outbox_max` may wait before questions are dropped rather than answered.
-const ANSWERS_SHARE: usize = 16;
+/// Anti-entropy requests are dropped once the outbox holds `outbox_max / OUTBOX_SHARE` messages.
+const OUTBOX_SHARE: usize = 16;
 
 impl<T: Types> Machine<T> {
-    /// Answers a member that compares its view with ours.
-    pub(crate) fn answer_comparison(
+    /// Handles a `Compare` request and queues the `Differences` response.
+    pub(crate) fn handle_sync_request(
         &mut self,
         now: Instant,
         slot: Slot,
@@ -41,35 +41,35 @@ impl<T: Types> Machine<T> {
         nonce: u32,
         limit: SizeLimit,
     ) {
-        // Others take a small build for a member that is too busy to answer.
+        // To its peers, a small build looks like a member that is too busy to respond.
         if cfg!(foca_small) {
             return;
         }
         let requests = self.requests();
-        let applied = self.apply_compared(now, slot);
-        // The statements may have ended us, and the other wire has no answer.
+        let applied = self.apply_sync_records(now, slot);
+        // The records may have made this node defunct, and `Wire::Foca2` cannot encode a response.
         if self.local.has_stopped() || self.config.wire() != Wire::Native {
             return;
         }
-        if self.outbox.len() >= self.config.outbox_max.div_ceil(ANSWERS_SHARE) {
+        if self.outbox.len() >= self.config.outbox_max.div_ceil(OUTBOX_SHARE) {
             self.stats.comparisons_limited += 1;
             return;
         }
         let quick = is_quick(&requests);
-        let able =
-            self.compares_views() && (quick || self.sync.budget.available(now.as_micros()) > 0);
-        // Quick answers are limited per member, others by their bytes.
-        if (quick || !able) && !self.may_reply(now, slot, COST_LOW) {
+        let can_serve =
+            self.has_anti_entropy() && (quick || self.sync.budget.available(now.as_micros()) > 0);
+        // Cheap responses are charged to the peer's reply budget, others to the byte budget.
+        if (quick || !can_serve) && !self.may_reply(now, slot, COST_LOW) {
             return;
         }
-        let mut answer = Answer {
+        let mut response = Response {
             flags: self.full_flag(now),
             applied,
             requests,
         };
-        if !able {
-            answer.flags |= BUSY;
-            answer.requests.clear();
+        if !can_serve {
+            response.flags |= BUSY;
+            response.requests.clear();
             self.stats.comparisons_limited += 1;
         }
         let message = Message::Differences {
@@ -78,42 +78,47 @@ impl<T: Types> Machine<T> {
         };
         let outgoing = Outgoing {
             limit,
-            payload: Payload::Answer(Box::new(answer)),
+            payload: Payload::Response(Box::new(response)),
             ..Outgoing::new(src, message)
         };
         self.outbox.push(outgoing, self.config.outbox_max);
     }
 
-    /// Says whether we have room for new members.
+    /// Returns the `FULL` flag if the member table cannot take new members, and 0 otherwise.
     pub(crate) fn full_flag(&self, now: Instant) -> u8 {
-        match self.members.is_full(now, &self.config) {
-            true => FULL,
-            false => 0,
+        if self.members.is_full(now, &self.config) {
+            FULL
+        } else {
+            0
         }
     }
 
-    /// What the comparison in the inbox asks.
+    /// Collects the range queries of the `Compare` in the inbox.
     fn requests(&mut self) -> Vec<Request> {
-        let entries = &self.inbox.comparison.entries;
-        let ignored = entries.len().saturating_sub(QUESTIONS_ANSWERED_MAX);
+        let entries = &self.inbox.sync_body.entries;
+        let ignored = entries.len().saturating_sub(QUERIES_SERVED_MAX);
         self.stats.questions_ignored += ignored as u64;
         let mut numbers = 0..self.inbox.members.len();
-        let requests = entries.iter().take(QUESTIONS_ANSWERED_MAX);
-        let requests = requests.filter_map(|entry| match *entry {
-            Entry::All(digests) => Some(Request::All(digests)),
-            Entry::Split(range) => Some(Request::Split(range)),
-            Entry::Members { range, count } => {
-                let numbers = numbers.by_ref().take(count);
-                let mut known: Vec<u64> = numbers.map(|number| self.digest_of(number)).collect();
-                sort(&mut known);
-                Some(Request::Members { range, known })
-            }
-            Entry::Equal | Entry::Sums { .. } => None,
-        });
+        let requests = entries
+            .iter()
+            .take(QUERIES_SERVED_MAX)
+            .filter_map(|entry| match *entry {
+                Entry::All(digests) => Some(Request::All(digests)),
+                Entry::Split(range) => Some(Request::Split(range)),
+                Entry::Members { range, count } => {
+                    let numbers = numbers.by_ref().take(count);
+                    let mut known: Vec<u64> =
+                        numbers.map(|number| self.digest_of(number)).collect();
+                    sort(&mut known);
+                    Some(Request::Members { range, known })
+                }
+                Entry::Equal | Entry::Sums { .. } => None,
+            });
         requests.collect()
     }
 
-    /// The digest of the statement with this number in the inbox. It is at hand if our record says the same.
+    /// Returns the digest of the inbox record at index `number`, reusing the stored digest if our
+    /// record is the same.
     fn digest_of(&self, number: usize) -> u64 {
         let (member, _) = &self.inbox.members[number];
         let slot = self.members.table().find_once(member.id.addr());
@@ -128,28 +133,32 @@ impl<T: Types> Machine<T> {
             .unwrap_or_else(|| view.digest_of(&self.addressing.codec, member.as_ref()))
     }
 
-    /// Writes a `Differences` behind its header.
-    pub(crate) fn write_answer(
+    /// Encodes the body of a `Differences` message.
+    pub(crate) fn write_response(
         &mut self,
         now: Instant,
         to: &T::I,
-        answer: &Answer,
+        response: &Response,
         out: &mut [u8],
     ) -> Option<usize> {
-        let (mut flags, mut applied) = (answer.flags, answer.applied);
-        let mut requests = &answer.requests[..];
+        let mut flags = response.flags;
+        let mut applied = response.applied;
+        let mut requests = &response.requests[..];
         if !is_quick(requests) && self.sync.budget.available(now.as_micros()) == 0 {
-            // Answers that left since this one was queued have used up the budget.
+            // Responses sent since this one was queued have exhausted the budget.
             self.stats.comparisons_limited += 1;
             let slot = self.members.table().find(to.addr())?;
             if !self.may_reply(now, slot, COST_LOW) {
                 return None;
             }
-            (flags, applied, requests) = (BUSY, 0, &[]);
+            flags = BUSY;
+            applied = 0;
+            requests = &[];
         }
-        if !self.compares_views() {
-            // Settings have changed since it was asked.
-            (flags, requests) = (flags | BUSY, &[]);
+        if !self.has_anti_entropy() {
+            // Anti-entropy was disabled after the request arrived.
+            flags |= BUSY;
+            requests = &[];
         }
         let mut writer = Writer::new(out);
         writer.u8(flags)?;
@@ -173,19 +182,19 @@ impl<T: Types> Machine<T> {
         Some(writer.len())
     }
 
-    /// Writes the sums over the parts of a range. Returns whether there was room.
+    /// Writes the digests of a range's subranges. Returns whether they fit.
     fn write_parts(&self, writer: &mut Writer<'_>, range: Range) -> bool {
         let fitting = writer.room().saturating_sub(HEAD_BYTES_MAX) / size_of::<u32>();
-        // A power of two: then the parts of a prefix are prefixes, which have few bytes.
+        // Use a power of two, so that subranges of a prefix are prefixes too and encode compactly.
         let Some(bits) = range.parts_max(PARTS.min(fitting)).checked_ilog2() else {
             return false;
         };
         let sums = self.members.view().ranges.sums(range, 1 << bits);
-        writer.whole(|it| write_sums(it, range, &sums))
+        writer.whole(|writer| write_sums(writer, range, &sums))
     }
 
-    /// Writes our records in a range, without those that the other side has, as many as fit. Returns the part of the range
-    /// that is covered.
+    /// Writes as many of our records in `range` as fit, skipping those whose digest is in `known`.
+    /// Returns the subrange covered.
     pub(crate) fn write_view(
         &self,
         now: Instant,
@@ -193,7 +202,7 @@ impl<T: Types> Machine<T> {
         range: Range,
         known: &[u64],
     ) -> Option<Range> {
-        let fitting = writer.room().checked_sub(HEAD_BYTES_MAX)? / STATEMENT_BYTES_MIN;
+        let fitting = writer.room().checked_sub(HEAD_BYTES_MAX)? / RECORD_BYTES_MIN;
         if fitting == 0 {
             return None;
         }
@@ -205,27 +214,28 @@ impl<T: Types> Machine<T> {
         });
         let listed = page.iter().filter_map(|(_, key)| slot_of(*key));
         self.members.table().touch(listed);
-        let statements = page
+        let records = page
             .iter()
-            .filter_map(|(position, key)| self.statement(now, *position, *key));
-        write_members(writer, &self.addressing.codec, range, statements)
+            .filter_map(|(position, key)| self.record(now, *position, *key));
+        write_members(writer, &self.addressing.codec, range, records)
     }
 
-    /// Our record with this key. `None` if it is about to be forgotten.
-    fn statement(&self, now: Instant, position: u32, key: u32) -> Option<Statement<'_, T::I>> {
+    /// Returns the record for `key` with its remaining lifetime, or `None` if it is about to
+    /// expire.
+    fn record(&self, now: Instant, position: u32, key: u32) -> Option<SyncRecord<'_, T::I>> {
         let (member, end) = match slot_of(key) {
             None => (self.local.record(self.config.rules()), None),
             Some(slot) => {
                 let member = self.members[slot].member.as_ref();
-                let end = self.members.forgotten_at(slot);
+                let end = self.members.expires_at(slot);
                 (member, end.filter(|_| !member.state.is_active()))
             }
         };
         let forget_seconds = match end {
             Some(end) => u32::try_from(end.duration_since(now).as_secs()).unwrap_or(u32::MAX - 1),
-            None => FOR_EVER_SECONDS,
+            None => FOREVER_SECONDS,
         };
-        (forget_seconds > 0).then_some(Statement {
+        (forget_seconds > 0).then_some(SyncRecord {
             position,
             member,
             forget_seconds,

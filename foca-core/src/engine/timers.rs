@@ -1,28 +1,28 @@
-//! The deadlines that exist once per node. Those of single members are in [`Deadlines`](foca_base::deadlines).
+//! Per-node timers. Per-member deadlines are in [`Deadlines`](foca_base::deadlines).
 
 use crate::Instant;
 
-/// What a deadline is for.
+/// The protocol timer that a deadline belongs to.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[non_exhaustive]
 pub enum Timer {
-    /// The next stage of the probe: begin one, ask relays, or end it.
+    /// Starts a probe, moves it to indirect probing, or ends it.
     Probe,
-    /// The next round of confirming failed probes with relays.
+    /// Runs the next round of confirming failed probes through relays.
     Check,
-    /// The next round of gossip.
+    /// Runs the next gossip round.
     Gossip,
-    /// Ask an active member for more members.
+    /// Requests more members from an active peer.
     Announce,
-    /// Look for members that returned after they were declared down.
+    /// Contacts down members, in case they have recovered.
     AnnounceToDown,
-    /// Look for any member, while no active one is known.
+    /// Tries to rejoin while no peer is active.
     Lonely,
-    /// Anti-entropy: compare views with a random member, or go on comparing.
+    /// Starts or continues an anti-entropy round.
     Reconcile,
-    /// Send a `Nack` to a member for which we probed another one.
+    /// Sends a `Nack` for a relayed probe that timed out.
     Relay,
-    /// A suspicion ends, or a member that is down is forgotten.
+    /// Expires a suspicion or a tombstone.
     Member,
 }
 
@@ -38,7 +38,7 @@ impl Timer {
     ];
 }
 
-/// At most one deadline per [`Timer`]. [`Instant::MAX`] is never reached and stands for none.
+/// At most one deadline per [`Timer`]. [`Instant::MAX`] means that the timer is stopped.
 pub(crate) struct Schedule {
     due: [Instant; Timer::SCHEDULED.len()],
 }
@@ -56,13 +56,13 @@ impl Schedule {
         self.due[timer as usize] = at;
     }
 
-    /// Sets a deadline, unless there is an earlier one.
+    /// Sets a timer to `at`, unless it is already set to fire earlier.
     pub(crate) fn set_by(&mut self, timer: Timer, at: Instant) {
         self.set(timer, at.min(self.at(timer)));
     }
 
-    /// Moves a deadline that is set to `at`, unless it is earlier already.
-    pub(crate) fn hasten(&mut self, timer: Timer, at: Instant) {
+    /// Moves a running timer forward to `at`. Stopped and earlier timers are unchanged.
+    pub(crate) fn advance_to(&mut self, timer: Timer, at: Instant) {
         if self.is_set(timer) {
             self.set_by(timer, at);
         }
@@ -72,7 +72,7 @@ impl Schedule {
         self.set(timer, Instant::MAX);
     }
 
-    /// When this is due; [`Instant::MAX`] if it is not set.
+    /// Returns a timer's deadline, or [`Instant::MAX`] if it is stopped.
     pub(crate) fn at(&self, timer: Timer) -> Instant {
         self.due[timer as usize]
     }
@@ -85,7 +85,7 @@ impl Schedule {
         *self = Self::default();
     }
 
-    /// The earliest deadline. Equal ones are in the order of [`Timer`].
+    /// Returns the earliest deadline. Ties are broken in [`Timer`] order.
     pub(crate) fn earliest(&self) -> Option<(Instant, Timer)> {
         let all = self.due.into_iter().zip(Timer::SCHEDULED);
         all.min().filter(|(at, _)| *at != Instant::MAX)
@@ -117,8 +117,8 @@ mod tests {
             schedule.earliest(),
             Some((Instant::from_micros(5), Timer::Probe))
         );
-        schedule.hasten(Timer::Lonely, Instant::from_micros(4));
-        schedule.hasten(Timer::Lonely, Instant::from_micros(6));
+        schedule.advance_to(Timer::Lonely, Instant::from_micros(4));
+        schedule.advance_to(Timer::Lonely, Instant::from_micros(6));
         assert_eq!(
             schedule.earliest(),
             Some((Instant::from_micros(4), Timer::Lonely))

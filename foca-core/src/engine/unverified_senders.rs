@@ -1,29 +1,29 @@
-//! Answers to senders that are not believed: to strangers, which have to prove their address, to members that are down,
-//! and to datagrams that may be recordings.
+//! Replies to untrusted senders: unverified addresses, down members and possible replays.
 //!
-//! Nothing is remembered of a stranger, and it gets at most [`ANSWER_TIMES`] times the bytes that it sent: the address may be
-//! forged, and belong to a victim.
+//! No state is kept for an unverified sender. It receives at most [`AMPLIFICATION_FACTOR`] times
+//! the bytes that it sent, because its address may be spoofed.
 
 use crate::engine::machine::{Machine, Types};
-use crate::engine::outbox::{ANSWER_TIMES, SizeLimit};
+use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
 use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::{Header, Identity, Instant, Message};
 
 impl<T: Types> Machine<T> {
-    /// Asks a stranger to prove its address.
+    /// Sends an address validation challenge to an unverified sender.
     pub(crate) fn challenge(&mut self, now: Instant, packet: Packet<'_, T::I>) {
         if matches!(packet.header.message, Message::Challenge { .. }) {
-            // Two strangers would challenge each other for ever.
+            // Two mutually unverified nodes would otherwise challenge each other forever.
             return;
         }
-        if !self.may_answer_stranger() {
+        if !self.may_reply_to_unverified() {
             return;
         }
-        let bytes = match self.answer_probe(&packet) {
-            true => packet.datagram_bytes * ANSWER_TIMES / 2,
-            false => packet.datagram_bytes * ANSWER_TIMES,
+        let bytes = if self.ack_probe(&packet) {
+            packet.datagram_bytes * AMPLIFICATION_FACTOR / 2
+        } else {
+            packet.datagram_bytes * AMPLIFICATION_FACTOR
         };
         let Header { src, message, .. } = packet.header;
         self.send_challenge(now, src, message.nonce(), bytes);
@@ -36,28 +36,31 @@ impl<T: Types> Machine<T> {
         self.send(to, challenge, SizeLimit::HeaderOnly(bytes_max));
     }
 
-    /// Answers a datagram that may be a recording. Its sender may also be a member whose envelope is behind the time of
-    /// the others, and the answer tells it that time.
-    pub(crate) fn answer_old(&mut self, now: Instant, packet: Packet<'_, T::I>) {
+    /// Replies to a datagram that is old enough to be a replay. The sender may be a real member
+    /// whose envelope clock lags, and the reply lets it catch up.
+    pub(crate) fn handle_stale(&mut self, now: Instant, packet: Packet<'_, T::I>) {
         if matches!(packet.header.message, Message::Announce { .. }) {
             return self.challenge(now, packet);
         }
-        // Whether it is a member or not: recordings must not use up the answers that a member gets.
-        if self.may_answer_stranger() {
-            self.answer_probe(&packet);
+        // Treat even known members as unverified, so that replays cannot exhaust their reply
+        // budget.
+        if self.may_reply_to_unverified() {
+            self.ack_probe(&packet);
         }
     }
 
-    /// A flood of strangers must not keep members from being answered.
-    pub(crate) fn may_answer_stranger(&mut self) -> bool {
-        let may_answer = self.outbox.len() < self.config.outbox_max / 2;
-        self.stats.challenges_dropped += u64::from(!may_answer);
-        may_answer
+    /// Returns whether the outbox is less than half full. The other half is reserved, so that a
+    /// flood of unverified senders cannot starve members.
+    pub(crate) fn may_reply_to_unverified(&mut self) -> bool {
+        let may_reply = self.outbox.len() < self.config.outbox_max / 2;
+        self.stats.challenges_dropped += u64::from(!may_reply);
+        may_reply
     }
 
-    /// Answers the probe of a stranger, with a header only. Returns whether it was a probe.
-    pub(crate) fn answer_probe(&mut self, packet: &Packet<'_, T::I>) -> bool {
-        let answer = if let Message::Ping { number } = packet.header.message {
+    /// Acks an untrusted sender's probe with a header-only datagram. Returns whether an ack was
+    /// queued.
+    pub(crate) fn ack_probe(&mut self, packet: &Packet<'_, T::I>) -> bool {
+        let reply = if let Message::Ping { number } = packet.header.message {
             Message::Ack { number }
         } else if let Message::IndirectPing { origin, number } = &packet.header.message {
             Message::IndirectAck {
@@ -67,47 +70,51 @@ impl<T: Types> Machine<T> {
         } else {
             return false;
         };
-        // Half of what a stranger may get: it may be challenged as well.
-        let limit = SizeLimit::HeaderOnly(packet.datagram_bytes * ANSWER_TIMES / 2);
-        self.send(packet.header.src.clone(), answer, limit)
+        // Use half of the amplification budget, because a challenge may follow.
+        let limit = SizeLimit::HeaderOnly(packet.datagram_bytes * AMPLIFICATION_FACTOR / 2);
+        self.send(packet.header.src.clone(), reply, limit)
     }
 
-    /// Answers a member that flap damping suppresses with nothing but the `Ack` that keeps it from suspecting us.
+    /// Handles a datagram from a member suppressed by flap damping. It only gets a bare `Ack`, so
+    /// that it does not suspect us.
     ///
-    /// It must not learn that it is down, neither directly nor by updates: it would refute that without end.
-    pub(crate) fn answer_suppressed(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
+    /// It must not learn that it is down, directly or through updates, or it would keep refuting.
+    pub(crate) fn handle_suppressed(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
         if let Message::Ping { number } = packet.header.message {
-            let limit = SizeLimit::HeaderOnly(packet.datagram_bytes * ANSWER_TIMES);
+            let limit = SizeLimit::HeaderOnly(packet.datagram_bytes * AMPLIFICATION_FACTOR);
             self.reply(now, slot, packet.header.src, Message::Ack { number }, limit);
         }
     }
 
-    /// Tells a sender that it is down. Of what it says, only that it lists us as down counts.
-    pub(crate) fn answer_outdated(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
-        let (wire, datagram_bytes) = (packet.wire, packet.datagram_bytes);
+    /// Notifies a down or superseded sender of its state. Its datagram is ignored, except for a
+    /// claim that the local node is down.
+    pub(crate) fn handle_outdated(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
+        let wire = packet.wire;
+        let datagram_bytes = packet.datagram_bytes;
         let Header { src, message, .. } = packet.header;
         self.stats.senders_outdated += 1;
         if matches!(message, Message::TurnUndead { .. }) {
             self.on_declared_down(now, wire, src.clone());
         }
-        // Answers to its questions are enough. Answering everything would load a slow member further.
-        let asks = matches!(
+        // Reply only to requests, to avoid adding load to a slow member.
+        let is_request = matches!(
             message,
             Message::Ping { .. } | Message::Announce { .. } | Message::Challenge { .. }
         );
         if !self.config.tell_the_down
-            || !asks
+            || !is_request
             || self.local.has_stopped()
             || !self.may_reply(now, slot, COST_HIGH)
         {
             return;
         }
-        let (echo, echoed) = (message.nonce(), message.echoed_token());
+        let echo = message.nonce();
+        let echoed = message.echoed_token();
         if matches!(message, Message::Challenge { .. })
             && self.addressing.proves(now, src.addr(), echoed)
         {
-            // It asks who we are because we announced ourselves. Once it knows us it sends a `Feed`. What it sends after
-            // that is answered with `TurnUndead`.
+            // The challenge responds to our own `Announce`. Complete the handshake to get a `Feed`;
+            // the sender's later requests get `TurnUndead`.
             self.announce_to(now, src, echo);
             return;
         }

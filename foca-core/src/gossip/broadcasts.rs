@@ -1,4 +1,4 @@
-//! Custom broadcasts that wait to be sent, and which of them replaces which.
+//! The custom broadcast queue, with invalidation by key.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use foca_base::growth::make_room;
 use foca_base::transmit_queue::{Take, Ticket, TransmitQueue};
 
-/// Bytes of the length in front of a broadcast in a datagram.
+/// Size of a broadcast's length prefix.
 pub(crate) const LENGTH_BYTES: usize = 2;
 
 struct Broadcast<K> {
@@ -15,10 +15,10 @@ struct Broadcast<K> {
     ticket: Ticket,
 }
 
-/// Custom broadcasts that wait to be sent, at most `broadcasts_max`.
+/// Pending custom broadcasts, bounded by `broadcasts_max`.
 #[repr(C)]
 pub(crate) struct BroadcastQueue<K> {
-    /// The first field: every datagram asks whether there is anything.
+    /// First for cache locality: every datagram checks whether it is empty.
     queue: TransmitQueue,
     broadcasts: Vec<Option<Broadcast<K>>>,
     vacant: Vec<u32>,
@@ -43,9 +43,10 @@ impl<K: PartialOrd> BroadcastQueue<K> {
         self.queue.is_empty()
     }
 
-    /// Queues a broadcast in place of those that it replaces. Returns `false` if a queued one replaces it.
+    /// Queues a broadcast and removes those that it invalidates. Returns `false` if a queued one
+    /// supersedes it.
     pub(crate) fn push(&mut self, bytes: &[u8], key: K, sends: u8, broadcasts_max: usize) -> bool {
-        let outranked = |it: &Broadcast<K>| key < it.key;
+        let outranked = |queued: &Broadcast<K>| key < queued.key;
         if self.broadcasts.iter().flatten().any(outranked) {
             return false;
         }
@@ -76,13 +77,16 @@ impl<K: PartialOrd> BroadcastQueue<K> {
         true
     }
 
-    /// Writes as many broadcasts as fit, each behind its length. Returns the bytes used, and whether some did not fit.
+    /// Writes as many length-prefixed broadcasts as fit. Returns the bytes written and whether any
+    /// were left out.
     ///
-    /// `is_empty_datagram` says that nothing else is in the datagram. A broadcast that does not fit even then has one
-    /// transmission less, or it would wait for ever.
+    /// If `is_empty_datagram` is set, a broadcast that does not fit still loses one transmission,
+    /// so that it eventually leaves the queue.
     pub(crate) fn write(&mut self, out: &mut [u8], is_empty_datagram: bool) -> (usize, bool) {
-        let (mut used, mut has_more) = (0, false);
-        let (broadcasts, unfit) = (&self.broadcasts, &mut self.unfit);
+        let mut used = 0;
+        let mut has_more = false;
+        let broadcasts = &self.broadcasts;
+        let unfit = &mut self.unfit;
         self.queue.fill(|index| {
             let Some(item) = &broadcasts[index as usize] else {
                 return Take::Obsolete;
@@ -115,7 +119,7 @@ impl<K: PartialOrd> BroadcastQueue<K> {
 
     fn release_spent(&mut self) {
         for index in 0..self.broadcasts.len() {
-            let spent = |it: &Broadcast<K>| !self.queue.contains(index as u32, it.ticket);
+            let spent = |queued: &Broadcast<K>| !self.queue.contains(index as u32, queued.ticket);
             if self.broadcasts[index].as_ref().is_some_and(spent) {
                 self.forget(index as u32);
             }
@@ -123,13 +127,13 @@ impl<K: PartialOrd> BroadcastQueue<K> {
     }
 }
 
-/// Whether these bytes are broadcasts from beginning to end.
+/// Returns whether `rest` consists entirely of well-formed broadcasts.
 pub(crate) fn are_complete(mut rest: &[u8]) -> bool {
     while take_broadcast(&mut rest).is_some() {}
     rest.is_empty()
 }
 
-/// Takes a broadcast of at least one byte off the front. `None` at the end, or if it is damaged.
+/// Reads one non-empty broadcast. Returns `None` at the end of the input or if it is malformed.
 pub(crate) fn take_broadcast<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (length, body) = rest.split_first_chunk::<LENGTH_BYTES>()?;
     let length = usize::from(u16::from_be_bytes(*length));
@@ -145,7 +149,7 @@ pub(crate) fn take_broadcast<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 mod tests {
     use super::*;
 
-    /// A key per subject, versions ordered within it.
+    /// A subject and a version. Only versions of the same subject are comparable.
     #[derive(PartialEq)]
     struct Versioned(u8, u8);
 

@@ -1,4 +1,4 @@
-//! What limits gossip: its pace, and the ceiling on bytes.
+//! Gossip state and the outbound rate limit.
 
 use crate::gossip::broadcasts::BroadcastQueue;
 use crate::gossip::discovery::Discovery;
@@ -6,14 +6,14 @@ use crate::gossip::pacer::Pacer;
 use crate::{Config, Instant};
 use foca_base::token_bucket::TokenBucket;
 
-/// What spreads besides membership updates, and the limits on all of it.
+/// Gossip pacing, the outbound rate limit, custom broadcasts and discovery backoff.
 ///
-/// In this order: every datagram looks at what comes first.
+/// Fields that every datagram touches come first, for cache locality.
 #[repr(C)]
 pub(crate) struct Dissemination<K> {
     pub(crate) pacer: Pacer,
-    /// What `bytes_per_second_max` leaves.
-    ceiling: TokenBucket,
+    /// Enforces `bytes_per_second_max`.
+    rate_limit: TokenBucket,
     pub(crate) broadcasts: BroadcastQueue<K>,
     pub(crate) discovery: Discovery,
 }
@@ -22,35 +22,35 @@ impl<K: PartialOrd> Dissemination<K> {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
             pacer: Pacer::default(),
-            ceiling: TokenBucket::new(config.bytes_per_second_max),
+            rate_limit: TokenBucket::new(config.bytes_per_second_max),
             broadcasts: BroadcastQueue::new(),
             discovery: Discovery::new(config),
         }
     }
 
-    /// Applies new settings.
+    /// Applies a new configuration.
     pub(crate) fn configure(&mut self, now: Instant, config: &Config) {
-        self.ceiling
+        self.rate_limit
             .configure(now.as_micros(), config.bytes_per_second_max);
-        self.discovery.limit_pause(config);
+        self.discovery.clamp_backoff(config);
     }
 
-    /// A datagram was handed out.
+    /// Charges a sent datagram to the rate limit.
     pub(crate) fn on_sent(&mut self, now: Instant, bytes: usize) {
-        self.ceiling.charge(now.as_micros(), bytes);
+        self.rate_limit.charge(now.as_micros(), bytes);
     }
 
-    /// Whether the ceiling leaves room for a whole datagram.
+    /// Returns whether the rate limit allows a full-size datagram.
     pub(crate) fn has_room(&self, now: Instant, config: &Config) -> bool {
-        self.ceiling.available(now.as_micros()) >= config.datagram_bytes_max
+        self.rate_limit.available(now.as_micros()) >= config.datagram_bytes_max
     }
 
-    /// When the ceiling allows updates to leave.
+    /// Returns when the rate limit next allows sending updates.
     ///
-    /// Half of what it can save up stays reserved for probes and answers, as far as a datagram leaves that much.
+    /// Up to half of the token bucket is reserved for probes and acks.
     pub(crate) fn updates_allowed_at(&self, now: Instant, config: &Config) -> Instant {
-        let reserve = self.ceiling.capacity_bytes() / 2;
+        let reserve = self.rate_limit.capacity_bytes() / 2;
         let bytes = config.datagram_bytes_max + reserve;
-        Instant::from_micros(self.ceiling.available_at(now.as_micros(), bytes))
+        Instant::from_micros(self.rate_limit.available_at(now.as_micros(), bytes))
     }
 }

@@ -2,13 +2,14 @@
 
 use alloc::vec::Vec;
 
-/// The recipients of leave notices.
+/// The recipients of leave notices, and how many have been notified.
 pub(crate) struct LeaveNotices<I> {
     pub(crate) recipients: Vec<I>,
     pub(crate) sent: usize,
-    /// Whether to send all notices again at the end, because a member ignores the notice of a sender it does not know yet.
+    /// Whether to send all notices again at the end, because a member ignores the notice of a
+    /// sender it does not know yet.
     pub(crate) repeat: bool,
-    /// Whether a `Feed` may still add recipients. Only one does, which bounds them.
+    /// Whether a late `Feed` may still add recipients. Only one is accepted, which bounds the list.
     pub(crate) accepts_feed: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Custom broadcasts, how often gossip is sent and other members are looked for, and what limits it. The queue of updates
+//! Custom broadcasts, gossip pacing, rate limits and discovery backoff. The membership update queue
 //! is in `membership/update_queue.rs`.
 
 pub(crate) mod broadcasts;

@@ -1,23 +1,24 @@
-//! When the next round of gossip is due, and how much it may send in a hurry.
+//! Pacing of gossip rounds and bursts.
 
 use core::time::Duration;
 
 use crate::{Config, Instant};
 
-/// Updates ride on probes while at most this much of `gossip_burst_bytes_per_second` was sent in advance.
+/// Updates are piggybacked only while gossip is at most this far ahead of
+/// `gossip_burst_bytes_per_second`.
 const AHEAD: Duration = Duration::from_millis(500);
 
-/// The pace of gossip.
+/// Tracks the next gossip round and the burst budget.
 #[derive(Default)]
 pub(crate) struct Pacer {
     /// The next regular round. Kept while gossip is idle, so that later rounds stay in phase.
     pub(crate) next_round: Instant,
-    /// When everything sent so far is within `gossip_burst_bytes_per_second`.
+    /// The time by which all bytes sent so far are covered by `gossip_burst_bytes_per_second`.
     paid_until: Instant,
 }
 
 impl Pacer {
-    /// A datagram with updates was handed out.
+    /// Charges a datagram with updates to the burst budget.
     pub(crate) fn on_updates_sent(&mut self, now: Instant, config: &Config, bytes: usize) {
         let Some(rate) = config.gossip_burst_bytes_per_second else {
             return;
@@ -26,16 +27,16 @@ impl Pacer {
             .saturating_mul(1_000_000)
             .div_ceil(rate.get().into());
         let paid_until = self.paid_until.max(now) + Duration::from_micros(micros);
-        // Regular rounds may cost more than that for as long as they like: the debt has a limit.
+        // Cap the debt, because regular rounds may exceed the burst rate indefinitely.
         self.paid_until = paid_until.min(now + AHEAD * 2);
     }
 
-    /// Whether the burst rate allows more updates now.
-    pub(crate) fn may_hurry(&self, now: Instant) -> bool {
+    /// Returns whether the burst budget allows more updates now.
+    pub(crate) fn may_burst(&self, now: Instant) -> bool {
         self.paid_until <= now + AHEAD
     }
 
-    /// When a round may come that does not wait for the regular one.
+    /// Returns the earliest time for an extra gossip round.
     pub(crate) fn early_round(&self) -> Instant {
         self.next_round.min(self.paid_until)
     }

@@ -7,8 +7,8 @@ use foca_base::random::Random;
 
 /// Slots of members that supported extensions when they were inserted.
 ///
-/// Stale entries are removed when a draw hits them, so the table need not report removals. Each slot is listed at most
-/// once, which bounds the index by the size of the table.
+/// Stale entries are removed when a draw hits them, so the table need not report removals. Each
+/// slot is listed at most once, which bounds the index by the size of the table.
 #[derive(Default)]
 pub(crate) struct ExtendedPeers {
     slots: Vec<Slot>,

@@ -1,10 +1,11 @@
-//! Flap damping: a member that has to refute again and again is suppressed for a while (RFC 2439, section 4).
+//! Flap damping, which temporarily suppresses members that refute too often (RFC 2439, section 4).
 //!
-//! Every refutation counts, and counts are forgiven with time. Beyond a limit the member is suppressed. A member that
-//! loses most of its datagrams is otherwise never down for long, because a few of them always get through.
+//! Each refutation adds a penalty that decays over time, and a member above the threshold is
+//! suppressed. Without this, a member with heavy packet loss never stays down, because some of its
+//! datagrams always get through.
 //!
-//! Refutations are public, so all members count the same without asking each other. A member that counted one less
-//! is told `Down` by the others, and then sees the refutation of that as well.
+//! Refutations are gossiped, so members reach the same count without coordination. One that missed
+//! a refutation receives `Down` from its peers, and then counts the refutation of that.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,15 +14,15 @@ use crate::config::damping::Damping;
 use crate::membership::table::Slot;
 use crate::{Instant, Stats};
 
-/// A member that refuted recently.
+/// Flap history of a member that refuted recently.
 #[derive(Clone, Copy, Debug)]
 struct Flapping {
     slot: Slot,
-    /// When the last of its refutations is forgiven. They are forgiven one after the other.
+    /// When the member's penalty has fully decayed. Refutations expire one at a time.
     forgiven_at: Instant,
-    /// When the latest one was counted.
+    /// When the latest refutation was counted.
     counted: Instant,
-    /// Until then nothing that it says counts, nor do others when they say that it lives.
+    /// Until this time, datagrams from the member and alive updates about it are ignored.
     suppressed_until: Option<Instant>,
 }
 
@@ -30,38 +31,39 @@ impl Flapping {
         self.was_suppressed(now, Duration::ZERO)
     }
 
-    /// Whether it is suppressed, or was within this time.
+    /// Returns whether the member is suppressed, or was less than `within` ago.
     fn was_suppressed(&self, now: Instant, within: Duration) -> bool {
         let until = self.suppressed_until;
         until.is_some_and(|until| now < until + within)
     }
 }
 
-/// All members that refuted recently.
+/// Flap histories of all members that refuted recently.
 #[derive(Debug, Default)]
 pub(crate) struct FlapDamping {
     list: Vec<Flapping>,
-    /// Members that were suppressed.
+    /// Number of suppressions.
     suppressed: u64,
-    /// Times a member was not suppressed because too many refuted.
-    refused: u64,
-    /// Refutations that were not counted because too many members are watched.
+    /// Suppressions skipped because too many members were flapping.
+    skipped: u64,
+    /// Refutations not tracked because `watched_max` was reached.
     unwatched: u64,
-    /// Signs of life of suppressed members.
+    /// Datagrams and alive updates ignored because of a suppression.
     pub(super) ignored: u64,
 }
 
 impl FlapDamping {
-    /// Whether this member is suppressed, or was within this time.
+    /// Returns whether the member in `slot` is suppressed, or was less than `within` ago.
     pub(super) fn was_suppressed(&self, now: Instant, slot: Slot, within: Duration) -> bool {
         let mut known = self.list.iter();
-        known.any(|it| it.slot == slot && it.was_suppressed(now, within))
+        known.any(|entry| entry.slot == slot && entry.was_suppressed(now, within))
     }
 
-    /// A member raised its incarnation, and so many are active. Returns whether it is suppressed from now on.
+    /// Counts a refutation in a cluster with `active` peers. Returns whether the member becomes
+    /// suppressed.
     ///
-    /// It counts once, however far the incarnation rose: we may have missed the steps hours ago. So does everything
-    /// within `burst`: after a partition many members suspect the same one.
+    /// Any jump in incarnation counts once, because the skipped steps may be hours old. Refutations
+    /// within `burst` count once too, because many peers suspect the same member after a partition.
     pub(super) fn on_refutation(
         &mut self,
         now: Instant,
@@ -72,8 +74,8 @@ impl FlapDamping {
     ) -> bool {
         let every = damping.forgiven_every;
         self.list
-            .retain(|it| now < it.forgiven_at || it.was_suppressed(now, damping.out));
-        let Some(place) = self.list.iter().position(|it| it.slot == slot) else {
+            .retain(|entry| now < entry.forgiven_at || entry.was_suppressed(now, damping.out));
+        let Some(index) = self.list.iter().position(|entry| entry.slot == slot) else {
             if self.list.len() >= damping.watched_max.into() {
                 self.unwatched += 1;
                 return false;
@@ -86,7 +88,7 @@ impl FlapDamping {
             });
             return false;
         };
-        let known = &mut self.list[place];
+        let known = &mut self.list[index];
         if known.is_suppressed(now) || now < known.counted + burst {
             return false;
         }
@@ -96,42 +98,43 @@ impl FlapDamping {
         if known.forgiven_at <= tolerated {
             return false;
         }
-        let count = |it: fn(&Flapping, Instant) -> bool| {
+        let count = |matches: fn(&Flapping, Instant) -> bool| {
             let list = self.list.iter();
-            list.filter(|known| it(known, now)).count()
+            list.filter(|known| matches(known, now)).count()
         };
         let members = active + 1 + count(Flapping::is_suppressed);
-        let flapping = count(|it, now| now < it.forgiven_at || it.is_suppressed(now));
-        // Where many members refute, the network is the cause.
+        let flapping = count(|entry, now| now < entry.forgiven_at || entry.is_suppressed(now));
+        // If many members are flapping, the network is the likely cause.
         if flapping > damping.refuting_max(members) || active < 2 {
-            self.refused += 1;
+            self.skipped += 1;
             return false;
         }
         self.suppressed += 1;
-        let known = &mut self.list[place];
+        let known = &mut self.list[index];
         known.suppressed_until = Some(now + damping.out);
-        // Its return is one more refutation, and must not suppress it again.
+        // Leave room for the refutation with which it returns, so that it is not suppressed again
+        // at once.
         known.forgiven_at = now + every.saturating_mul(u32::from(damping.refutations_max) - 1);
         true
     }
 
-    /// Ends all suppressions.
+    /// Lifts all suppressions.
     pub(super) fn lift(&mut self) {
-        for it in &mut self.list {
-            it.suppressed_until = None;
+        for entry in &mut self.list {
+            entry.suppressed_until = None;
         }
     }
 
-    /// The slot is free, or belongs to a member that starts again.
+    /// Drops the flap history of a member that left, restarted or was removed.
     pub(super) fn forget(&mut self, slot: Slot) {
-        self.list.retain(|it| it.slot != slot);
+        self.list.retain(|entry| entry.slot != slot);
     }
 
-    /// Fills in the counters of damping.
+    /// Copies the flap damping counters into `stats`.
     pub(super) const fn count(&self, stats: &mut Stats) {
         stats.members_damped = self.suppressed;
         stats.damped_ignored = self.ignored;
-        stats.dampings_refused = self.refused;
+        stats.dampings_refused = self.skipped;
         stats.watches_refused = self.unwatched;
     }
 }
@@ -162,13 +165,16 @@ mod tests {
     #[test]
     fn refutations_are_forgiven_with_time() {
         let mut flaps = FlapDamping::default();
-        // One per hundred seconds, for ever.
+        // One refutation per hundred seconds is tolerated indefinitely.
         for second in (0..10_000).step_by(100) {
             assert!(!rise(&mut flaps, second, 7), "{second}");
         }
-        // Two in a hundred seconds add up.
+        // Two per hundred seconds accumulate.
         let mut seconds = (20_000..).step_by(50);
-        assert_eq!(seconds.find(|it| rise(&mut flaps, *it, 7)), Some(20_150));
+        assert_eq!(
+            seconds.find(|second| rise(&mut flaps, *second, 7)),
+            Some(20_150)
+        );
     }
 
     #[test]
@@ -187,11 +193,14 @@ mod tests {
         let rises = [0, 1, 2, 4].map(|second| rise(&mut flaps, second, 7));
         assert_eq!(rises, [false, false, true, false]);
         assert_eq!(
-            [11, 12].map(|it| flaps.was_suppressed(at(it), 7, Duration::ZERO)),
+            [11, 12].map(|second| flaps.was_suppressed(at(second), 7, Duration::ZERO)),
             [true, false]
         );
-        // The first is its return.
-        assert_eq!([12, 14].map(|it| rise(&mut flaps, it, 7)), [false, true]);
+        // The first refutation is the member's return.
+        assert_eq!(
+            [12, 14].map(|second| rise(&mut flaps, second, 7)),
+            [false, true]
+        );
     }
 
     #[test]
@@ -205,7 +214,7 @@ mod tests {
         for slot in 1..10 {
             assert!(!rise(u64::from(slot), slot));
         }
-        // The first two are forgiven by then.
+        // The first two entries have expired by then.
         assert!(!rise(310, 3));
         assert_eq!((flaps.unwatched, flaps.list.len()), (7, 1));
     }
@@ -224,6 +233,9 @@ mod tests {
         assert!([0, 1, 2].map(|second| rise(&mut flaps, second, 7))[2]);
         flaps.lift();
         assert!(!flaps.was_suppressed(at(3), 7, Duration::ZERO));
-        assert_eq!([5, 9].map(|it| rise(&mut flaps, it, 7)), [false, true]);
+        assert_eq!(
+            [5, 9].map(|second| rise(&mut flaps, second, 7)),
+            [false, true]
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Where flap damping meets the member table. Without `detector.damping`, each function ends at its first line.
+//! Application of flap damping to the member table. Does nothing unless `detector.damping` is set.
 
 use core::time::Duration;
 
@@ -10,20 +10,23 @@ use crate::membership::update_source::{Context, Source};
 use crate::{Codec, Identity, Instant, Member, State};
 
 impl<I: Identity> Members<I> {
-    /// Whether nothing that this member says counts, because it refuted too often.
+    /// Returns whether flap damping currently suppresses the member in `slot`.
     pub(crate) fn is_suppressed(&self, now: Instant, slot: Slot) -> bool {
         self.was_suppressed(now, slot, Duration::ZERO)
     }
 
-    /// Whether this member is suppressed, or was within this time. Then others may still suppress it.
+    /// Returns whether the member is suppressed, or was less than `within` ago, in which case peers
+    /// may still suppress it.
     pub(crate) fn was_suppressed(&self, now: Instant, slot: Slot, within: Duration) -> bool {
         let damping = self.damping.as_ref().filter(|_| !cfg!(foca_small));
-        damping.is_some_and(|it| it.was_suppressed(now, slot, within))
+        damping.is_some_and(|damping| damping.was_suppressed(now, slot, within))
     }
 
-    /// Whether an update that revives a member does not count, because the member is suppressed.
+    /// Returns whether an update that would revive a member must be ignored because of flap
+    /// damping.
     ///
-    /// We keep its highest incarnation, so that members that list it as alive suspect it and count its refutations.
+    /// The higher incarnation is still stored, so that peers that list the member as alive suspect
+    /// it and count its refutations.
     pub(super) fn suppresses<C: Codec<I>>(
         &mut self,
         context: &Context<'_, C>,
@@ -49,8 +52,8 @@ impl<I: Identity> Members<I> {
         true
     }
 
-    /// Counts the refutation in a record that has just changed. One too many declares the member down for a while,
-    /// whatever it says.
+    /// Counts a refutation if the changed record contains one. A member over the threshold is
+    /// declared down and suppressed.
     pub(super) fn damp<C: Codec<I>>(
         &mut self,
         context: &Context<'_, C>,
@@ -58,7 +61,8 @@ impl<I: Identity> Members<I> {
         was: &Member<I>,
         source: Source,
     ) {
-        let (now, config) = (context.now, context.config);
+        let now = context.now;
+        let config = context.config;
         let Some(settings) = config.damping() else {
             return;
         };
@@ -69,8 +73,9 @@ impl<I: Identity> Members<I> {
         }
         let has_refuted = member.incarnation > was.incarnation
             && !matches!(source, Source::Restored)
-            && Order::of(config, &member.id) == Order::Greater;
-        let (burst, active) = (config.probe_period, self.table.active_len());
+            && Order::for_identity(config, &member.id) == Order::Greater;
+        let burst = config.probe_period;
+        let active = self.table.active_len();
         if !has_refuted || !damping.on_refutation(now, slot, settings, burst, active) {
             return;
         }
@@ -88,7 +93,6 @@ impl<I: Identity> Members<I> {
         }
     }
 
-    /// No member is suppressed any more.
     pub(super) fn lift_suppressions(&mut self) {
         if let Some(damping) = self.damping.as_mut().filter(|_| !cfg!(foca_small)) {
             damping.lift();

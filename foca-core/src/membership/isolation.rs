@@ -1,19 +1,19 @@
-//! Withdraws what we concluded while we were isolated ourselves.
+//! Withdrawal of suspicions and `Down` declarations made while the local node was isolated.
 
 use crate::membership::members::Members;
 use crate::membership::table::{Slot, Unshared};
 use crate::{Codec, Config, Event, Identity, Member, State};
 
 impl<I: Identity> Members<I> {
-    /// Our own `Down` declarations say nothing any more, our own suspicions end, and neither is sent any further.
+    /// Cancels our own suspicions and stops sharing them and our own `Down` declarations.
     ///
-    /// Called when the last active member is gone, and when we learn that we were declared down. It is more likely that
-    /// we were cut off than that all of them died.
+    /// Called when the last peer departs, and when we learn that we were declared down. In both
+    /// cases it is more likely that we were isolated than that the peers failed.
     pub(crate) fn withdraw<C: Codec<I>>(&mut self, config: &Config, codec: &C) {
         self.lift_suppressions();
         for index in 0..self.table.inactive_len() {
             let slot = self.table.inactive_slots()[index];
-            let Some(record) = self.table.get_mut(slot).filter(|it| it.is_ours) else {
+            let Some(record) = self.table.get_mut(slot).filter(|record| record.is_ours) else {
                 continue;
             };
             record.unshared = Some(Unshared::Withdrawn);

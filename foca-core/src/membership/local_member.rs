@@ -1,4 +1,4 @@
-//! What we are to the cluster: identity, incarnation and status.
+//! The local node's identity, incarnation and status.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -6,19 +6,20 @@ use core::time::Duration;
 use crate::wire::own_identity::encoded_identity;
 use crate::{Codec, Identity, Instant, Member, Rules, State, Status};
 
-/// Rounds of gossip about ourselves per probe period. Beyond that, updates about us are piggybacked only.
+/// Maximum immediate gossip rounds about the local node per probe period. Further updates are only
+/// piggybacked.
 const ROUNDS_MAX: u8 = 4;
 
-/// Calls of `Identity::outrank` per datagram. Each can cost `RENEWALS_MAX` renewals.
+/// Maximum calls of `Identity::outrank` per datagram. Each can cost `RENEWALS_MAX` renewals.
 const OUTRANKS_PER_DATAGRAM_MAX: u8 = 1;
 
-/// Ourselves.
+/// The local node's own membership state.
 ///
-/// In this order: every datagram looks at what comes first.
+/// Fields that every datagram touches come first, for cache locality.
 #[repr(C)]
 pub(crate) struct LocalMember<I> {
     status: Status,
-    /// How often the datagram being handled may still make us outrank a generation. `None` between datagrams.
+    /// Remaining `Identity::outrank` calls for the current datagram. `None` between datagrams.
     outranks_left: Option<u8>,
     incarnation: u32,
     encoded: Vec<u8>,
@@ -26,7 +27,7 @@ pub(crate) struct LocalMember<I> {
     limits: RefutationLimits,
 }
 
-/// What we did to refute, so that others cannot make us do it all the time.
+/// Rate limits on refutations, which peers could otherwise trigger continuously.
 #[derive(Default)]
 struct RefutationLimits {
     /// The probe period in which `rounds` were counted.
@@ -34,7 +35,7 @@ struct RefutationLimits {
     rounds: u8,
     /// When we last refuted a `Down` that named no incarnation.
     refuted_blindly: Option<Instant>,
-    /// When we last withdrew what we had declared ourselves.
+    /// When we last withdrew our own suspicions and `Down` declarations.
     withdrew: Option<Instant>,
 }
 
@@ -66,12 +67,12 @@ impl<I: Identity> LocalMember<I> {
         self.status = status;
     }
 
-    /// Whether we take part no more.
+    /// Returns whether the node has left or is defunct.
     pub(crate) const fn has_stopped(&self) -> bool {
         matches!(self.status, Status::Left | Status::Defunct)
     }
 
-    /// Our own record, as other members would write it.
+    /// Returns the local node's record as peers should see it.
     pub(crate) fn record(&self, rules: Rules) -> Member<&I> {
         let state = match (self.status, rules) {
             (Status::Left, Rules::Native) => State::Left,
@@ -85,18 +86,18 @@ impl<I: Identity> LocalMember<I> {
         }
     }
 
-    /// Our identity as bytes; empty if it cannot be encoded.
+    /// Returns the encoded local identity, or an empty slice if it cannot be encoded.
     pub(crate) fn encoded(&self) -> &[u8] {
         &self.encoded
     }
 
-    /// Encodes our identity after it changed.
+    /// Refreshes the cached encoding of the local identity.
     pub(crate) fn encode<C: Codec<I>>(&mut self, codec: &C) {
         self.encoded = encoded_identity(codec, &self.id);
     }
 
-    /// Takes another identity, which starts at incarnation 0. Returns the record of the former one.
-    pub(crate) fn become_another(&mut self, next: I) -> Member<I> {
+    /// Switches to `next` at incarnation 0. Returns a `Left` record for the old identity.
+    pub(crate) fn replace_identity(&mut self, next: I) -> Member<I> {
         Member {
             id: core::mem::replace(&mut self.id, next),
             incarnation: core::mem::take(&mut self.incarnation),
@@ -104,13 +105,14 @@ impl<I: Identity> LocalMember<I> {
         }
     }
 
-    /// Continues one above `incarnation`, or at the last one there is.
+    /// Sets the incarnation to one above `incarnation`, saturating at the maximum.
     pub(crate) fn raise_above(&mut self, incarnation: u32, rules: Rules) {
         self.incarnation = incarnation.saturating_add(1).min(incarnation_max(rules));
     }
 
-    /// Continues after our goodbye, which has to be overridden even at the last incarnation.
-    pub(crate) const fn override_goodbye(&mut self) {
+    /// Increments the incarnation to override our own leave, even beyond the maximum of
+    /// `Rules::Foca2`.
+    pub(crate) const fn override_leave(&mut self) {
         self.incarnation = self.incarnation.saturating_add(1);
     }
 
@@ -123,7 +125,8 @@ impl<I: Identity> LocalMember<I> {
         self.outranks_left = None;
     }
 
-    /// Whether we may outrank another generation now. Records from the application are not limited.
+    /// Consumes one `Identity::outrank` call from the per-datagram limit. Returns `false` if none
+    /// is left. Records from the application are not limited.
     pub(crate) const fn may_outrank(&mut self) -> bool {
         match &mut self.outranks_left {
             Some(0) => return false,
@@ -133,10 +136,12 @@ impl<I: Identity> LocalMember<I> {
         true
     }
 
-    /// Whether another round of gossip about ourselves may go out in this probe period.
+    /// Counts an immediate gossip round about the local node. Returns `false` if this probe
+    /// period's limit is reached.
     pub(crate) const fn may_gossip(&mut self, epoch: u16) -> bool {
         if self.limits.epoch != epoch {
-            (self.limits.epoch, self.limits.rounds) = (epoch, 0);
+            self.limits.epoch = epoch;
+            self.limits.rounds = 0;
         }
         let may_gossip = self.limits.rounds < ROUNDS_MAX;
         if may_gossip {
@@ -145,18 +150,18 @@ impl<I: Identity> LocalMember<I> {
         may_gossip
     }
 
-    /// Whether enough time has passed since we last refuted a `Down` that named no incarnation.
+    /// Limits refutations of a `Down` without an incarnation to one per `every`.
     pub(crate) fn may_refute_blindly(&mut self, now: Instant, every: Duration) -> bool {
         is_over(&mut self.limits.refuted_blindly, now, every)
     }
 
-    /// Whether enough time has passed since we last withdrew what we had declared ourselves.
+    /// Limits withdrawals of our own suspicions and `Down` declarations to one per `every`.
     pub(crate) fn may_withdraw(&mut self, now: Instant, every: Duration) -> bool {
         is_over(&mut self.limits.withdrew, now, every)
     }
 }
 
-/// Whether `every` has passed since `last`, which then becomes `now`.
+/// Returns whether `every` has elapsed since `last`, and if so sets `last` to `now`.
 fn is_over(last: &mut Option<Instant>, now: Instant, every: Duration) -> bool {
     let is_over = last.is_none_or(|at| now.duration_since(at) >= every);
     if is_over {
@@ -165,7 +170,7 @@ fn is_over(last: &mut Option<Instant>, now: Instant, every: Duration) -> bool {
     is_over
 }
 
-/// The last incarnation there is.
+/// Returns the maximum incarnation under these rules.
 pub(crate) const fn incarnation_max(rules: Rules) -> u32 {
     match rules {
         Rules::Foca2 => u16::MAX as u32,
@@ -179,11 +184,11 @@ mod tests {
     use core::net::SocketAddrV4;
 
     #[test]
-    fn goodbye_is_overridden_at_the_last_incarnation() {
+    fn leave_is_overridden_at_the_last_incarnation() {
         let mut local = LocalMember::new(SocketAddrV4::new([10, 0, 0, 1].into(), 1));
         local.raise_above(u32::from(u16::MAX), Rules::Foca2);
-        let goodbye = local.incarnation();
-        local.override_goodbye();
-        assert!(local.incarnation() > goodbye);
+        let left_at = local.incarnation();
+        local.override_leave();
+        assert!(local.incarnation() > left_at);
     }
 }

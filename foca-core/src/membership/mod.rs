@@ -1,4 +1,4 @@
-//! Which members there are and in which state: the table, precedence, suspicions, retention.
+//! Membership state: the member table, update precedence, suspicions and tombstones.
 
 pub(crate) mod extended_peers;
 pub(crate) mod flap_damping;

@@ -1,22 +1,23 @@
-//! Which of two statements about one address overrides the other.
+//! Precedence of conflicting updates about one address.
 
 use crate::{Config, Identity, Member, Rules, State};
 
-/// The order of statements about the same identity.
+/// The precedence order of updates about the same identity.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Order {
     /// As in the published `foca` crate: `Down` is final and overrides any incarnation.
     DownIsFinal,
-    /// The greater (incarnation, state) overrides. So the order in which statements arrive does not matter.
+    /// The greater `(incarnation, state)` wins, so the result is independent of arrival order.
     Greater,
 }
 
 impl Order {
-    /// The order that applies to `id`.
+    /// Returns the precedence order that applies to `id`.
     ///
-    /// An identity that cannot be renewed could never return from a final `Down`. So it refutes by incarnation under
-    /// `Rules::Foca2` as well. Members of the published crate do not know that, and keep it down.
-    pub(crate) fn of<I: Identity>(config: &Config, id: &I) -> Self {
+    /// An identity that cannot be renewed could never return from a final `Down`, so it refutes by
+    /// incarnation even under `Rules::Foca2`. Nodes running the published crate do not support that
+    /// and keep it down.
+    pub(crate) fn for_identity<I: Identity>(config: &Config, id: &I) -> Self {
         match config.rules() {
             Rules::Native => Self::Greater,
             Rules::Foca2 if id.renew().is_none() => Self::Greater,
@@ -25,7 +26,7 @@ impl Order {
     }
 }
 
-/// A statement without its identity.
+/// The fields of a member record that determine its precedence.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Claim {
     pub(crate) generation: u64,
@@ -34,7 +35,7 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    pub(crate) fn of<I: Identity>(member: &Member<I>) -> Self {
+    pub(crate) fn from_member<I: Identity>(member: &Member<I>) -> Self {
         Self {
             generation: member.id.generation(),
             incarnation: member.incarnation,
@@ -43,19 +44,19 @@ impl Claim {
     }
 }
 
-/// Whether a new statement overrides the known one about the same address.
-pub(crate) fn overrides(order: Order, known: Claim, news: Claim) -> bool {
-    if news.generation != known.generation {
-        return news.generation > known.generation;
+/// Returns whether `update` overrides the `known` record of the same address.
+pub(crate) fn overrides(order: Order, known: Claim, update: Claim) -> bool {
+    if update.generation != known.generation {
+        return update.generation > known.generation;
     }
     match order {
-        Order::Greater => (news.incarnation, news.state) > (known.incarnation, known.state),
-        Order::DownIsFinal => match (known.state, news.state) {
+        Order::Greater => (update.incarnation, update.state) > (known.incarnation, known.state),
+        Order::DownIsFinal => match (known.state, update.state) {
             (State::Down | State::Left, _) => false,
             (_, State::Down | State::Left) => true,
-            (State::Alive, State::Suspect) => news.incarnation >= known.incarnation,
+            (State::Alive, State::Suspect) => update.incarnation >= known.incarnation,
             (State::Alive | State::Suspect, State::Alive | State::Suspect) => {
-                news.incarnation > known.incarnation
+                update.incarnation > known.incarnation
             }
         },
     }
@@ -74,7 +75,8 @@ mod tests {
         }
     }
 
-    /// The table of the published crate: known, news, whether news stands.
+    /// The published crate's precedence table. Columns: known record, update, whether the update
+    /// wins.
     #[test]
     fn down_is_final_as_in_the_published_crate() {
         let cases = [
@@ -91,11 +93,11 @@ mod tests {
             (claim(0, Down), claim(9, Alive), false),
             (claim(0, Down), claim(9, Down), false),
         ];
-        for (known, news, stands) in cases {
+        for (known, update, stands) in cases {
             assert_eq!(
-                overrides(Order::DownIsFinal, known, news),
+                overrides(Order::DownIsFinal, known, update),
                 stands,
-                "{known:?} {news:?}"
+                "{known:?} {update:?}"
             );
         }
     }
@@ -112,8 +114,8 @@ mod tests {
             claim(2, Alive),
         ];
         for (low, known) in ascending.iter().enumerate() {
-            for (high, news) in ascending.iter().enumerate() {
-                assert_eq!(overrides(Order::Greater, *known, *news), high > low);
+            for (high, update) in ascending.iter().enumerate() {
+                assert_eq!(overrides(Order::Greater, *known, *update), high > low);
             }
         }
     }

@@ -1,17 +1,18 @@
-//! How much one member can make us reply within one probe period.
+//! Per-peer rate limit on replies.
 
 use crate::membership::members::Members;
 use crate::membership::table::Slot;
 use crate::{Config, Identity, Instant};
 use foca_base::micros;
 
-/// What a small reply costs of `replies_max`.
+/// Cost of a small reply, charged against `replies_max`.
 pub(crate) const COST_LOW: u16 = 1;
-/// What a reply costs that is large or that makes the peer act.
+/// Cost of a reply that is large or makes the peer do work, charged against `replies_max`.
 pub(crate) const COST_HIGH: u16 = 8;
 
 impl<I: Identity> Members<I> {
-    /// Counts a reply to the member in `slot`. Returns whether it is within the limit.
+    /// Charges a reply to the budget of the member in `slot`. Returns whether it is within the
+    /// limit.
     pub(crate) fn may_reply(
         &mut self,
         now: Instant,
@@ -19,15 +20,17 @@ impl<I: Identity> Members<I> {
         slot: Slot,
         cost: u16,
     ) -> bool {
-        let (epoch, replies_max) = (epoch(now, config), config.replies_max);
+        let epoch = epoch(now, config);
+        let replies_max = config.replies_max;
         let Some(record) = self.table.get_mut(slot) else {
             return false;
         };
         if record.replies_epoch != epoch {
-            (record.replies_epoch, record.replies) = (epoch, 0);
+            record.replies_epoch = epoch;
+            record.replies = 0;
         }
         let replies = record.replies + cost;
-        // A quarter is kept for small replies: a member that asked for much must still get its `Ack`.
+        // Reserve a quarter for small replies, so that a demanding peer still gets its acks.
         let allowed = match cost {
             COST_LOW => replies_max,
             _ => (replies_max - replies_max / 4).max(COST_HIGH),
@@ -40,7 +43,7 @@ impl<I: Identity> Members<I> {
     }
 }
 
-/// The number of the probe period that `now` is in, modulo 2^16.
+/// Returns the index of the probe period that contains `now`, modulo 2^16.
 pub(crate) fn epoch(now: Instant, config: &Config) -> u16 {
     (now.as_micros() / micros(config.probe_period).max(1)) as u16
 }

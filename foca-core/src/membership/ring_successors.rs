@@ -1,22 +1,28 @@
-//! The members that come after us in the order of the compared view.
+//! The local node's successors on the ring of address hashes.
 //!
-//! All members share that order. So if each one visits its neighbours at a fixed pace, each one has regular visitors.
+//! All members share this order, so if each probes its successors at a fixed rate, every member is
+//! probed regularly.
 
 use crate::membership::members::Members;
-use crate::membership::table::{OURSELVES, Slot, slot_of};
+use crate::membership::table::{LOCAL_KEY, Slot, slot_of};
 use crate::{Identity, State};
 use foca_base::range_sums::Range;
 
-/// Times that we look further if too few fit: the view has members that are down as well.
-const LOOKS_MAX: usize = 64;
+/// Maximum range lookups when searching for a successor. Several may be needed, because the ring
+/// includes tombstones.
+const LOOKUPS_MAX: usize = 64;
 
 impl<I: Identity> Members<I> {
-    /// The member after `skipped` others that are alive and `fit`. `None` if there is none, or if many before it do not
-    /// fit.
-    pub(crate) fn neighbour(&self, mut skipped: usize, fits: impl Fn(&I) -> bool) -> Option<Slot> {
-        let ours = self.view().position(OURSELVES)?;
+    /// Returns the first alive ring successor that `fits`, after skipping `skipped` such members.
+    /// Returns `None` if none is found within [`LOOKUPS_MAX`] lookups.
+    pub(crate) fn ring_successor(
+        &self,
+        mut skipped: usize,
+        fits: impl Fn(&I) -> bool,
+    ) -> Option<Slot> {
+        let ours = self.view().position(LOCAL_KEY)?;
         let mut ranges = [(ours.checked_add(1), u32::MAX), (Some(0), ours)];
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..LOOKUPS_MAX {
             let next = ranges.iter_mut().find(|(first, _)| first.is_some())?;
             let range = Range {
                 first: next.0?,

@@ -1,7 +1,7 @@
-//! Suspicions: since when a member is suspected, by whom, and for how long (Lifeguard, section IV-B).
+//! Suspicions and their dynamic timeouts (Lifeguard, section IV-B).
 //!
-//! A suspicion begins with a long time to refute it. Each further member that suspects the same one shortens it. A slow
-//! member, which suspects others because it does not hear them, finds nobody to agree with it.
+//! A suspicion starts with a long timeout, which each independent confirmation shortens. A slow
+//! node that suspects healthy peers gets no confirmations.
 
 use core::time::Duration;
 
@@ -12,44 +12,45 @@ use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
 use crate::{Config, Instant};
 
-/// The suspicion of one member.
+/// An open suspicion of one member.
 #[derive(Clone, Copy, Debug)]
 struct Suspicion {
     slot: Slot,
     since: Instant,
-    /// Bit n is set if the accuser with tag n was heard.
+    /// Bit set of the accuser tags seen so far.
     accusers: u64,
-    /// The accuser that is passed on.
+    /// The latest accuser, which is gossiped with the suspicion.
     last: Accuser,
 }
 
 impl Suspicion {
-    /// Accusers that agree with the first. Unknown ones do not count: they may be the same.
-    const fn agreeing(self) -> u32 {
+    /// Returns the number of distinct accusers after the first. Unknown accusers are excluded,
+    /// because they may be duplicates.
+    const fn confirmations(self) -> u32 {
         self.accusers.count_ones().saturating_sub(1)
     }
 }
 
-/// All suspected members.
+/// All open suspicions, keyed by slot.
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions {
     table: HashTable<Suspicion>,
-    /// The tag under which we suspect others.
+    /// The local node's accuser tag.
     own: Accuser,
-    /// Suspicions by further members that shortened one.
+    /// Number of confirmations that shortened a suspicion timeout.
     pub(crate) confirmed: u64,
 }
 
-/// The least time that a suspicion lasts if relays did not confirm it, and how many members could agree.
+/// Inputs to the suspicion timeout: its minimum, and the number of members that could confirm.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) shortest: Duration,
-    pub(crate) could_agree: usize,
+    pub(crate) possible_confirmers: usize,
 }
 
 impl Suspicions {
-    /// A suspicion begins. Returns when it ends, unless others agree.
-    pub(crate) fn begin(
+    /// Starts a suspicion and returns its initial deadline.
+    pub(crate) fn start(
         &mut self,
         now: Instant,
         config: &Config,
@@ -61,16 +62,17 @@ impl Suspicions {
         let suspicion = Suspicion {
             slot,
             since: now,
-            accusers: last.alone(),
+            accusers: last.mask(),
             last,
         };
         self.end(slot);
         self.table
-            .insert_unique(hash(slot), suspicion, |it| hash(it.slot));
+            .insert_unique(hash(slot), suspicion, |entry| hash(entry.slot));
         now + time(config, suspicion, limits)
     }
 
-    /// Another source suspects the member in `slot`. Returns when the suspicion ends, if that is earlier now.
+    /// Records another accuser of the member in `slot`. Returns the new deadline if this shortens
+    /// the suspicion.
     pub(crate) fn add_accuser(
         &mut self,
         config: &Config,
@@ -80,47 +82,50 @@ impl Suspicions {
     ) -> Option<Instant> {
         let accusers_max = config.decay()?.confirmations;
         let accuser = self.accuser(config, source);
-        let suspicion = self.table.find_mut(hash(slot), |it| it.slot == slot)?;
-        let is_known = accuser == Accuser::UNKNOWN || suspicion.accusers & accuser.alone() != 0;
-        if is_known || suspicion.agreeing() >= accusers_max.into() {
+        let suspicion = self
+            .table
+            .find_mut(hash(slot), |entry| entry.slot == slot)?;
+        let is_known = accuser == Accuser::UNKNOWN || suspicion.accusers & accuser.mask() != 0;
+        if is_known || suspicion.confirmations() >= accusers_max.into() {
             return None;
         }
         let before = time(config, *suspicion, limits);
-        suspicion.accusers |= accuser.alone();
+        suspicion.accusers |= accuser.mask();
         suspicion.last = accuser;
         let after = time(config, *suspicion, limits);
-        // Not earlier if this is the first accuser that we know, or if too few could agree.
+        // The timeout is unchanged if this is the first known accuser, or if too few members could
+        // confirm.
         let is_shorter = after < before;
         self.confirmed += u64::from(is_shorter);
         is_shorter.then(|| suspicion.since + after)
     }
 
-    /// Whether this source is ourselves.
+    /// Returns whether `source` has the local node's accuser tag.
     pub(crate) fn is_own(&self, config: &Config, source: Source) -> bool {
         self.accuser(config, source) == self.own
     }
 
-    /// Our address changed.
+    /// Sets the local node's accuser tag.
     pub(crate) const fn set_own(&mut self, own: Accuser) {
         self.own = own;
     }
 
-    /// The member behind a suspicion. Nobody is named unless suspicions decay.
+    /// Returns the accuser tag for `source`. It is always unknown if suspicion decay is disabled.
     fn accuser(&self, config: &Config, source: Source) -> Accuser {
         match source {
             _ if config.decay().is_none() => Accuser::UNKNOWN,
             Source::Reported(accuser) => accuser,
             Source::Detected => self.own,
-            Source::Restored | Source::Moved | Source::Compared { .. } => Accuser::UNKNOWN,
+            Source::Restored | Source::Moved | Source::AntiEntropy { .. } => Accuser::UNKNOWN,
         }
     }
 
-    /// The accuser that is sent with the record of this member.
+    /// Returns the accuser to gossip with a member's record.
     pub(crate) fn last_accuser(&self, slot: Slot) -> Accuser {
-        self.get(slot).map_or(Accuser::UNKNOWN, |it| it.last)
+        self.get(slot).map_or(Accuser::UNKNOWN, |entry| entry.last)
     }
 
-    /// Since when the member in `slot` is suspected, if it is.
+    /// Returns when the suspicion of the member in `slot` started, if it is suspected.
     pub(crate) fn since(&self, slot: Slot) -> Option<Instant> {
         self.get(slot).map(|suspicion| suspicion.since)
     }
@@ -130,18 +135,20 @@ impl Suspicions {
     }
 
     fn get(&self, slot: Slot) -> Option<&Suspicion> {
-        // Every update that leaves asks, and mostly nobody is suspected.
-        match self.table.is_empty() {
-            true => None,
-            false => self.table.find(hash(slot), |it| it.slot == slot),
+        // Fast path: this runs for every update sent, and there are usually no suspects.
+        if self.table.is_empty() {
+            None
+        } else {
+            self.table.find(hash(slot), |entry| entry.slot == slot)
         }
     }
 
-    /// Forgets all accusers if new settings do not need them.
+    /// Clears all accusers if the new configuration disables suspicion decay.
     pub(crate) fn configure(&mut self, config: &Config) {
         if config.decay().is_none() {
             for suspicion in &mut self.table {
-                (suspicion.accusers, suspicion.last) = (0, Accuser::UNKNOWN);
+                suspicion.accusers = 0;
+                suspicion.last = Accuser::UNKNOWN;
             }
         }
     }
@@ -150,25 +157,32 @@ impl Suspicions {
         if self.table.is_empty() {
             return;
         }
-        if let Ok(suspicion) = self.table.find_entry(hash(slot), |it| it.slot == slot) {
+        if let Ok(suspicion) = self
+            .table
+            .find_entry(hash(slot), |entry| entry.slot == slot)
+        {
             suspicion.remove();
             if self.table.is_empty() {
-                // Gives back the memory of a burst.
+                // Release the memory of a burst.
                 self.table = HashTable::new();
             }
         }
     }
 }
 
-/// Slots are numbers of our own: nobody outside can choose them.
+/// Hashes a slot. No key is needed, because attackers cannot choose slots.
 const fn hash(slot: Slot) -> u64 {
     (slot as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// How long a suspicion lasts from its beginning.
+/// Returns the total timeout of a suspicion, measured from its start.
 fn time(config: &Config, suspicion: Suspicion, limits: Limits) -> Duration {
     config.decay().map_or(limits.shortest, |decay| {
-        decay.time(limits.shortest, suspicion.agreeing(), limits.could_agree)
+        decay.time(
+            limits.shortest,
+            suspicion.confirmations(),
+            limits.possible_confirmers,
+        )
     })
 }
 
@@ -179,15 +193,15 @@ mod tests {
     /// Rule: SUS-10
     #[test]
     fn unknown_accusers_do_not_count() {
-        assert_eq!(Accuser::UNKNOWN.alone(), 0);
-        assert_eq!(Accuser::from_bits(63).alone(), 1 << 63);
+        assert_eq!(Accuser::UNKNOWN.mask(), 0);
+        assert_eq!(Accuser::from_bits(63).mask(), 1 << 63);
         let suspicion = |accusers| Suspicion {
             slot: 0,
             since: Instant::ZERO,
             accusers,
             last: Accuser::UNKNOWN,
         };
-        let agreeing = [0, 2, 6, 14].map(|accusers| suspicion(accusers).agreeing());
-        assert_eq!(agreeing, [0, 0, 1, 2]);
+        let confirmations = [0, 2, 6, 14].map(|accusers| suspicion(accusers).confirmations());
+        assert_eq!(confirmations, [0, 0, 1, 2]);
     }
 }

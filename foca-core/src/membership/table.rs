@@ -1,4 +1,5 @@
-//! The member table: records are found by address, drawn at random and probed in turn, each in constant time.
+//! The member table, with constant-time lookup by address, random selection and round-robin
+//! probing.
 
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -15,97 +16,98 @@ use foca_base::random_order::Draw;
 use foca_base::transmit_queue::Ticket;
 use hashbrown::HashTable;
 
-/// Where a record is; stays the same until the record is removed.
+/// Index of a record in the member table, stable until the record is removed.
 pub(crate) type Slot = u32;
 
-/// Random members looked at beyond those wanted, before a choice with a condition gives up.
+/// Extra candidates that a filtered random selection examines before giving up.
 pub(crate) const DRAWS_EXTRA_MAX: usize = 64;
 
-/// Key of ourselves, where updates and digests are kept. The key of another member is one more than its slot.
-pub(crate) const OURSELVES: u32 = 0;
+/// The local node's key in the update queue and the digest tree. A peer's key is its slot plus one.
+pub(crate) const LOCAL_KEY: u32 = 0;
 
 pub(crate) const fn key_of(slot: Slot) -> u32 {
     slot + 1
 }
 
-/// The slot that a key stands for; `None` for ourselves.
+/// Returns the slot for a key, or `None` for the local node.
 pub(crate) const fn slot_of(key: u32) -> Option<Slot> {
     key.checked_sub(1)
 }
 
-/// Why a record is not part of the view that is compared with others.
+/// The reason that a record is excluded from anti-entropy.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Unshared {
-    /// We withdrew our own `Down`: we were isolated, so it says nothing.
+    /// We declared the member down while isolated, and have withdrawn that.
     Withdrawn,
-    /// It was down before we restarted, and nobody else has said so since.
+    /// The tombstone was restored after a restart, and no peer has confirmed it.
     Restored,
 }
 
-/// What we know of one address.
+/// A member table entry.
 pub(crate) struct Record<I> {
     pub(crate) member: Member<I>,
-    /// Of the update about it.
+    /// Handle of the member's entry in the update queue.
     pub(crate) ticket: Ticket,
-    /// The cost of our replies to it in the probe period `replies_epoch`.
+    /// Reply budget that the member has used in the probe period `replies_epoch`.
     pub(crate) replies: u16,
     pub(crate) replies_epoch: u16,
-    /// Whether it proved that it receives at its address.
+    /// Whether the member's address has been validated.
     pub(crate) is_verified: bool,
-    /// Whether it takes part in extensions, if it has shown that.
+    /// Whether the member supports extensions, if known.
     pub(crate) is_extended: Option<bool>,
-    /// Whether its state is our own conclusion: we suspected it and no other member's suspicion shortened ours, or its
-    /// suspicion ended here.
+    /// Whether the state was detected locally: we raised the suspicion and no peer confirmed it, or
+    /// it timed out here.
     pub(crate) is_ours: bool,
     pub(crate) unshared: Option<Unshared>,
 }
 
 impl<I> Record<I> {
-    /// Whether the record is part of the view that is compared with others.
+    /// Returns whether the record is included in anti-entropy.
     pub(crate) const fn is_compared(&self) -> bool {
         self.unshared.is_none()
     }
 
-    /// Loads the cache line behind that of the address, in which most records end.
+    /// Prefetches the record's second cache line.
     fn touch(&self) {
         black_box(self.member.incarnation);
         black_box(self.is_ours);
     }
 }
 
-/// What a slot holds.
-enum Place<I> {
-    Taken(Record<I>),
+/// The content of a slot.
+enum Entry<I> {
+    Occupied(Record<I>),
     /// The next vacant slot, or `NONE`.
     Vacant(Slot),
 }
 
 const NONE: Slot = Slot::MAX;
 
-/// From this many members on, a table is too large for the cache of a processor.
+/// Table size from which prefetching pays off, because the table exceeds the CPU cache.
 const UNCACHED_MIN: usize = 8_192;
 
-/// Records by address, partitioned into active and inactive.
+/// Member records by address, partitioned into active and inactive.
 ///
-/// The active partition is also the probing order. Members before `probed` are not chosen again in this round, and the
-/// next one is drawn from the rest. So every round is a new permutation, and no member waits longer than two rounds.
+/// The active partition doubles as the probe order. Members before `probed` have been probed in
+/// this round, and the next target is drawn from the rest. Each round is thus a new permutation,
+/// and no member waits more than two rounds.
 ///
-/// In this order: every datagram looks at what comes first.
+/// Fields that every datagram touches come first, for cache locality.
 #[repr(C)]
 pub(crate) struct Table<I: Identity> {
     active: Vec<Slot>,
     inactive: Vec<Slot>,
-    /// Where in its partition a slot is. Not in the records: choosing the next member to probe swaps two places, and
-    /// would load the record of the other for nothing else.
-    places: Vec<u32>,
+    /// Each slot's position in its partition. Kept outside the records, so that swapping two
+    /// positions does not load them.
+    positions: Vec<u32>,
     probed: u32,
-    /// Members chosen in this round, including those that are gone.
+    /// Probes in this round, including those of members that have since departed.
     turns: u32,
-    /// The slot found last. A datagram looks up its sender several times.
+    /// One-entry lookup cache, because each datagram looks up its sender several times.
     found: Cell<Slot>,
-    records: Chunks<Place<I>>,
+    records: Chunks<Entry<I>>,
     index: HashTable<Slot>,
-    /// Keyed, so that outsiders cannot choose addresses that collide.
+    /// Keyed to resist hash flooding.
     hasher: Keyed,
     /// The first vacant slot, or `NONE`.
     vacant: Slot,
@@ -121,13 +123,13 @@ impl<I: Identity> Table<I> {
             found: Cell::new(NONE),
             active: Vec::new(),
             inactive: Vec::new(),
-            places: Vec::new(),
+            positions: Vec::new(),
             probed: 0,
             turns: 0,
         }
     }
 
-    /// The slot of an address that is looked up several times, such as that of the sender of a datagram.
+    /// Returns the slot of an address, and caches it for repeated lookups.
     pub(crate) fn find(&self, addr: &I::Addr) -> Option<Slot> {
         let found = self.found.get();
         if self.holds(found, addr) {
@@ -138,9 +140,9 @@ impl<I: Identity> Table<I> {
         Some(slot)
     }
 
-    /// The slot of an address that is looked up once.
+    /// Returns the slot of an address without caching it.
     pub(crate) fn find_once(&self, addr: &I::Addr) -> Option<Slot> {
-        // The caller reads the whole record: all its cache lines are loaded at the same time.
+        // The caller reads the whole record, so load its cache lines in parallel.
         let holds = |slot: &Slot| {
             self.touch([*slot].into_iter());
             self.holds(*slot, addr)
@@ -148,8 +150,7 @@ impl<I: Identity> Table<I> {
         self.index.find(self.hasher.hash_one(addr), holds).copied()
     }
 
-    /// Looks up all members of a datagram, before they are used one after the other. A large table is in no cache, and this
-    /// way the waits for memory overlap.
+    /// Prefetches the records of these addresses, so that cache misses in a large table overlap.
     pub(crate) fn load<'a>(&self, addrs: impl Iterator<Item = &'a I::Addr>)
     where
         I::Addr: 'a,
@@ -161,7 +162,7 @@ impl<I: Identity> Table<I> {
         }
     }
 
-    /// Loads these records at the same time, before they are used one after the other.
+    /// Prefetches the records in these slots.
     pub(crate) fn touch(&self, slots: impl Iterator<Item = Slot>) {
         for record in slots.filter_map(|slot| self.get(slot)) {
             record.touch();
@@ -175,15 +176,15 @@ impl<I: Identity> Table<I> {
 
     pub(crate) fn get(&self, slot: Slot) -> Option<&Record<I>> {
         match self.records.get(slot as usize)? {
-            Place::Taken(record) => Some(record),
-            Place::Vacant(_) => None,
+            Entry::Occupied(record) => Some(record),
+            Entry::Vacant(_) => None,
         }
     }
 
     pub(crate) fn get_mut(&mut self, slot: Slot) -> Option<&mut Record<I>> {
         match self.records.get_mut(slot as usize)? {
-            Place::Taken(record) => Some(record),
-            Place::Vacant(_) => None,
+            Entry::Occupied(record) => Some(record),
+            Entry::Vacant(_) => None,
         }
     }
 
@@ -207,12 +208,12 @@ impl<I: Identity> Table<I> {
         self.inactive.iter().map(|slot| &self[*slot].member)
     }
 
-    /// The slots of those that are active, in no particular order.
+    /// Returns the slots of active members, in arbitrary order.
     pub(crate) fn active_slots(&self) -> &[Slot] {
         &self.active
     }
 
-    /// The slots of those that are not active, in no particular order.
+    /// Returns the slots of tombstones, in arbitrary order.
     pub(crate) fn inactive_slots(&self) -> &[Slot] {
         &self.inactive
     }
@@ -235,16 +236,17 @@ impl<I: Identity> Table<I> {
             is_ours: false,
             unshared: None,
         };
-        let slot = self.settle(record);
+        let slot = self.allocate(record);
         if self.index.len() == self.index.capacity() {
-            // The index grows and hashes all addresses again: load them first.
+            // The index is about to grow and rehash all addresses, so prefetch them.
             self.touch(0..self.records.len() as Slot);
         }
-        let (records, hasher) = (&self.records, &self.hasher);
+        let records = &self.records;
+        let hasher = &self.hasher;
         self.index
             .insert_unique(hash, slot, |slot| match &records[*slot as usize] {
-                Place::Taken(record) => hasher.hash_one(record.member.id.addr()),
-                Place::Vacant(_) => 0,
+                Entry::Occupied(record) => hasher.hash_one(record.member.id.addr()),
+                Entry::Vacant(_) => 0,
             });
         self.enter(slot, active);
         slot
@@ -257,10 +259,10 @@ impl<I: Identity> Table<I> {
         if let Ok(entry) = self.index.find_entry(hash, |other| *other == slot) {
             entry.remove();
         }
-        let vacant = Place::Vacant(core::mem::replace(&mut self.vacant, slot));
+        let vacant = Entry::Vacant(core::mem::replace(&mut self.vacant, slot));
         match core::mem::replace(&mut self.records[slot as usize], vacant) {
-            Place::Taken(record) => Some(record.member),
-            Place::Vacant(_) => None,
+            Entry::Occupied(record) => Some(record.member),
+            Entry::Vacant(_) => None,
         }
     }
 
@@ -272,7 +274,8 @@ impl<I: Identity> Table<I> {
             "an address keeps its slot"
         );
         let was = core::mem::replace(&mut record.member, member);
-        let (before, after) = (was.state.is_active(), record.member.state.is_active());
+        let before = was.state.is_active();
+        let after = record.member.state.is_active();
         if before != after {
             self.exit(slot, before);
             self.enter(slot, after);
@@ -280,51 +283,53 @@ impl<I: Identity> Table<I> {
         Some(was)
     }
 
-    /// The next member to probe: each active one once per round, in random order.
+    /// Returns the next probe target. Each active member is returned once per round, in random
+    /// order.
     pub(crate) fn next_to_probe(&mut self, random: &mut Random) -> Option<Slot> {
         let len = self.active.len() as u32;
         if len == 0 {
             return None;
         }
         if self.probed >= len {
-            (self.probed, self.turns) = (0, 0);
+            self.probed = 0;
+            self.turns = 0;
         }
         self.turns += 1;
         let chosen = self.probed + random.below(len - self.probed);
         self.swap_active(self.probed, chosen);
         self.probed += 1;
         let slot = self.active[self.probed as usize - 1];
-        // It is looked up when the `Ping` leaves and when the `Ack` arrives.
+        // The target is looked up again when the `Ping` is sent and when the `Ack` arrives.
         self.found.set(slot);
         Some(slot)
     }
 
-    /// Visits all active members once, in random order: from a random start, with a random stride.
+    /// Iterates over the active members from a random start with a random stride.
     pub(crate) fn draw_active(
         &self,
         random: &mut Random,
     ) -> impl Iterator<Item = Slot> + use<'_, I> {
-        Draw::new(self.active.len(), random).map(|place| self.active[place])
+        Draw::new(self.active.len(), random).map(|position| self.active[position])
     }
 
-    /// Visits all members that are not active once, in random order.
+    /// Iterates over the tombstones in random order.
     pub(crate) fn draw_inactive(
         &self,
         random: &mut Random,
     ) -> impl Iterator<Item = Slot> + use<'_, I> {
-        Draw::new(self.inactive.len(), random).map(|place| self.inactive[place])
+        Draw::new(self.inactive.len(), random).map(|position| self.inactive[position])
     }
 
-    /// Puts a record into a vacant slot, or into a new one.
-    fn settle(&mut self, record: Record<I>) -> Slot {
-        let Some(place) = self.records.get_mut(self.vacant as usize) else {
-            self.records.push(Place::Taken(record));
-            make_room(&mut self.places);
-            self.places.push(0);
+    /// Stores a record in a vacant or new slot.
+    fn allocate(&mut self, record: Record<I>) -> Slot {
+        let Some(entry) = self.records.get_mut(self.vacant as usize) else {
+            self.records.push(Entry::Occupied(record));
+            make_room(&mut self.positions);
+            self.positions.push(0);
             return (self.records.len() - 1) as Slot;
         };
         let slot = self.vacant;
-        if let Place::Vacant(next) = core::mem::replace(place, Place::Taken(record)) {
+        if let Entry::Vacant(next) = core::mem::replace(entry, Entry::Occupied(record)) {
             self.vacant = next;
         }
         slot
@@ -335,10 +340,10 @@ impl<I: Identity> Table<I> {
         let last = part.len() as u32;
         make_room(part);
         part.push(slot);
-        self.set_place(slot, last);
-        // A new member is probed in the current round. Members that started together also end their rounds together,
-        // and until then nobody would probe it. But a round has fewer than twice as many turns as there are members:
-        // otherwise members that come and go all the time would starve those that still wait.
+        self.set_position(slot, last);
+        // A new member is normally probed in the current round. Members that started together end
+        // their rounds together, so it would otherwise go unprobed until then. Rounds are capped at
+        // twice the member count, so that churn cannot starve waiting members.
         if active && self.turns > self.probed + last {
             self.swap_active(self.probed, last);
             self.probed += 1;
@@ -346,36 +351,38 @@ impl<I: Identity> Table<I> {
     }
 
     fn exit(&mut self, slot: Slot, active: bool) {
-        let mut place = self.places[slot as usize];
-        // The gap moves to the border of the probed part, then to the end, so that no member changes parts.
-        if active && place < self.probed {
+        let mut position = self.positions[slot as usize];
+        // Move the gap to the end of the probed prefix first, so that no other member crosses that
+        // boundary.
+        if active && position < self.probed {
             self.probed -= 1;
-            self.swap_active(place, self.probed);
-            place = self.probed;
+            self.swap_active(position, self.probed);
+            position = self.probed;
         }
         let part = self.part(active);
-        part.swap_remove(place as usize);
+        part.swap_remove(position as usize);
         give_back(part);
-        if let Some(&moved) = part.get(place as usize) {
-            self.set_place(moved, place);
+        if let Some(&moved) = part.get(position as usize) {
+            self.set_position(moved, position);
         }
     }
 
     const fn part(&mut self, active: bool) -> &mut Vec<Slot> {
-        match active {
-            true => &mut self.active,
-            false => &mut self.inactive,
+        if active {
+            &mut self.active
+        } else {
+            &mut self.inactive
         }
     }
 
     fn swap_active(&mut self, a: u32, b: u32) {
         self.active.swap(a as usize, b as usize);
-        self.set_place(self.active[a as usize], a);
-        self.set_place(self.active[b as usize], b);
+        self.set_position(self.active[a as usize], a);
+        self.set_position(self.active[b as usize], b);
     }
 
-    fn set_place(&mut self, slot: Slot, place: u32) {
-        self.places[slot as usize] = place;
+    fn set_position(&mut self, slot: Slot, position: u32) {
+        self.positions[slot as usize] = position;
     }
 
     fn hash(&self, addr: &I::Addr) -> u64 {
@@ -391,7 +398,7 @@ impl<I: Identity> Table<I> {
 impl<I: Identity> Index<Slot> for Table<I> {
     type Output = Record<I>;
 
-    // Otherwise the source line of each caller is passed on, which costs flash.
+    // Otherwise each caller's panic location is stored, which costs flash.
     #[inline(always)]
     fn index(&self, slot: Slot) -> &Record<I> {
         self.record(slot)
@@ -425,7 +432,7 @@ mod tests {
         table
     }
 
-    /// What the table must be, whatever was done to it.
+    /// Asserts the table's invariants and that it matches `expected`.
     fn check(table: &Table<SocketAddrV4>, expected: &BTreeMap<u32, State>) {
         assert_eq!(table.len(), expected.len());
         assert!(table.probed as usize <= table.active.len());
@@ -438,7 +445,7 @@ mod tests {
             } else {
                 &table.inactive
             };
-            assert_eq!(partition[table.places[slot as usize] as usize], slot);
+            assert_eq!(partition[table.positions[slot as usize] as usize], slot);
         }
     }
 
@@ -546,12 +553,12 @@ mod tests {
         }
     }
 
-    /// Members join, leave, fall down and come back, several at each turn.
+    /// Several members join, leave, fail or return between probes.
     #[test]
     fn churn_skips_and_repeats_no_member() {
         let mut random = Random::new(9);
         let mut table = filled(20, &mut random);
-        // Of those that are active: the most that ever were while they waited, and since when.
+        // For each active member: the peak cluster size during its wait, and when the wait started.
         let mut waiting: BTreeMap<u32, (usize, u32)> = (0..20).map(|n| (n, (20, 0))).collect();
         for turn in 1..30_000_u32 {
             let slot = table.next_to_probe(&mut random).unwrap();

@@ -1,27 +1,28 @@
-//! Where a statement about a member comes from.
+//! The origin and context of a membership update.
 
 use core::time::Duration;
 
 use crate::wire::accuser::Accuser;
 use crate::{Config, Instant};
 
-/// Where a statement about a member comes from.
+/// The origin of a membership update, which determines how it is gossiped.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Source {
-    /// Another member, or the application with the state of another node. Passed on. With the member that suspects, if
-    /// it is a suspicion.
+    /// Received from a peer or merged by the application, with the accuser if it is a suspicion.
+    /// Gossiped.
     Reported(Accuser),
-    /// Our own failure detector. Passed on.
+    /// Detected by the local failure detector. Gossiped.
     Detected,
-    /// Our own state from before a restart. Not passed on, and it revives nobody.
+    /// Restored after a restart. Not gossiped, and never revives a member.
     Restored,
-    /// We moved away from this address. Passed on.
+    /// The local node moved away from this address. Gossiped.
     Moved,
-    /// Anti-entropy, or a living member in a `Feed`: others know it. A member that is down is forgotten after this time.
-    Compared { forget_after: Option<Duration> },
+    /// Learned through anti-entropy or from a `Feed`, so peers already know it. A tombstone expires
+    /// after `forget_after`.
+    AntiEntropy { forget_after: Option<Duration> },
 }
 
-/// What applying a statement depends on besides the members.
+/// The time, configuration and codec needed to apply an update.
 pub(crate) struct Context<'a, C> {
     pub(crate) now: Instant,
     pub(crate) config: &'a Config,

@@ -1,4 +1,4 @@
-//! Our view as anti-entropy compares it: a digest of each record, ourselves included, and their sums over ranges.
+//! Digests of the membership view, for anti-entropy.
 
 use core::hash::Hasher as _;
 
@@ -8,20 +8,21 @@ use crate::wire::encoded_address::with_encoded_addr;
 use crate::{Codec, Identity, Member};
 use foca_base::range_sums::{Item, RangeSums};
 
-/// The digests of all records that should be the same at all members. Empty while views are not compared.
+/// Digests of all shared member records, including the local node's. Empty if anti-entropy is
+/// disabled.
 ///
-/// Hashes are keyed, and the same on every machine: addresses are hashed as the codec encodes them, numbers with a fixed
-/// width. `docs/PROTOCOL.md` has the bytes.
-pub(crate) struct ComparedView {
+/// Hashes are keyed and platform-independent: addresses are hashed in their codec encoding, and
+/// integers with a fixed width. `docs/PROTOCOL.md` specifies the bytes.
+pub(crate) struct DigestView {
     is_kept: bool,
-    /// All records by their position, which is a hash of the address.
+    /// Record digests ordered by position, which is a hash of the address.
     pub(crate) ranges: RangeSums,
     addresses: SipHasher24,
     records: SipHasher24,
 }
 
-impl ComparedView {
-    /// A view under this key. `None` for one that stays empty.
+impl DigestView {
+    /// Creates an empty view with this hash key. With `None`, it stays empty.
     pub(crate) fn new(key: Option<u64>) -> Self {
         let hasher = |number| SipHasher24::new_with_keys(key.unwrap_or(0), number);
         Self {
@@ -36,7 +37,7 @@ impl ComparedView {
         self.is_kept
     }
 
-    /// Replaces a record. `None` removes it.
+    /// Updates the digest for `key`, or removes it if `record` is `None`.
     pub(crate) fn set<I: Identity, C: Codec<I>>(
         &mut self,
         codec: &C,
@@ -52,17 +53,17 @@ impl ComparedView {
         }
     }
 
-    /// Where in the order of the view the record with this key is.
+    /// Returns the ring position of the record with this key.
     pub(crate) fn position(&self, key: u32) -> Option<u32> {
         Some(self.ranges.get(key)?.position)
     }
 
-    /// The digest of the record with this key.
+    /// Returns the stored digest of the record with this key.
     pub(crate) fn digest(&self, key: u32) -> Option<u64> {
         Some(self.ranges.get(key)?.digest)
     }
 
-    /// The digest that any record would have.
+    /// Computes the digest of a record without storing it.
     pub(crate) fn digest_of<I: Identity, C: Codec<I>>(&self, codec: &C, record: Member<&I>) -> u64 {
         self.item(codec, record).digest
     }
@@ -72,24 +73,29 @@ impl ComparedView {
         let address = with_encoded_addr(codec, record.id.addr(), |bytes| {
             self.address(bytes.unwrap_or_default())
         });
-        let is_gone = !record.state.is_active();
-        self.record(address, record.id.generation(), record.incarnation, is_gone)
+        let is_departed = !record.state.is_active();
+        self.record(
+            address,
+            record.id.generation(),
+            record.incarnation,
+            is_departed,
+        )
     }
 
-    /// The hash of an address. Its high half is the position in the view.
+    /// Hashes an encoded address. The high 32 bits are its ring position.
     fn address(&self, bytes: &[u8]) -> u64 {
         let mut hasher = self.addresses;
         hasher.write(bytes);
         hasher.finish()
     }
 
-    /// The digest of a record about the member with this address.
-    fn record(&self, address: u64, generation: u64, incarnation: u32, is_gone: bool) -> Item {
+    /// Computes the position and digest of a record from its address hash.
+    fn record(&self, address: u64, generation: u64, incarnation: u32, is_departed: bool) -> Item {
         let mut bytes = [0; 21];
         bytes[..8].copy_from_slice(&address.to_le_bytes());
         bytes[8..16].copy_from_slice(&generation.to_le_bytes());
         bytes[16..20].copy_from_slice(&incarnation.to_le_bytes());
-        bytes[20] = u8::from(is_gone);
+        bytes[20] = u8::from(is_departed);
         let mut hasher = self.records;
         hasher.write(&bytes);
         Item {
@@ -103,7 +109,7 @@ impl ComparedView {
 mod tests {
     use super::*;
 
-    /// SipHash-2-4 of the bytes 0 to 14 under the key 0 to 15, from the paper of its authors.
+    /// The test vector from the SipHash paper: bytes 0 to 14 under the key 0 to 15.
     /// Rule: REC-1
     #[test]
     fn hash_is_siphash_2_4() {
@@ -115,7 +121,7 @@ mod tests {
     /// Rule: REC-1
     #[test]
     fn digest_depends_on_the_record_and_position_on_the_address() {
-        let digests = ComparedView::new(Some(7));
+        let digests = DigestView::new(Some(7));
         let address = digests.address(b"address");
         let base = digests.record(address, 1, 2, false);
         for other in [
@@ -126,7 +132,7 @@ mod tests {
             assert_ne!(other.digest, base.digest);
             assert_eq!(other.position, base.position);
         }
-        assert_ne!(ComparedView::new(Some(8)).address(b"address"), address);
+        assert_ne!(DigestView::new(Some(8)).address(b"address"), address);
         assert_ne!(digests.address(b"another"), address);
     }
 }

@@ -1,4 +1,4 @@
-//! Anti-entropy: two members compare their views and exchange the difference.
+//! Anti-entropy state. Two members compare range digests and exchange the records that differ.
 
 pub(crate) mod query;
 pub(crate) mod request;

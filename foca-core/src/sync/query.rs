@@ -1,107 +1,108 @@
-//! The questions of a comparison.
+//! Range queries of an anti-entropy round.
 
 use alloc::vec::Vec;
 
 use foca_base::range_sums::Range;
 
-/// Questions that wait in one comparison. What is left out is found by the next comparison.
-const QUESTIONS_MAX: usize = 1_024;
+/// Maximum pending range queries per anti-entropy round. The next round finds whatever was dropped.
+const QUERIES_MAX: usize = 1_024;
 
-/// What to find out about a range of the view of another member.
+/// An anti-entropy query about one range of a peer's view.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Question {
-    pub(crate) about: About,
+pub(crate) struct Query {
+    pub(crate) kind: QueryKind,
     pub(crate) range: Range,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum About {
-    /// In which parts of the range it differs from ours. If that is everything: whether it differs at all.
+pub(crate) enum QueryKind {
+    /// Request the digests of the subranges. For the full range, compare the root digest first.
     Sums,
-    /// Which members it has there and we do not. We send ours.
+    /// Send our records in the range and request those that we lack.
     Members,
 }
 
-/// All questions that are not answered yet.
+/// Pending and in-flight range queries.
 #[derive(Default)]
-pub(crate) struct Questions {
-    /// Not sent yet, the next one last.
-    waiting: Vec<Question>,
-    /// Sent.
-    asked: Vec<Question>,
+pub(crate) struct Queries {
+    /// Unsent queries, as a stack.
+    pending: Vec<Query>,
+    /// Queries that await a response.
+    in_flight: Vec<Query>,
 }
 
-impl Questions {
+impl Queries {
     pub(crate) fn clear(&mut self) {
-        self.waiting.clear();
-        self.asked.clear();
+        self.pending.clear();
+        self.in_flight.clear();
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
-        self.waiting.is_empty() && self.asked.is_empty()
+        self.pending.is_empty() && self.in_flight.is_empty()
     }
 
-    /// How many were sent.
-    pub(crate) const fn asked_len(&self) -> usize {
-        self.asked.len()
+    pub(crate) const fn in_flight_len(&self) -> usize {
+        self.in_flight.len()
     }
 
-    /// Adds a question. Returns `false` if too many wait.
-    pub(crate) fn ask(&mut self, about: About, range: Range) -> bool {
-        let is_taken = self.waiting.len() < QUESTIONS_MAX;
+    /// Adds a query. Returns `false` if too many are pending.
+    pub(crate) fn push(&mut self, kind: QueryKind, range: Range) -> bool {
+        let is_taken = self.pending.len() < QUERIES_MAX;
         if is_taken {
-            self.waiting.push(Question { about, range });
+            self.pending.push(Query { kind, range });
         }
         is_taken
     }
 
-    /// The next question to send.
-    pub(crate) fn next(&self) -> Option<Question> {
-        self.waiting.last().copied()
+    /// Returns the next query to send.
+    pub(crate) fn next(&self) -> Option<Query> {
+        self.pending.last().copied()
     }
 
-    /// The next question was sent, about the beginning of its range. The rest is asked next.
+    /// Marks the next query as sent for the subrange `covered`, and queues the remainder.
     pub(crate) fn on_sent(&mut self, covered: Range) {
-        if let Some(question) = self.waiting.pop() {
-            self.ask_rest(question, covered);
-            self.asked.push(Question {
+        if let Some(query) = self.pending.pop() {
+            self.push_remainder(query, covered);
+            self.in_flight.push(Query {
                 range: covered,
-                ..question
+                ..query
             });
         }
     }
 
-    /// Takes out the question that is answered by sums of this range, or by members from its beginning on. Then the rest is
-    /// asked next. Returns whether there is such a question.
-    pub(crate) fn on_answer(&mut self, about: About, covered: Range) -> bool {
-        let is_answered = |it: &Question| {
-            let is_longer = about == About::Members && it.range.last > covered.last;
-            it.about == about
-                && it.range.first == covered.first
-                && (it.range.last == covered.last || is_longer)
+    /// Completes the in-flight query that a response matches. Returns whether there was one.
+    ///
+    /// A member list may cover only the start of the queried range, in which case the remainder is
+    /// queued.
+    pub(crate) fn on_response(&mut self, kind: QueryKind, covered: Range) -> bool {
+        let is_match = |query: &Query| {
+            let is_longer = kind == QueryKind::Members && query.range.last > covered.last;
+            query.kind == kind
+                && query.range.first == covered.first
+                && (query.range.last == covered.last || is_longer)
         };
-        let Some(index) = self.asked.iter().position(is_answered) else {
+        let Some(index) = self.in_flight.iter().position(is_match) else {
             return false;
         };
-        let question = self.asked.swap_remove(index);
-        self.ask_rest(question, covered);
+        let query = self.in_flight.swap_remove(index);
+        self.push_remainder(query, covered);
         true
     }
 
-    /// Asks what is left of a question whose range is covered so far.
-    fn ask_rest(&mut self, question: Question, covered: Range) {
-        if covered.last < question.range.last {
+    /// Queues the part of a query's range that lies after `covered`.
+    fn push_remainder(&mut self, query: Query, covered: Range) {
+        if covered.last < query.range.last {
             let first = covered.last + 1;
             let range = Range {
                 first,
-                ..question.range
+                ..query.range
             };
-            self.waiting.push(Question { range, ..question });
+            self.pending.push(Query { range, ..query });
         }
     }
 
-    /// Queues all questions again that were not answered.
-    pub(crate) fn ask_again(&mut self) {
-        self.waiting.append(&mut self.asked);
+    /// Requeues all in-flight queries.
+    pub(crate) fn requeue(&mut self) {
+        self.pending.append(&mut self.in_flight);
     }
 }

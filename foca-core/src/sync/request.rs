@@ -1,30 +1,31 @@
-//! What another member asks in a comparison.
+//! Anti-entropy requests that await a response.
 
 use alloc::vec::Vec;
 
 use foca_base::range_sums::Range;
 
-/// A question that is answered when the answer leaves.
+/// A peer's range query, evaluated when the response is sent.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    /// Whether our view has this sum.
+    /// Asks whether our root digest equals this one.
     All(u64),
-    /// The sums over the parts of a range.
+    /// Asks for the digests of a range's subranges.
     Split(Range),
-    /// Our members in a range that are not among these digests, which are sorted.
+    /// Asks for our records in `range` whose digests are not in the sorted list `known`.
     Members { range: Range, known: Vec<u64> },
 }
 
-/// The answer to all questions of a datagram, before it is written.
+/// A queued response to all range queries of one `Compare`.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) flags: u8,
-    /// How many statements of the other member changed something.
+    /// Number of the peer's records that changed local state.
     pub(crate) applied: u16,
     pub(crate) requests: Vec<Request>,
 }
 
-/// Whether this costs so little that it is answered whatever the budget is.
+/// Returns whether the requests are at most a root digest check, which is exempt from the byte
+/// budget.
 pub(crate) const fn is_quick(requests: &[Request]) -> bool {
     matches!(requests, [] | [Request::All(_)])
 }

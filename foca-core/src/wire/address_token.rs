@@ -1,7 +1,7 @@
-//! Tokens that prove that a member receives at its address. The member that issues them remembers nothing.
+//! Stateless address validation tokens.
 //!
-//! A token is a keyed hash of an address and of the current epoch, and is sent to that address. A sender that can echo it
-//! has received it there. One that forges the address cannot know it.
+//! A token is a keyed hash of an address and the current epoch, and is sent to that address.
+//! Echoing it proves that the sender receives there, which a spoofer cannot do.
 
 use core::hash::Hasher as _;
 use core::time::Duration;
@@ -11,10 +11,10 @@ use siphasher::sip::SipHasher24;
 use crate::Instant;
 use foca_base::random::Random;
 
-/// How long a token is valid at least. At most twice as long.
-pub(crate) const TOKEN_LIFE: Duration = Duration::from_secs(60);
+/// Minimum validity of an address token. The maximum is twice as long.
+pub(crate) const TOKEN_LIFETIME: Duration = Duration::from_secs(60);
 
-/// The secret behind the tokens. Addresses are given as the codec encodes them.
+/// Issues and checks address validation tokens for encoded addresses.
 pub(crate) struct AddressTokens {
     keyed: SipHasher24,
 }
@@ -26,19 +26,19 @@ impl AddressTokens {
         }
     }
 
-    /// The token of `addr` now. Never 0, which stands for none.
+    /// Returns the current token for `addr`. It is never 0, which means "no token".
     pub(crate) fn issue(&self, now: Instant, addr: &[u8]) -> u32 {
         self.token(Self::epoch(now), addr)
     }
 
-    /// Whether a token `is` what was issued for `addr` in this epoch or the one before.
-    pub(crate) fn issued(&self, now: Instant, addr: &[u8], is: impl Fn(u32) -> bool) -> bool {
+    /// Returns whether the token for `addr` in the current or the previous epoch `matches`.
+    pub(crate) fn issued(&self, now: Instant, addr: &[u8], matches: impl Fn(u32) -> bool) -> bool {
         let epoch = Self::epoch(now);
-        is(self.token(epoch, addr)) || epoch > 0 && is(self.token(epoch - 1, addr))
+        matches(self.token(epoch, addr)) || epoch > 0 && matches(self.token(epoch - 1, addr))
     }
 
     const fn epoch(now: Instant) -> u64 {
-        now.as_micros() / TOKEN_LIFE.as_micros() as u64
+        now.as_micros() / TOKEN_LIFETIME.as_micros() as u64
     }
 
     fn token(&self, epoch: u64, addr: &[u8]) -> u32 {
@@ -57,12 +57,12 @@ mod tests {
     #[test]
     fn tokens_prove_one_address_for_one_to_two_lives() {
         let tokens = AddressTokens::new(&mut Random::new(1));
-        let issued_at = Instant::ZERO + TOKEN_LIFE * 3 / 2;
+        let issued_at = Instant::ZERO + TOKEN_LIFETIME * 3 / 2;
         let token = tokens.issue(issued_at, &[7]);
         let proves = |at, addr| tokens.issued(at, &[addr], |issued| issued == token);
         assert!(proves(issued_at, 7));
-        assert!(proves(issued_at + TOKEN_LIFE, 7));
-        assert!(!proves(issued_at + TOKEN_LIFE * 2, 7));
+        assert!(proves(issued_at + TOKEN_LIFETIME, 7));
+        assert!(!proves(issued_at + TOKEN_LIFETIME * 2, 7));
         assert!(!proves(issued_at, 8));
         // One byte of a token is a weak proof.
         let is_low_byte = |guess| tokens.issued(issued_at, &[7], |issued| issued & 0xff == guess);

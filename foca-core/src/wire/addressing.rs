@@ -1,4 +1,4 @@
-//! How members are named in datagrams, and how they prove that they receive at their address.
+//! Address validation and datagram size checks, both of which depend on the codec.
 
 use alloc::vec::Vec;
 
@@ -10,10 +10,10 @@ use crate::wire::encoded_address::with_encoded_addr;
 use crate::{Codec, Config, Header, Identity, Instant, Member, Message, State};
 use foca_base::random::Random;
 
-/// Bytes that the envelope adds to a `Wire::Native` datagram: in front and behind.
+/// Prefix and suffix sizes of the `Wire::Native` envelope, in bytes.
 pub(crate) type EnvelopeBytes = (usize, usize);
 
-/// The codec, the secret behind address tokens, and the size of the envelope.
+/// The codec, the address token key and the envelope overhead.
 #[repr(C)]
 pub(crate) struct Addressing<C> {
     envelope_bytes: EnvelopeBytes,
@@ -30,7 +30,7 @@ impl<C> Addressing<C> {
         }
     }
 
-    /// Bytes in front of and behind the payload on this wire.
+    /// Returns the envelope's prefix and suffix sizes on this wire format.
     pub(crate) const fn envelope_bytes(&self, wire: Wire) -> EnvelopeBytes {
         match wire {
             Wire::Native => self.envelope_bytes,
@@ -38,12 +38,12 @@ impl<C> Addressing<C> {
         }
     }
 
-    /// Takes the size of another envelope. Returns that of the present one.
+    /// Sets the envelope overhead and returns the previous value.
     pub(crate) const fn replace_envelope_bytes(&mut self, bytes: EnvelopeBytes) -> EnvelopeBytes {
         core::mem::replace(&mut self.envelope_bytes, bytes)
     }
 
-    /// The token of an address. A member that echoes it has received it there.
+    /// Returns the current validation token for an address.
     pub(crate) fn token<I: Identity>(&self, now: Instant, addr: &I::Addr) -> u32
     where
         C: Codec<I>,
@@ -53,7 +53,7 @@ impl<C> Addressing<C> {
         })
     }
 
-    /// Whether `token` proves that its sender receives at this address.
+    /// Returns whether `token` is a valid address validation token for `addr`.
     pub(crate) fn proves<I: Identity>(&self, now: Instant, addr: &I::Addr, token: u32) -> bool
     where
         C: Codec<I>,
@@ -61,22 +61,23 @@ impl<C> Addressing<C> {
         token != 0 && self.was_sent(now, addr, |issued| issued == token)
     }
 
-    /// Whether a token `is` what this address got from us lately.
+    /// Returns whether a currently valid token for `addr` `matches`.
     pub(crate) fn was_sent<I: Identity>(
         &self,
         now: Instant,
         addr: &I::Addr,
-        is: impl Fn(u32) -> bool,
+        matches: impl Fn(u32) -> bool,
     ) -> bool
     where
         C: Codec<I>,
     {
         with_encoded_addr(&self.codec, addr, |addr| {
-            addr.is_some_and(|addr| self.tokens.issued(now, addr, is))
+            addr.is_some_and(|addr| self.tokens.issued(now, addr, matches))
         })
     }
 
-    /// Whether a datagram can hold the longest header between identities like `id`, and one record of such a member.
+    /// Returns whether a datagram can hold the longest header plus one record, for identities the
+    /// size of `id`.
     pub(crate) fn fits<I: Identity>(&self, config: &Config, id: &I) -> bool
     where
         C: Codec<I>,
@@ -98,7 +99,8 @@ impl<C> Addressing<C> {
         })
     }
 
-    /// What a datagram with this message, between identities like `id`, has left behind its header.
+    /// Returns a buffer as large as the space left after this message's header, for identities the
+    /// size of `id`.
     pub(crate) fn room<I: Identity>(
         &self,
         config: &Config,

@@ -1,4 +1,4 @@
-//! The bytes behind the header of `Compare` and `Differences`, as `docs/PROTOCOL.md` has them.
+//! Wire format of the `Compare` and `Differences` bodies, as specified in `docs/PROTOCOL.md`.
 
 use alloc::vec::Vec;
 
@@ -8,14 +8,14 @@ use crate::{Codec, Identity, Member, State};
 use foca_base::bytes::{Writer, take, take_u8, take_u16, take_u32, take_u64, take_varint};
 use foca_base::range_sums::{Range, Sum};
 
-/// The sender has no room for new members, so it cannot take over what it lacks.
+/// Flag: the sender's member table is full, so it cannot accept missing records.
 pub(crate) const FULL: u8 = 1;
 
-/// The sender has no time for this now.
+/// Flag: the sender is too busy to serve the request.
 pub(crate) const BUSY: u8 = 2;
 
-/// The seconds of a record that is never forgotten.
-pub(crate) const FOR_EVER_SECONDS: u32 = u32::MAX;
+/// Remaining lifetime of a record that never expires.
+pub(crate) const FOREVER_SECONDS: u32 = u32::MAX;
 
 /// First byte of an entry.
 mod tag {
@@ -26,36 +26,36 @@ mod tag {
     pub(super) const SUMS: u8 = 4;
 }
 
-/// One question or one answer.
+/// One entry of an anti-entropy request or response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Entry {
-    /// `Compare`: the sum of the digests of everything that the sender knows.
+    /// In `Compare`: the sender's root digest.
     All(u64),
-    /// `Compare`: what are the sums of the parts of this range?
+    /// In `Compare`: a request for the digests of this range's subranges.
     Split(Range),
-    /// `Compare`: everything that the sender knows in this range. `Differences`: what the receiver
-    /// lacks there. So many statements, in their order.
+    /// `count` member records. In `Compare`: all of the sender's records in the range. In
+    /// `Differences`: those that the receiver lacks.
     Members { range: Range, count: usize },
-    /// `Differences`: everything is the same.
+    /// In `Differences`: the root digests match.
     Equal,
-    /// `Differences`: the sums of so many equal parts of this range, in their order.
+    /// In `Differences`: the digests of `count` equal subranges, in order.
     Sums { range: Range, count: usize },
 }
 
-/// A decoded `Compare` or `Differences`, without the members, which are in the inbox.
+/// A decoded `Compare` or `Differences` body. Its member records are stored in the inbox.
 #[derive(Default)]
-pub(crate) struct Comparison {
+pub(crate) struct SyncBody {
     pub(crate) flags: u8,
-    /// `Differences`: how many statements of the `Compare` changed something.
+    /// In `Differences`: how many records of the `Compare` changed the responder's view.
     pub(crate) applied: u16,
     pub(crate) entries: Vec<Entry>,
     pub(crate) sums: Vec<u32>,
-    /// For each member in the inbox: in how many seconds it is forgotten.
+    /// Remaining lifetime in seconds of each record in the inbox.
     pub(crate) forget_seconds: Vec<u32>,
 }
 
-impl Comparison {
-    /// Decodes all of it. `None` if no member would have written it.
+impl SyncBody {
+    /// Decodes a complete anti-entropy body. Returns `None` if it is malformed.
     pub(crate) fn read<I: Identity, C: Codec<I>>(
         &mut self,
         body: Body,
@@ -71,9 +71,10 @@ impl Comparison {
         self.sums.clear();
         self.forget_seconds.clear();
         self.flags = take_u8(input).filter(|flags| *flags <= FULL | BUSY)?;
-        self.applied = match body == Body::Answers {
-            true => take_u16(input)?,
-            false => 0,
+        self.applied = if body == Body::Responses {
+            take_u16(input)?
+        } else {
+            0
         };
         while !input.is_empty() {
             let entry = self.read_entry(body, codec, input, inbox)?;
@@ -90,20 +91,20 @@ impl Comparison {
         inbox: &mut Vec<(Member<I>, Accuser)>,
     ) -> Option<Entry> {
         match (take_u8(input)?, body) {
-            (tag::ALL, Body::Questions) => Some(Entry::All(take_u64(input)?)),
-            (tag::SPLIT, Body::Questions) => Some(Entry::Split(take_range(input)?)),
+            (tag::ALL, Body::Queries) => Some(Entry::All(take_u64(input)?)),
+            (tag::SPLIT, Body::Queries) => Some(Entry::Split(take_range(input)?)),
             (tag::MEMBERS, _) => {
                 let range = take_range(input)?;
                 let count = take_varint(input)? as usize;
                 for _ in 0..count {
-                    let (member, forget_seconds) = take_statement(codec, input)?;
+                    let (member, forget_seconds) = take_record(codec, input)?;
                     inbox.push((member, Accuser::UNKNOWN));
                     self.forget_seconds.push(forget_seconds);
                 }
                 Some(Entry::Members { range, count })
             }
-            (tag::EQUAL, Body::Answers) => Some(Entry::Equal),
-            (tag::SUMS, Body::Answers) => {
+            (tag::EQUAL, Body::Responses) => Some(Entry::Equal),
+            (tag::SUMS, Body::Responses) => {
                 let range = take_range(input)?;
                 let count = usize::from(take_u8(input)?);
                 if count == 0 || range.parts_max(count) < count {
@@ -135,10 +136,9 @@ fn take_range(input: &mut &[u8]) -> Option<Range> {
     Range::of_prefix(u32::from_be_bytes(first), bits)
 }
 
-/// In place of a number of bits: a range that is no prefix.
+/// Prefix length that marks an explicit range with arbitrary bounds.
 const ANY_RANGE: u32 = 0xff;
 
-/// Bytes that hold so many bits.
 const fn prefix_bytes(bits: u32) -> usize {
     bits.div_ceil(8) as usize
 }
@@ -153,11 +153,8 @@ fn write_range(writer: &mut Writer<'_>, range: Range) -> Option<()> {
     writer.bytes(&range.first.to_be_bytes()[..prefix_bytes(bits)])
 }
 
-/// A record, and in how many seconds it is forgotten if the member is down.
-fn take_statement<I: Identity, C: Codec<I>>(
-    codec: &C,
-    input: &mut &[u8],
-) -> Option<(Member<I>, u32)> {
+/// Decodes a member record and its remaining lifetime in seconds.
+fn take_record<I: Identity, C: Codec<I>>(codec: &C, input: &mut &[u8]) -> Option<(Member<I>, u32)> {
     let state = match take_u8(input)? {
         0 => State::Alive,
         2 => State::Down,
@@ -165,9 +162,10 @@ fn take_statement<I: Identity, C: Codec<I>>(
         _ => return None,
     };
     let incarnation = take_varint(input)?;
-    let forget_seconds = match state.is_active() {
-        true => FOR_EVER_SECONDS,
-        false => take_varint(input)?,
+    let forget_seconds = if state.is_active() {
+        FOREVER_SECONDS
+    } else {
+        take_varint(input)?
     };
     let id = codec.decode_identity(input)?;
     let member = Member {
@@ -200,42 +198,46 @@ pub(crate) fn write_sums(writer: &mut Writer<'_>, range: Range, sums: &[Sum]) ->
         .try_for_each(|sum| writer.u32(sum.digests as u32))
 }
 
-/// The most bytes before the statements of a members entry, or the sums of a sums entry.
+/// Maximum size of an entry's header, which precedes its records or digests.
 pub(crate) const HEAD_BYTES_MAX: usize = 15;
 
-/// The record of a member, and its position in the view.
-pub(crate) struct Statement<'a, I> {
+/// A member record to send in anti-entropy, with its ring position.
+pub(crate) struct SyncRecord<'a, I> {
     pub(crate) position: u32,
     pub(crate) member: Member<&'a I>,
-    /// In how many seconds it is forgotten, if the member is down.
+    /// Remaining lifetime in seconds, if the record is a tombstone.
     pub(crate) forget_seconds: u32,
 }
 
-/// Writes statements about members, at positions that do not go back, for as long as they fit.
+/// Writes as many `records` as fit. They must be sorted by position.
 ///
-/// Returns the part of the range that was dealt with: up to the position before the first statement without room. `None` if
-/// not even the first fits.
+/// Returns the subrange covered, which ends just before the first record that did not fit, or
+/// `None` if none fits.
 pub(crate) fn write_members<'a, I: Identity + 'a, C: Codec<I>>(
     writer: &mut Writer<'_>,
     codec: &C,
     mut range: Range,
-    statements: impl Iterator<Item = Statement<'a, I>>,
+    records: impl Iterator<Item = SyncRecord<'a, I>>,
 ) -> Option<Range> {
     writer.with(|out| {
-        // The statements come first, where they will stand if the head is as long as it can be.
+        // Write the records first, leaving room for the longest header.
         let mut body = Writer::new(out.get_mut(HEAD_BYTES_MAX..)?);
-        // Statements and their bytes: all, and those before the latest position. A range cannot end between two statements
-        // of one position.
-        let (mut written, mut before, mut position) = ((0, 0), (0, 0), range.first);
-        for statement in statements {
-            if statement.position != position {
-                (before, position) = (written, statement.position);
+        // Track (count, bytes) both in total and before the current position, because a range
+        // cannot end between two records at the same position.
+        let mut written = (0, 0);
+        let mut before = (0, 0);
+        let mut position = range.first;
+        for record in records {
+            if record.position != position {
+                before = written;
+                position = record.position;
             }
-            if !body.whole(|it| write_statement(it, codec, &statement)) {
+            if !body.whole(|writer| write_record(writer, codec, &record)) {
                 if position > range.first {
-                    (written, range.last) = (before, position - 1);
+                    written = before;
+                    range.last = position - 1;
                 } else if written.0 > 0 {
-                    // More at one position than a datagram holds: the rest is left out.
+                    // More records share this position than fit in a datagram, so skip the rest.
                     range.last = position;
                 } else {
                     return None;
@@ -256,22 +258,22 @@ pub(crate) fn write_members<'a, I: Identity + 'a, C: Codec<I>>(
     Some(range)
 }
 
-/// Suspicions are not compared: a suspect is written as alive.
-fn write_statement<I: Identity, C: Codec<I>>(
+/// Encodes one record. Suspects are written as alive, because anti-entropy ignores suspicions.
+fn write_record<I: Identity, C: Codec<I>>(
     writer: &mut Writer<'_>,
     codec: &C,
-    statement: &Statement<'_, I>,
+    record: &SyncRecord<'_, I>,
 ) -> Option<()> {
     let Member {
         id,
         incarnation,
         state,
-    } = statement.member;
+    } = record.member;
     let alive = state.is_active();
     writer.u8(if alive { State::Alive } else { state } as u8)?;
     writer.varint(incarnation)?;
     if !alive {
-        writer.varint(statement.forget_seconds)?;
+        writer.varint(record.forget_seconds)?;
     }
     writer.with(|out| codec.encode_identity(id, out))
 }

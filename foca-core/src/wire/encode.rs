@@ -1,14 +1,14 @@
-//! Headers and members as bytes, on either wire.
+//! Encoding of headers and member records in either wire format.
 
 use crate::config::settings::Wire;
 use crate::wire::accuser::Accuser;
 use crate::wire::native;
 use crate::{Codec, Header, Identity, Member};
 
-/// Bytes of the number of members in a datagram.
+/// Size of the member count in a datagram.
 pub(crate) const COUNT_BYTES: usize = 2;
 
-/// Writes a header. `src` is its sender as bytes; empty if they are not known.
+/// Encodes a header. `src` is the pre-encoded sender identity, or empty if that is not available.
 pub(crate) fn encode_header<I: Identity, C: Codec<I>>(
     wire: Wire,
     codec: &C,

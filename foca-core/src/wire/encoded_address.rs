@@ -1,14 +1,14 @@
-//! Addresses as bytes, for hashing.
+//! Stack-allocated address encoding, for hashing.
 
 use crate::{Codec, Identity};
 
-/// The longest encoded address that can be verified and compared.
+/// Maximum encoded address size that address validation and anti-entropy support.
 pub(crate) const ADDR_BYTES_MAX: usize = 512;
 
-/// Addresses up to this length are encoded without clearing a buffer for the longest.
+/// Size of the buffer tried first, which avoids zeroing a large one for typical addresses.
 const ADDR_BYTES_SHORT: usize = 32;
 
-/// Calls `act` with the encoded address; `None` if it is too long.
+/// Calls `act` with the encoded address, or with `None` if it is too long.
 pub(crate) fn with_encoded_addr<I: Identity, C: Codec<I>, R>(
     codec: &C,
     addr: &I::Addr,

@@ -2,25 +2,28 @@
 
 use crate::Identity;
 
-/// What a received datagram showed about joining. See [`Foca::take_join_signal`](crate::Foca::take_join_signal).
+/// A step of the join handshake, reported by
+/// [`Foca::take_join_signal`](crate::Foca::take_join_signal).
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum JoinSignal<I: Identity> {
-    /// A member answered an `Announce` with a `Feed`.
+    /// A member responded to an `Announce` with a `Feed`.
     Feed {
-        /// The member.
+        /// The member that sent the `Feed`.
         from: I,
-        /// Whether it is still looking for the cluster itself.
+        /// Whether that member is still looking for the cluster itself.
         is_newcomer: bool,
     },
     /// A verified member announced itself to this node, and gets a `Feed`.
     Announced {
-        /// The member.
+        /// The joining member.
         from: I,
     },
-    /// An unverified sender claims to have received an `Announce` for an address that it does not advertise.
+    /// An unverified sender claims to have received an `Announce` for an address that it does not
+    /// advertise.
     ///
-    /// Find that address with [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If it is a seed, announce to `from`.
+    /// Find that address with [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If it is a seed,
+    /// announce to `from`.
     Redirect {
         /// The identity that the sender advertises.
         from: I,
@@ -31,12 +34,12 @@ pub enum JoinSignal<I: Identity> {
     Misaddressed {
         /// The sender.
         from: I,
-        /// The address that it used.
+        /// The address that the sender used.
         to: I::Addr,
     },
     /// An `Announce` of this node came back to it.
     Looped {
-        /// The address that it was sent to.
+        /// The address that the `Announce` was sent to.
         to: I::Addr,
     },
 }

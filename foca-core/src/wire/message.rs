@@ -1,45 +1,44 @@
-//! The messages of the protocol, and what is special about each kind.
+//! Protocol messages and member records.
 
 use foca_base::bytes::{Writer, take_u32};
 
-/// The state of a member, as others see it.
-///
-/// At equal incarnation the greater state overrides the lesser one under [`Rules::Native`](crate::Rules).
+/// The state of a member, as seen by its peers.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum State {
-    /// It answers, or nobody has found that it does not.
+    /// The member is presumed healthy.
     Alive,
-    /// It did not answer some member, and has not refuted that yet.
+    /// The member failed a probe and has not refuted the suspicion yet.
     Suspect,
-    /// The failure detector declared it dead.
+    /// The failure detector declared the member dead.
     Down,
-    /// It said goodbye. On `Wire::Foca2` this looks like `Down`.
+    /// The member left gracefully. `Wire::Foca2` encodes this as `Down`.
     Left,
 }
 
 impl State {
-    /// Whether a member in this state takes part: `Alive` and `Suspect` do.
+    /// Returns `true` for `Alive` and `Suspect`.
     #[must_use]
     pub const fn is_active(self) -> bool {
         matches!(self, Self::Alive | Self::Suspect)
     }
 }
 
-/// The record of one member: an identity with an incarnation and a state.
+/// A member record: an identity with its incarnation and state.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member<I> {
-    /// The member.
+    /// The member's identity.
     pub id: I,
-    /// The member's own logical clock. Only the member raises it, to refute a suspicion or a `Down`.
+    /// The member's own logical clock. Only the member raises it, to refute a suspicion or a
+    /// `Down`.
     pub incarnation: u32,
-    /// Its state.
+    /// The member's state.
     pub state: State,
 }
 
 impl<I> Member<I> {
-    /// The record of a member that is alive at incarnation 0.
+    /// Creates an alive record at incarnation 0.
     pub const fn alive(id: I) -> Self {
         Self {
             id,
@@ -48,7 +47,7 @@ impl<I> Member<I> {
         }
     }
 
-    /// The same record with a borrowed identity.
+    /// Returns this record with a borrowed identity.
     pub const fn as_ref(&self) -> Member<&I> {
         Member {
             id: &self.id,
@@ -63,117 +62,119 @@ impl<I> Member<I> {
 pub struct Header<T> {
     /// The sender.
     pub src: T,
-    /// The sender's incarnation. The header says that the sender is alive at it.
+    /// The sender's incarnation. Every header implies that the sender is alive at this incarnation.
     pub incarnation: u32,
-    /// The receiver. An `Announce` is for any generation of its address.
+    /// The receiver. For an `Announce`, only its address is checked.
     pub dst: T,
     /// The message.
     pub message: Message<T>,
 }
 
-/// The kinds of datagram.
+/// A protocol message.
 ///
-/// `Wire::Foca2` carries the low eight bits of a probe number and none of the fields `nonce`,
-/// `proof`, `echo` and `cookie`; they decode as zero there. It has no `Challenge`, `Compare`,
-/// `Differences` and `Nack`.
+/// `Wire::Foca2` carries only the low eight bits of a probe number, and omits `nonce`, `proof`,
+/// `echo` and `cookie`, which decode as zero. It has no `Challenge`, `Compare`, `Differences` or
+/// `Nack`.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Message<T> {
-    /// Are you alive? Answered by `Ack` with the same number.
+    /// A direct probe. The receiver responds with an `Ack`.
     Ping {
-        /// Unguessable number of the probe.
+        /// An unpredictable probe number.
         number: u32,
     },
-    /// I am. Answers `Ping`.
+    /// The response to a `Ping`.
     Ack {
         /// The number of the `Ping`.
         number: u32,
     },
-    /// Please probe `target` for me.
+    /// A request that the receiver probe `target` on the sender's behalf.
     PingReq {
-        /// Who does not answer the sender.
+        /// The member to probe.
         target: T,
         /// The number of the sender's probe.
         number: u32,
     },
-    /// `origin` wants to know if you are alive.
+    /// A probe that a relay sends on behalf of `origin`.
     IndirectPing {
-        /// Who asked the sender.
+        /// The member that requested the indirect probe.
         origin: T,
         /// The number of the origin's probe.
         number: u32,
     },
-    /// I am alive: tell `target`, who asked you.
+    /// The response to an `IndirectPing`, which the relay forwards to `target`.
     IndirectAck {
-        /// The origin of the probe.
+        /// The member that requested the indirect probe.
         target: T,
         /// The number of the origin's probe.
         number: u32,
     },
-    /// `origin`, whom you asked me about, is alive.
+    /// A relay's report that `origin` acked an indirect probe.
     ForwardedAck {
-        /// The member that answered.
+        /// The member that acked.
         origin: T,
         /// The number of the receiver's probe.
         number: u32,
     },
-    /// `origin`, whom you asked me about, has not answered me so far.
+    /// A relay's report that `origin` has not acked an indirect probe in time.
     Nack {
-        /// The member that did not answer.
+        /// The member that did not ack.
         origin: T,
         /// The number of the receiver's probe.
         number: u32,
     },
-    /// I want to join. Answered by `Feed`, or by `Challenge` while the address is not verified.
+    /// A join request. The response is a `Feed`, or a `Challenge` if the sender's address is
+    /// unverified.
     Announce {
-        /// Token for the receiver to echo, which proves the receiver's address.
+        /// A token that the receiver echoes to validate its own address.
         nonce: u32,
-        /// The cookie of a `Challenge`, which proves the sender's address; otherwise 0.
+        /// The cookie of a `Challenge`, which validates the sender's address, or 0.
         proof: u32,
     },
-    /// Some active members. Answers `Announce`.
+    /// The response to an `Announce`, with a sample of active members.
     Feed {
         /// The nonce of the `Announce`.
         echo: u32,
     },
-    /// Updates and custom broadcasts, without a question.
+    /// Membership updates and custom broadcasts. No response is expected.
     Gossip,
     /// Custom broadcasts only.
     Broadcast,
-    /// You are down here, or an earlier generation of your address: refute that, or renew your identity.
+    /// A notification that the sender lists the receiver as down or superseded. The receiver should
+    /// refute or renew its identity.
     TurnUndead {
-        /// The nonce of the `Announce` this answers; otherwise 0.
+        /// The nonce of the `Announce` being responded to, or 0.
         echo: u32,
     },
-    /// Prove that you receive at your address: send `Announce` with this cookie.
+    /// An address validation request. The receiver repeats its `Announce` with this cookie.
     Challenge {
-        /// The nonce of the `Announce` this answers; otherwise 0.
+        /// The nonce of the `Announce` being responded to, or 0.
         echo: u32,
-        /// Keyed token of the receiver's address.
+        /// The validation token for the receiver's address.
         cookie: u32,
     },
-    /// Here is what I know, or a summary of it: what do you know that I do not?
+    /// An anti-entropy request, with digests or records of the sender's view.
     Compare {
-        /// The `nonce` of the last `Differences` from the receiver; otherwise 0.
+        /// The `nonce` of the receiver's last `Differences`, or 0.
         echo: u32,
-        /// Keyed token of the receiver's address.
+        /// The validation token for the receiver's address.
         nonce: u32,
     },
-    /// Where our views differ. Answers `Compare`.
+    /// The response to a `Compare`, with range digests or missing records.
     Differences {
         /// The nonce of the `Compare`.
         echo: u32,
-        /// Keyed token of the receiver's address.
+        /// The validation token for the receiver's address.
         nonce: u32,
     },
 }
 
-/// Writes what depends on the kind of a message from one table.
+/// Generates the per-message-type accessors and codec from one table.
 macro_rules! kinds {
     (@party) => { None };
     (@party $party:ident) => { Some($party) };
     ($($byte:literal $kind:ident { $($number:ident)* } { $($party:ident)? } $body:ident $is_droppable:literal)*) => {
         impl<T> Message<T> {
-            /// The same message about a borrowed third party.
+            /// Returns this message with a borrowed identity.
             pub const fn as_ref(&self) -> Message<&T> {
                 match *self {
                     $(Self::$kind { $($number,)* $(ref $party)? } => {
@@ -182,14 +183,15 @@ macro_rules! kinds {
                 }
             }
 
-            /// The member that the message is about besides its sender and receiver.
+            /// Returns the third member involved in an indirect probe, besides the sender and
+            /// receiver.
             pub const fn third_party(&self) -> Option<&T> {
                 match self {
                     $(Self::$kind { $($party,)? .. } => kinds!(@party $($party)?),)*
                 }
             }
 
-            /// What all messages of this kind have in common.
+            /// Returns the static properties of this message type.
             pub(crate) const fn kind(&self) -> Kind {
                 match self {
                     $(Self::$kind { .. } => Kind {
@@ -200,7 +202,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// Writes the numbers, then the third party.
+            /// Encodes the integer fields, followed by the third party if there is one.
             pub(crate) fn write(
                 &self,
                 writer: &mut Writer<'_>,
@@ -215,7 +217,7 @@ macro_rules! kinds {
                 Some(())
             }
 
-            /// Reads what [`write`](Self::write) wrote.
+            /// Decodes the fields written by [`write`](Self::write).
             pub(crate) fn read(
                 byte: u8,
                 input: &mut &[u8],
@@ -233,8 +235,8 @@ macro_rules! kinds {
     };
 }
 
-// The byte, the numbers and the third party are those of `docs/PROTOCOL.md`. Then comes what follows the header, and
-// whether the message can be dropped.
+// Columns: type byte, variant, integer fields and third party (all as in `docs/PROTOCOL.md`), then
+// the body and whether the rate limit may drop the message.
 kinds! {
     0  Ping         { number }      {}         MembersThenBroadcasts false
     1  Ack          { number }      {}         MembersThenBroadcasts false
@@ -248,24 +250,24 @@ kinds! {
     9  Broadcast    {}              {}         Broadcasts            false
     10 TurnUndead   { echo }        {}         Members               true
     11 Challenge    { echo cookie } {}         Nothing               true
-    12 Compare      { echo nonce }  {}         Questions             true
-    13 Differences  { echo nonce }  {}         Answers               true
+    12 Compare      { echo nonce }  {}         Queries             true
+    13 Differences  { echo nonce }  {}         Responses               true
     14 Nack         { number }      { origin } MembersThenBroadcasts false
-    // 15 is an extension's datagram (`native.rs`).
+    // 15 is reserved for extension datagrams (`native.rs`).
 }
 
 impl<T> Message<T> {
-    /// Whether this takes membership updates from the queue. A `Feed` lists members instead.
+    /// Returns whether this message piggybacks queued updates. A `Feed` lists members instead.
     pub(crate) const fn takes_updates(&self) -> bool {
         self.kind().body.has_updates() && !matches!(self, Self::Feed { .. })
     }
 
-    /// Whether this is dropped if there is nothing for it to carry.
+    /// Returns whether this message is dropped if its body would be empty.
     pub(crate) const fn needs_payload(&self) -> bool {
         matches!(self, Self::Gossip | Self::Broadcast | Self::Compare { .. })
     }
 
-    /// The token that an answer to this message echoes; 0 for none.
+    /// Returns the token that a response must echo, or 0 if there is none.
     pub(crate) const fn nonce(&self) -> u32 {
         if let Self::Announce { nonce, .. }
         | Self::Challenge { cookie: nonce, .. }
@@ -277,7 +279,7 @@ impl<T> Message<T> {
         0
     }
 
-    /// The receiver's token that this message echoes; 0 for none.
+    /// Returns the address validation token that this message echoes, or 0 if there is none.
     pub(crate) const fn echoed_token(&self) -> u32 {
         if let Self::Announce { proof: echo, .. }
         | Self::Feed { echo }
@@ -292,28 +294,28 @@ impl<T> Message<T> {
     }
 }
 
-/// What all messages of one kind have in common.
+/// Static properties of a message type.
 pub(crate) struct Kind {
-    /// The first byte of the payload.
+    /// The type byte, which starts the payload.
     pub(crate) byte: u8,
-    /// What follows the header.
+    /// The kind of body that follows the header.
     pub(crate) body: Body,
-    /// Whether the message is dropped while `bytes_per_second_max` leaves no room for a whole datagram. Those of the
-    /// failure detector never are.
+    /// Whether the message is dropped when `bytes_per_second_max` is exhausted. Failure detector
+    /// messages never are.
     pub(crate) is_droppable: bool,
 }
 
-/// What may follow the header of a message.
+/// The kind of body that may follow a message header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Body {
     Nothing,
     Members,
     Broadcasts,
     MembersThenBroadcasts,
-    /// Of a comparison.
-    Questions,
-    /// Of a comparison.
-    Answers,
+    /// An anti-entropy request.
+    Queries,
+    /// An anti-entropy response.
+    Responses,
 }
 
 impl Body {
@@ -321,8 +323,8 @@ impl Body {
         matches!(self, Self::Members | Self::MembersThenBroadcasts)
     }
 
-    /// Whether the members in it are membership updates. `TurnUndead` carries the record of its receiver, and a
-    /// comparison has an order of its own.
+    /// Returns whether the body's records are ordinary membership updates. Those of `TurnUndead`
+    /// and anti-entropy messages are handled separately.
     pub(crate) const fn has_updates(self) -> bool {
         matches!(self, Self::MembersThenBroadcasts)
     }

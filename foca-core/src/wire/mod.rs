@@ -1,4 +1,4 @@
-//! Messages and their bytes.
+//! Messages and their wire encoding.
 
 pub(crate) mod accuser;
 pub(crate) mod address_token;

@@ -1,19 +1,21 @@
-//! The bytes of `Wire::Native` between the envelope's prefix and suffix, identities excepted.
+//! Encoding of `Wire::Native` headers and member records. Identities are delegated to the codec.
 //!
-//! `docs/PROTOCOL.md` has the tables. Every value has one encoding, and any other is refused.
+//! `docs/PROTOCOL.md` specifies the format. Encodings are canonical, and non-canonical input is
+//! rejected.
 
 use foca_base::bytes::{Writer, take_u8, take_u32, take_varint};
 
 use crate::wire::accuser::Accuser;
 use crate::{Codec, Header, Identity, Member, Message, State};
 
-/// The first byte of an `Announce`, whose receiver is an address.
+/// Type byte of an `Announce`, whose destination is encoded as an address instead of an identity.
 const ANNOUNCE: u8 = 6;
 
-/// The first byte of a datagram of an extension. Its header has the fields of a `Compare`, and is one to all others.
+/// Type byte of an extension datagram. Its header has the fields of a `Compare` and is decoded as
+/// one.
 pub(crate) const EXTENSION: u8 = 15;
 
-/// Writes a header. `src` is its sender as bytes; empty if they are not known.
+/// Encodes a header. `src` is the pre-encoded sender identity, or empty if that is not available.
 pub(crate) fn encode_header<I: Identity, C: Codec<I>>(
     codec: &C,
     header: &Header<&I>,
@@ -38,7 +40,8 @@ pub(crate) fn encode_header<I: Identity, C: Codec<I>>(
     Some(writer.len())
 }
 
-/// Decodes a header. `own` is our identity, which most receivers have, and its bytes; empty if they are not known.
+/// Decodes a header. `own` is the local identity and its encoding (empty if unavailable), which
+/// lets the usual destination skip the codec.
 pub(crate) fn decode_header<I: Identity, C: Codec<I>>(
     codec: &C,
     own: (&I, &[u8]),
@@ -72,7 +75,7 @@ fn decode_receiver<I: Identity, C: Codec<I>>(
     if kind == ANNOUNCE {
         return Some(I::placeholder(&codec.decode_addr(input)?));
     }
-    // An identity has one encoding and ends by itself: what begins like ours is ours.
+    // Identity encodings are canonical and self-delimiting, so a prefix match is exact.
     match input.strip_prefix(own_bytes) {
         Some(rest) if !own_bytes.is_empty() => {
             *input = rest;
@@ -82,10 +85,11 @@ fn decode_receiver<I: Identity, C: Codec<I>>(
     }
 }
 
-/// Bits of the state in the first byte of a member. Above it is the accuser of a suspect.
+/// Width of the state in a record's first byte. The remaining bits hold a suspect's accuser.
 const STATE_BITS: u32 = 2;
 
-/// State and accuser, incarnation, identity. Only suspects have accusers.
+/// Encodes a member record: state and accuser, incarnation, identity. Only suspects have an
+/// accuser.
 pub(crate) fn encode_member<I: Identity, C: Codec<I>>(
     codec: &C,
     member: Member<&I>,

@@ -1,15 +1,15 @@
-//! Our own identity as bytes. Every datagram that we send or receive contains it.
+//! Pre-encoding of the local identity, which appears in every datagram.
 
 use alloc::vec::Vec;
 
 use crate::{Codec, Identity};
 
-/// Bytes tried first; doubled until the identity fits.
+/// Initial buffer size, doubled until the identity fits.
 const BYTES_MIN: usize = 64;
-/// No datagram could carry more.
+/// Maximum buffer size. No datagram could carry a larger identity.
 const BYTES_MAX: usize = 1 << 16;
 
-/// Encodes an identity. Empty if that is not possible.
+/// Encodes an identity. Returns an empty vector on failure.
 pub(crate) fn encoded_identity<I: Identity, C: Codec<I>>(codec: &C, id: &I) -> Vec<u8> {
     let mut room = BYTES_MIN;
     while room <= BYTES_MAX {
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
     use core::net::SocketAddrV4;
 
-    /// Writes the port as so many zeros.
+    /// A codec that encodes an address as `port` zero bytes.
     struct Zeros;
 
     impl Codec<SocketAddrV4> for Zeros {
