@@ -65,7 +65,7 @@ fn other_seeds_give_other_runs() {
 /// Rule: TIME-1
 #[test]
 fn backward_clock_stands_still() {
-    use support::stage::Stage;
+    use support::fixture::Stage;
     use support::transmits;
     for config in on_both_wires(&Config::lan()) {
         let [mut straight, mut wavering] = [(); 2].map(|()| Stage::new(&config, 5));

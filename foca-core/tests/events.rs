@@ -5,7 +5,7 @@ use crate::support;
 use std::collections::{BTreeMap, BTreeSet};
 
 use foca_core::{Config, Event, Member, Message, State, Status};
-use support::stage::Stage;
+use support::fixture::Stage;
 use support::wire::packet;
 use support::{
     Id, both_wires, credulous, events, formed, id, life, member, millis, on_both_wires, seconds,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foca_core::{Config, Event, Instant, Member, Message, Scaled, State, Timer};
-use support::stage::Stage;
+use support::fixture::Stage;
 use support::{Id, id, member, millis, on_both_wires, seconds};
 
 /// The largest error, because members are not counted again for each one that comes or goes.

@@ -8,7 +8,7 @@
 )]
 
 #[cfg(debug_assertions)]
-mod compiled;
+mod precompile;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -218,7 +218,7 @@ pub fn member(n: u16, incarnation: u32, state: State) -> Member<Id> {
     }
 }
 
-pub mod body;
+pub mod anti_entropy;
 pub mod counting;
 pub mod policy;
 pub mod view;
@@ -323,4 +323,4 @@ impl Identity for Named {
     }
 }
 
-pub mod stage;
+pub mod fixture;

@@ -4,7 +4,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Codec, Identity, Member, State};
 
 use crate::Node;
-use crate::body::{EVERYWHERE, Span, Told};
+use crate::anti_entropy::{EVERYWHERE, Span, Told};
 
 /// The position of an address and the digest of a record.
 pub fn summary<I: Identity>(key: u64, member: &Member<I>) -> (u32, u64)

@@ -1,0 +1,166 @@
+//! Deafness: a node that receives nothing is more likely cut off than surrounded by dead members.
+
+use crate::support;
+
+use foca_core::{Config, Event, Message, State, Status};
+use support::fixture::Stage;
+use support::wire::{next_ping, packet, receive, sent};
+use support::{Id, Node, addr, at, both_wires, id, knowing, member, millis, seconds, told};
+
+use State::{Alive, Down};
+
+fn joined(config: Config) -> Node {
+    knowing(config, (1..=6).map(|n| member(n, 0, Alive)))
+}
+
+/// Serves the next deadline and drops what the node sends. Returns `false` after a minute.
+fn step(node: &mut Node) -> bool {
+    let Some(now) = node.poll_timeout().filter(|now| *now <= at(60)) else {
+        return false;
+    };
+    node.handle_timeout(now);
+    sent(node, now);
+    true
+}
+
+fn downs(told: &[Event<Id>]) -> usize {
+    let down = |event: &&Event<Id>| matches!(event, Event::MemberDown(_));
+    told.iter().filter(down).count()
+}
+
+/// This holds as long as any member counts as alive.
+/// Rule: SUS-7
+#[test]
+fn deaf_node_declares_nobody_down() {
+    for config in both_wires() {
+        let mut node = joined(config);
+        let (mut suspected, mut waited) = (vec![], 0);
+        loop {
+            assert!(step(&mut node), "sooner or later everybody is suspected");
+            suspected.extend(told(&mut node));
+            if !node.members().any(|member| member.state == Alive) {
+                break;
+            }
+            assert_eq!(downs(&suspected), 0);
+            waited += usize::from(suspected.len() == 5);
+        }
+        let expected = (1..=6).filter(|n| suspected.contains(&Event::MemberSuspect(id(*n))));
+        assert_eq!(expected.count(), 6);
+        assert!(waited > 0, "five were suspected for some time");
+    }
+}
+
+/// It declares nobody down for two probe periods: others have that time to report what happened.
+/// Rule: SUS-7
+#[test]
+fn recovered_node_waits() {
+    for config in both_wires() {
+        let mut stage = Stage::new(&config, 9);
+        // The first suspicion is due by then.
+        stage.pass(config.probe_period * 2 + config.suspicion.least);
+        assert_eq!(stage.tell(1, Message::Gossip), Ok(()));
+        let end = config.probe_period * 2;
+        stage.pass_in_peace(end - millis(1));
+        assert_eq!(downs(&stage.events()), 0);
+        stage.pass_in_peace(millis(1));
+        assert!(downs(&stage.events()) > 0);
+    }
+}
+
+/// Its local health is bad, but it cannot find out which member is slow.
+/// Rule: PROBE-14, SUS-7
+#[test]
+fn deaf_node_probes_at_usual_pace() {
+    for deafness in [true, false] {
+        let config = Config::simple().with(|it| it.detector.deafness = deafness);
+        let mut node = joined(config.expect("valid"));
+        let pings: Vec<_> = (0..6).map(|_| next_ping(&mut node).0).collect();
+        assert!(node.stats().local_health > 0);
+        let pause = pings[5].duration_since(pings[4]);
+        assert_eq!(pause == node.config().probe_period, deafness, "{pause:?}");
+    }
+}
+
+/// A node that receives little would otherwise never declare a member down.
+/// Rule: SUS-7
+#[test]
+fn further_silence_extends_nothing() {
+    for config in both_wires() {
+        let mut stage = Stage::new(&config, 9);
+        stage.pass(config.probe_period * 3);
+        let mut fell = 0;
+        for newcomer in 10..15 {
+            let alive = [member(newcomer, 0, Alive)];
+            assert_eq!(stage.tell_with(9, Message::Gossip, &alive), Ok(()));
+            stage.pass(config.suspicion.least);
+            fell += downs(&stage.events());
+        }
+        assert!(fell > 0);
+    }
+}
+
+/// Being alone makes its `Down` declarations void.
+/// Rule: SUS-1, SUS-7
+#[test]
+fn node_that_suspects_all_ends_alone() {
+    for config in both_wires() {
+        for others in [1, 6] {
+            let members = (1..=others).map(|n| member(n, 0, Alive));
+            let mut node = knowing(config.clone(), members);
+            while node.status() == Status::Joined {
+                assert!(step(&mut node));
+            }
+            let told = told(&mut node);
+            assert_eq!(downs(&told), usize::from(others));
+            assert_eq!(told.last(), Some(&Event::Alone));
+        }
+        let mut stage = Stage::new(&config, 1);
+        stage.pass(config.probe_period * 2);
+        assert_eq!(stage.state(1), Some(State::Suspect));
+        stage.pass(config.suspicion.least);
+        assert_eq!(stage.state(1), Some(Down));
+    }
+}
+
+/// The one member that sends does not answer probes.
+/// Rule: SUS-7
+#[test]
+fn any_received_datagram_ends_deafness() {
+    for config in both_wires() {
+        let mut stage = Stage::new(&config, 9);
+        let end = stage.now + config.probe_period * 2 + config.suspicion.least * 2;
+        // One member sends gossip but answers no probe. All others are silent.
+        while stage.now < end {
+            stage.pass(config.suspicion.least / 3);
+            assert_eq!(stage.tell(1, Message::Gossip), Ok(()));
+        }
+        let down = stage.node.all_members().filter(|it| it.state == Down);
+        assert!(down.count() > 0);
+    }
+}
+
+/// Rule: SUS-7
+#[test]
+fn silent_member_is_declared_down() {
+    for config in both_wires() {
+        let time = config.probe_period * 14 + config.suspicion.least;
+        let mut node = joined(config);
+        let mut fell = None;
+        while fell.is_none() {
+            let now = node.poll_timeout().expect("probing goes on");
+            node.handle_timeout(now);
+            for (_, sent) in sent(&mut node, now) {
+                if let Message::Ping { number } = sent.header.message
+                    && sent.header.dst != id(3)
+                {
+                    let ack = packet(sent.header.dst, id(0), Message::Ack { number });
+                    assert_eq!(receive(&mut node, now, &ack), Ok(()));
+                }
+            }
+            let down = node.member(&addr(3)).is_some_and(|it| it.state == Down);
+            fell = down.then_some(now);
+        }
+        assert_eq!(downs(&told(&mut node)), 1);
+        assert!(fell <= Some(at(0) + time + seconds(1)), "{fell:?}");
+    }
+}

@@ -1,0 +1,95 @@
+//! A process that was stopped for a while suspects no member for the answers that it missed.
+
+use crate::support;
+
+use foca_core::{Config, Event, Message, State};
+use foca_sim_network::Network;
+use foca_sim_network::cluster::views_complete;
+use support::fixture::{Stage, receivers};
+use support::{
+    Cluster, Id, addr, announce, at, both_wires, events, id, node, on_both_wires, seconds,
+};
+
+/// Ten seconds pass, and nothing serves the node.
+fn stall(stage: &mut Stage) {
+    stage.now = stage.now + seconds(10);
+}
+
+fn assert_nobody_is_suspected(stage: &mut Stage) {
+    assert!(stage.node.members().all(|it| it.state == State::Alive));
+    assert_eq!(stage.events(), []);
+    assert_eq!(stage.node.stats().probes_failed, 0);
+}
+
+/// The `Ack` waited in the socket while the process was stopped.
+/// Rule: TIME-6
+#[test]
+fn late_read_ack_beats_its_deadline() {
+    for config in both_wires() {
+        let mut stage = Stage::new(&config, 9);
+        let (target, number) = stage.next_probe();
+        stall(&mut stage);
+        assert_eq!(stage.tell(target, Message::Ack { number }), Ok(()));
+        stage.node.handle_timeout(stage.now);
+        stage.said().iter().for_each(|it| stage.answer(it));
+        let said = stage.pass_in_peace(config.probe_period * 5);
+        assert!(receivers(&said, |it| matches!(it, Message::PingReq { .. })).is_empty());
+        assert_nobody_is_suspected(&mut stage);
+        assert_eq!(stage.node.stats().probes_void, 0, "it was answered");
+    }
+}
+
+/// A network whose member 4 is stopped for ten seconds. Its socket keeps so many datagrams.
+fn paused(config: &Config, seed: u64, socket_buffer: usize) -> Cluster {
+    let mut network = Network::new(seed).with_socket_buffer(socket_buffer);
+    for n in 0..8 {
+        let seed = seed * 100 + u64::from(n);
+        network.insert(addr(n), node(id(n), config.clone(), seed));
+    }
+    (1..8).for_each(|n| announce(&mut network, n, 0));
+    assert!(network.run_until_condition(at(120), views_complete));
+    for n in 0..8 {
+        events(&mut network, n);
+    }
+    network.run_for(seconds(5));
+    network.pause(&addr(4));
+    network.run_for(seconds(10));
+    network.resume(&addr(4));
+    network
+}
+
+/// The process stops for ten seconds.
+/// Rule: PROBE-8, TIME-6
+#[test]
+fn stopped_process_suspects_nobody() {
+    for config in on_both_wires(&Config::lan()) {
+        for socket_buffer in [256, 20, 0] {
+            for seed in 0..5 {
+                let mut network = paused(&config, seed, socket_buffer);
+                let deadline = network.now() + seconds(60);
+                let whole = network.run_until_condition(deadline, views_complete);
+                assert!(whole, "{:?}, seed {seed}", config.wire);
+                network.run_for(seconds(30));
+                for n in 0..8 {
+                    for event in events(&mut network, n) {
+                        assert_ne!(event, Event::Alone, "{n}, seed {seed}");
+                        if let Some(about) = suspect(&event) {
+                            assert_eq!(about.addr, addr(4), "{n}: {event:?}, seed {seed}");
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The member that is suspected, declared down or renamed.
+const fn suspect(event: &Event<Id>) -> Option<&Id> {
+    if let Event::MemberSuspect(id) | Event::MemberDown(id) | Event::Renamed { from: id, .. } =
+        event
+    {
+        Some(id)
+    } else {
+        None
+    }
+}

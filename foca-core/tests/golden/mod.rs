@@ -1,0 +1,5 @@
+//! Golden vectors for the wire formats.
+
+mod anti_entropy;
+mod foca2;
+mod native;

@@ -1,0 +1,6 @@
+//! Dissemination of membership updates and custom broadcasts.
+
+mod broadcasts;
+mod rate_limits;
+mod updates;
+mod urgent;

@@ -1,0 +1,214 @@
+//! A process that restarts as the same identity without its state is told how far its incarnation had gone.
+
+use crate::support;
+
+use foca_core::{Config, Event, Instant, Member, Message, Rules, State};
+use foca_sim_network::cluster::views_complete;
+use support::fixture::Stage;
+use support::wire::{packet, receive};
+use support::{
+    Id, Node, addr, announce, events, formed, id, knowing, life, member, node, on_both_wires,
+    seconds,
+};
+
+use State::{Alive, Suspect};
+
+const NOW: Instant = Instant::ZERO;
+
+/// Under `Rules::Foca2` the leave of an identity that can renew counts at any incarnation.
+fn native() -> Config {
+    Config::lan()
+}
+
+fn node_with_members(config: &Config) -> Node {
+    knowing(config.clone(), (1..=5).map(|n| member(n, 0, Alive)))
+}
+
+fn own_record(incarnation: u32) -> support::wire::Packet<Id> {
+    packet(id(1), id(0), Message::Gossip).members([member(0, incarnation, Alive)])
+}
+
+/// The process came back at incarnation 0. Nobody reports its leave as a failure.
+/// Rule: REF-12
+#[test]
+fn leave_after_restart_is_believed() {
+    // By comparing views the node could hear of itself as well.
+    let config = native().with(|it| it.reconciliation = None).expect("valid");
+    for seed in 0..4 {
+        let mut network = formed(8, &config, seed, id);
+        let suspect = |node: &mut Node, now| node.merge(now, [member(5, 4, Suspect)]);
+        network.with(&addr(5), suspect);
+        network.run_for(seconds(60));
+        assert_eq!(network.machine(&addr(5)).map(Node::incarnation), Some(5));
+        // The member is gone for too short a time to be suspected.
+        network.remove(&addr(5));
+        network.insert(addr(5), node(id(5), config.clone(), 99));
+        announce(&mut network, 5, 0);
+        network.run_for(seconds(5));
+        assert!(views_complete(&network));
+        assert_eq!(network.machine(&addr(5)).map(Node::incarnation), Some(6));
+        for n in 0..8 {
+            events(&mut network, n);
+        }
+        network.with(&addr(5), |node, now| node.leave(now));
+        network.run_for(seconds(30));
+        for n in (0..8).filter(|n| *n != 5) {
+            assert_eq!(events(&mut network, n), [Event::MemberLeft(id(5))], "{n}");
+        }
+    }
+}
+
+/// Rule: REF-11
+#[test]
+fn plain_address_resumes_incarnation() {
+    for config in on_both_wires(&native()) {
+        let mut network = formed(5, &config, 3, addr);
+        let suspicion = Member {
+            id: addr(4),
+            incarnation: 7,
+            state: Suspect,
+        };
+        network.with(&addr(4), |node, now| node.merge(now, [suspicion]));
+        network.run_for(seconds(10));
+        network.remove(&addr(4));
+        network.insert(addr(4), node(addr(4), config.clone(), 99));
+        announce(&mut network, 4, 0);
+        network.run_for(seconds(10));
+        let returned = network.machine(&addr(4)).expect("a node");
+        assert_eq!(returned.incarnation(), 9);
+        assert_eq!(returned.stats().incarnations_resumed, 1);
+    }
+}
+
+/// The member gets `Gossip` with its own record and nothing else.
+/// Rule: REF-12
+#[test]
+fn lower_incarnation_is_reminded() {
+    let mut stage = Stage::new(&native(), 5);
+    stage
+        .node
+        .merge(NOW, [member(1, 7, Alive), member(2, 3, Alive)]);
+    let heard = |stage: &mut Stage, message, incarnation| {
+        let said = packet(id(1), id(0), message).incarnation(incarnation);
+        assert_eq!(stage.tell_packet(&said), Ok(()));
+        let said = stage.said();
+        let to_it = said.into_iter().filter(|it| it.header.dst == id(1));
+        to_it
+            .filter(|it| it.header.message == Message::Gossip)
+            .collect::<Vec<_>>()
+    };
+    let unproven = heard(&mut stage, Message::Ping { number: 0 }, 6);
+    assert_eq!(unproven, [], "the answer may take all the bytes there are");
+    let mut stage = stage.acquainted();
+    stage.node.merge(stage.now, [member(9, 0, Alive)]);
+    let before = stage.node.stats().members_reminded;
+    let told = heard(&mut stage, Message::Ping { number: 1 }, 6);
+    assert_eq!(told.len(), 1);
+    assert_eq!(told[0].members, [member(1, 7, Alive)]);
+    assert_eq!(stage.node.stats().members_reminded, before + 1);
+    assert_eq!(heard(&mut stage, Message::Ping { number: 2 }, 7), []);
+    let proof = 0;
+    let announce = Message::Announce { nonce: 1, proof };
+    assert_eq!(heard(&mut stage, announce, 0), []);
+    assert_eq!(stage.node.stats().members_reminded, before + 1);
+}
+
+/// Identities that can renew are believed at any incarnation there.
+/// Rule: REF-12
+#[test]
+fn foca2_rules_remind_nobody() {
+    for (config, told) in on_both_wires(&native()).into_iter().zip([1, 0]) {
+        let mut stage = Stage::new(&config, 5).acquainted();
+        stage.node.merge(stage.now, [member(1, 7, Alive)]);
+        stage.ask(1, Message::Ping { number: 1 });
+        assert_eq!(stage.node.stats().members_reminded, told);
+    }
+}
+
+/// The bound holds per member and probe period.
+/// Rule: REF-12
+#[test]
+fn reminders_are_bounded() {
+    let mut stage = Stage::new(&native(), 5).acquainted();
+    stage.node.merge(stage.now, [member(1, u32::MAX, Alive)]);
+    stage.pass_in_peace(seconds(20));
+    let before = stage.node.stats();
+    let gossip = packet(id(1), id(0), Message::Gossip);
+    let mut told = vec![];
+    for _ in 0..1_000 {
+        assert_eq!(stage.tell_packet(&gossip), Ok(()));
+        told.extend(stage.said());
+    }
+    // A quarter is kept for small replies.
+    let most = usize::from(stage.node.config().replies_max) * 3 / 4 / 8;
+    assert_eq!(told.len(), most);
+    let bytes = |packet: &support::wire::Packet<Id>| packet.bytes(stage.wire()).len();
+    assert!(told.iter().all(|it| bytes(it) <= 3 * bytes(&gossip)));
+    let after = stage.node.stats();
+    assert_eq!(
+        after.members_reminded - before.members_reminded,
+        most as u64
+    );
+    let limited = after.replies_limited - before.replies_limited;
+    assert_eq!(limited, 1_000 - most as u64);
+}
+
+/// Ours becomes one more, or the last there is. The node does not renew for it.
+/// Rule: REF-11
+#[test]
+fn higher_own_incarnation_is_resumed() {
+    for (config, last) in on_both_wires(&native()).into_iter().zip([u32::MAX, 65_535]) {
+        let mut node = node_with_members(&config);
+        let steps = [(9, 10), (10, 10), (11, 12), (last - 1, last), (last, last)];
+        for (claimed, raised) in steps {
+            assert_eq!(receive(&mut node, NOW, &own_record(claimed)), Ok(()));
+            assert_eq!(node.incarnation(), raised);
+        }
+        assert_eq!(node.stats().incarnations_resumed, 3);
+        assert_eq!(node.stats().refutations, 0);
+        let mut node = node_with_members(&config);
+        assert_eq!(receive(&mut node, NOW, &own_record(last)), Ok(()));
+        assert_eq!((node.identity(), node.incarnation()), (&id(0), last));
+        let earlier = packet(id(1), id(0), Message::Gossip).members([Member::alive(life(0, 0))]);
+        assert_eq!(receive(&mut node, NOW, &earlier), Ok(()));
+        assert_eq!(node.incarnation(), last);
+    }
+}
+
+/// After a goodbye at the last incarnation the node is above it.
+/// Rule: REF-11
+#[test]
+fn own_incarnation_never_falls() {
+    let config = native().with(|it| it.rules = Rules::Foca2).expect("valid");
+    let mut node = node_with_members(&config);
+    assert_eq!(receive(&mut node, NOW, &own_record(65_535)), Ok(()));
+    node.leave(NOW);
+    assert_eq!(node.set_identity(NOW, id(0)), Ok(()));
+    assert_eq!(node.incarnation(), 65_536);
+    assert_eq!(receive(&mut node, NOW, &own_record(70_000)), Ok(()));
+    assert_eq!(node.incarnation(), 65_536);
+}
+
+/// Rule: REF-12
+#[test]
+fn defunct_node_reminds_nobody() {
+    let mut node = node(addr(0), native(), 7);
+    let known = Member {
+        incarnation: 7,
+        ..Member::alive(addr(1))
+    };
+    node.merge(NOW, [known]);
+    let (now, target, number) = support::wire::next_ping(&mut node);
+    let from = |message| packet(target, addr(0), message);
+    let proof = from(Message::Ack { number }).incarnation(7);
+    assert_eq!(receive(&mut node, now, &proof), Ok(()));
+    let held = Member {
+        incarnation: u32::MAX,
+        state: State::Down,
+        ..Member::alive(addr(0))
+    };
+    let suspicion = from(Message::TurnUndead { echo: 0 }).members([held]);
+    assert_eq!(receive(&mut node, now, &suspicion), Ok(()));
+    assert_eq!(node.status(), foca_core::Status::Defunct);
+    assert_eq!(support::transmits(&mut node, now), []);
+}

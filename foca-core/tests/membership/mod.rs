@@ -1,0 +1,6 @@
+//! The member table.
+
+mod eviction;
+mod flap_damping;
+mod precedence;
+mod selection;

@@ -1,0 +1,5 @@
+//! Validation and processing of incoming datagrams.
+
+mod apply;
+mod envelope;
+mod validation;
