@@ -1,4 +1,4 @@
-//! Settings: what is valid, what may change at run time, and what the presets are.
+//! Configuration: validation, presets and changes at run time.
 
 use crate::support;
 
@@ -53,7 +53,8 @@ fn every_period_can_change_at_run_time() {
     }
 }
 
-/// When a silent member is declared down if the settings change during its suspicion.
+/// Returns the time at which an unresponsive member is declared down if `change` is applied while
+/// it is suspect.
 fn down_after(change: impl FnOnce(&mut Settings)) -> Instant {
     const SILENT: u16 = 5;
     let config = confident(&Config::lan()).with(|it| it.detector.check = None);
@@ -79,8 +80,8 @@ fn running_suspicion_keeps_its_end() {
     let unchanged = down_after(|_| {});
     let without_decay = down_after(|it| it.detector.decay = None);
     assert_eq!(without_decay, unchanged);
-    // This is longer than the pause between two answers: a node that receives nothing for so long puts off its
-    // declarations.
+    // Longer than the gap between two acks, because a node that receives nothing for a whole
+    // suspicion timeout defers its `Down` declarations.
     let shorter = down_after(|it| it.suspicion = seconds(3).into());
     assert_eq!(shorter, unchanged);
     let flat = down_after(|it| {
@@ -103,7 +104,7 @@ fn shorter_probe_period_holds_at_once() {
     }
 }
 
-/// A configuration without room for it is refused and changes nothing.
+/// A datagram size too small for the local identity is rejected and leaves the node unchanged.
 /// Rule: TIME-3
 #[test]
 fn datagrams_must_fit_our_identity() {
@@ -131,7 +132,7 @@ fn datagrams_must_fit_our_identity() {
     }
 }
 
-/// Each message between identities like ours fits with one membership update.
+/// The smallest accepted datagram size fits every message type plus one membership update.
 /// Rule: TIME-3
 #[test]
 fn accepted_size_fits_every_message() {
@@ -170,7 +171,7 @@ fn accepted_size_fits_every_message() {
     }
 }
 
-/// This holds while datagrams wait in the outbox.
+/// The maximum datagram size can change while datagrams are queued.
 /// Rule: TIME-3
 #[test]
 fn datagram_size_can_change() {
@@ -207,7 +208,7 @@ fn wire_can_change_at_run_time() {
     assert_eq!(stage.node.config().rules, Rules::Native);
 }
 
-/// `Rules::Foca2` go with either wire.
+/// `Rules::Native` requires `Wire::Native`, whereas `Rules::Foca2` works with either wire format.
 /// Rule: TIME-3
 #[test]
 fn native_rules_need_native_wire() {
@@ -217,7 +218,7 @@ fn native_rules_need_native_wire() {
     assert_eq!(refused, Err(ConfigError::Rules));
 }
 
-/// `transmissions` follows memberlist, `suspicion` the published crate.
+/// The presets use memberlist's formula for `transmissions` and the `foca` crate's for `suspicion`.
 /// Rule: TIME-4
 #[test]
 fn presets_follow_published_formulas() {
@@ -227,7 +228,7 @@ fn presets_follow_published_formulas() {
             assert_eq!(config.transmissions.at(members), transmissions, "{members}");
         }
     }
-    // foca: max(1, log10 n) * 4 s in one data centre, * 6 * 5 s across the internet.
+    // foca: max(1, log10 n) * 4 s on a LAN, and max(1, log10 n) * 6 * 5 s on a WAN.
     for (members, lan_ms, wan_ms) in [
         (1, 4_000, 30_000),
         (10, 4_000, 30_000),
@@ -255,7 +256,7 @@ fn simultaneous_timers_have_fixed_order() {
         Timer::Member,
     ];
     assert!(order.is_sorted());
-    // The end of a probe, at the moment at which the suspicion of another member ends.
+    // A probe ends at the same instant as the suspicion of another member.
     for config in configs() {
         let mut stage = Stage::new(&config, 2);
         let (silent, _) = stage.next_probe();
@@ -270,7 +271,7 @@ fn simultaneous_timers_have_fixed_order() {
     }
 }
 
-/// Whatever is valid must not overflow and must not keep the node busy without end.
+/// No valid configuration causes an overflow or a busy loop.
 /// Rule: TIME-3
 #[test]
 fn extreme_settings_are_harmless() {
@@ -319,7 +320,7 @@ const fn task(every: Duration) -> Periodic {
     Periodic { every, members: 2 }
 }
 
-/// Runs a node through probes, suspicions, `Down`, isolation and return.
+/// Asserts that a node gets through probing, suspicion, isolation and rejoining without hanging.
 fn finishes(config: Config) {
     let (done, wait) = std::sync::mpsc::channel();
     let settings = config.clone();

@@ -1,4 +1,4 @@
-//! A seed replays a run to the last byte. Another seed does not.
+//! Reproducibility of runs from their seeds.
 
 use crate::support;
 
@@ -6,7 +6,7 @@ use foca_core::Config;
 use foca_sim_network::{Link, Network};
 use support::{Cluster, Id, addr, announce, id, life, millis, node, on_both_wires, seconds};
 
-/// A run with losses, a partition, a crash, a return, a leave and a pause.
+/// Runs a cluster through packet loss, a partition, a crash, a restart, a leave and a stall.
 fn eventful(config: &Config, network_seed: u64, node_seed: u64) -> Cluster<Id> {
     let link = Link {
         latency: millis(1)..=millis(40),
@@ -61,7 +61,7 @@ fn other_seeds_give_other_runs() {
     }
 }
 
-/// A clock that steps back counts as one that stands still.
+/// A clock that jumps backwards is treated as not having advanced.
 /// Rule: TIME-1
 #[test]
 fn backward_clock_stands_still() {

@@ -1,4 +1,4 @@
-//! Events: what the application is told, and that it is told each thing once.
+//! Events reported to the application.
 
 use crate::support;
 
@@ -13,7 +13,7 @@ use support::{
 
 use State::{Alive, Down, Left, Suspect};
 
-/// The events of one update about member 4, after another record of it was known.
+/// Returns the events caused by `update` on a node that already holds the record `known`.
 fn told_of(config: &Config, known: Option<Member<Id>>, news: Member<Id>) -> Vec<Event<Id>> {
     let mut stage = Stage::new(config, 2);
     stage.node.merge(stage.now, known);
@@ -62,7 +62,7 @@ fn changes_of_known_member() {
     }
 }
 
-/// `MemberLeft` and a return under the same identity exist under `Rules::Native` only.
+/// Only `Rules::Native` reports `MemberLeft` and lets a down member return under the same identity.
 /// Rule: EVT-1
 #[test]
 fn leave_and_return_depend_on_rules() {
@@ -80,7 +80,8 @@ fn leave_and_return_depend_on_rules() {
     assert_eq!(change(&foca2, Down, Alive), []);
 }
 
-/// `MemberUp` or `MemberDown` follows only if the member became active or ceased to be.
+/// A later generation emits `Renamed`, followed by `MemberUp` or `MemberDown` only if the member
+/// became active or inactive.
 /// Rule: EVT-2
 #[test]
 fn later_generation_is_renamed() {
@@ -117,7 +118,7 @@ fn old_generation_is_no_event() {
     }
 }
 
-/// `all_members` lists all.
+/// `members` lists only active members, whereas `all_members` includes tombstones.
 /// Rule: EVT-6
 #[test]
 fn members_lists_active_members_only() {
@@ -203,7 +204,7 @@ fn lost_events_are_reported_in_place() {
     }
 }
 
-/// Keeps a list of the active members from events alone.
+/// Applies `event` to a set of active members, asserting that the transition is valid.
 fn follow(view: &mut BTreeSet<Id>, event: Event<Id>) {
     if let Event::MemberUp(id) = event {
         assert!(view.insert(id));
@@ -212,18 +213,18 @@ fn follow(view: &mut BTreeSet<Id>, event: Event<Id>) {
     } else if let Event::MemberSuspect(id) | Event::MemberRefuted(id) = event {
         assert!(view.contains(&id));
     } else if let Event::Renamed { from, to } = event {
-        // If the earlier generation was down, another event tells whether the later one is up.
+        // If the earlier generation was down, a separate `MemberUp` reports the later generation.
         if view.remove(&from) {
             assert!(view.insert(to));
         }
     }
 }
 
-/// An application that only follows events ends with the list that `members()` has.
+/// A member list maintained from events alone matches `members()`.
 /// Rule: EVT-6
 #[test]
 fn events_add_up_to_members() {
-    // With confirmations a member is hardly ever suspected, and there would be few events.
+    // Confirmations would prevent nearly all suspicions, leaving few events to check.
     let unchecked = Config::lan().with(|it| it.detector.check = None);
     for config in on_both_wires(&unchecked.expect("valid")) {
         let mut network = formed(8, &config, 5, id);

@@ -1,4 +1,4 @@
-//! Datagrams of other protocols between members, and the mark by which members know who understands them.
+//! Extension datagrams, and the mark by which nodes advertise support for them.
 
 use crate::support;
 
@@ -8,7 +8,7 @@ use std::rc::Rc;
 use foca_core::{Config, ConfigError, Extension, Instant, Member, Reject, State, Wire};
 use support::{Cluster, Id, Node, addr, at, id, member, millis, node, seconds, starting};
 
-/// Where the payload begins: behind the magic, the version and the tag.
+/// The offset of the payload, after the magic, version and cluster tag.
 const PAYLOAD: usize = 7;
 
 fn extended(config: &Config) -> Config {
@@ -23,7 +23,7 @@ fn pair(own: &Config, other: &Config) -> [Node; 2] {
     nodes
 }
 
-/// A datagram of an extension from a node to another member.
+/// Encodes an extension datagram from `from` to `id(to)`.
 fn written(from: &mut Node, to: u16, echo: u32, content: &[u8]) -> Vec<u8> {
     let mut out = [0; 1_232];
     let sent = from.send_extension(Instant::ZERO, &id(to), echo, &mut out, |_, out| {
@@ -53,14 +53,14 @@ fn content_arrives_from_members_and_is_taken_once() {
         (id(0), &b"hello"[..])
     );
     assert_eq!(other.take_extension(), None);
-    // Not taken before the next datagram, it is gone.
+    // The next datagram discards an extension that the caller has not taken.
     assert_eq!(other.handle_datagram(Instant::ZERO, &datagram), Ok(()));
     let gossip = gossip_of(&mut one, &mut other);
     assert_eq!(other.handle_datagram(Instant::ZERO, &gossip), Ok(()));
     assert_eq!(other.take_extension(), None);
 }
 
-/// Any other datagram from the first to the second.
+/// Makes `one` leave and returns its leave notice, as an example of a non-extension datagram.
 fn gossip_of(one: &mut Node, other: &mut Node) -> Vec<u8> {
     let mut out = [0; 1_232];
     while other.poll_transmit(Instant::ZERO, &mut out).is_some() {}
@@ -99,7 +99,7 @@ fn strangers_and_the_dead_are_not_heard() {
         assert_eq!(receiver.handle_datagram(Instant::ZERO, &datagram), Ok(()));
         assert_eq!(receiver.take_extension(), None, "{record:?}");
     }
-    // Nor is it kept for the next sender.
+    // A datagram from an unknown sender also discards the pending extension.
     let mut stranger = node(id(9), on, 4);
     stranger.restore(Instant::ZERO, [Member::alive(id(1))]);
     let of_stranger = written(&mut stranger, 1, 0, b"junk");
@@ -139,7 +139,7 @@ fn extensions_stay_within_the_limit_on_bytes() {
     assert_eq!(one.stats().bytes_sent, 1_232);
 }
 
-/// Datagrams of these kinds on the network, without their checksums.
+/// Starts capturing the payloads of datagrams with the given message types.
 fn record(network: &mut Cluster, kinds: [u8; 2]) -> Rc<RefCell<Vec<Vec<u8>>>> {
     let recorded = Rc::new(RefCell::new(Vec::new()));
     let tape = Rc::clone(&recorded);
@@ -177,7 +177,7 @@ fn pings_and_acks_without_cargo_end_with_the_mark() {
 
 fn knows(network: &mut Cluster, n: u16, other: u16) -> bool {
     let drawn = network.with(&addr(n), |node, _| {
-        // Enough to draw each of a few.
+        // Enough draws to hit every member of a small cluster.
         let drawn = (0..100).filter_map(|_| node.draw_extended());
         drawn.collect::<Vec<_>>().contains(&id(other))
     });
@@ -195,11 +195,11 @@ fn members_learn_who_understands_and_who_does_not_any_more() {
         assert!(knows(&mut network, n, other), "{n} {other}");
         assert!(!knows(&mut network, n, 3), "{n}");
     }
-    // One of them returns to the earlier version.
+    // One node is downgraded to a version without extensions.
     network.with(&addr(2), |node, now| node.set_config(now, off));
     network.run_for(seconds(60));
     assert!(knows(&mut network, 0, 1) && !knows(&mut network, 0, 2));
-    // Another begins a new life, of which nothing is known.
+    // Another starts a new generation, whose support for extensions is unknown.
     network.with(&addr(1), |node, now| {
         node.set_identity(now, Id { life: 1, ..id(1) })
     });

@@ -1,4 +1,4 @@
-//! Memory of a member, and allocations for each datagram.
+//! Memory usage per member and allocations per datagram.
 
 use crate::support;
 
@@ -10,7 +10,7 @@ use support::counting::{Heap, measure};
 use support::wire::packet;
 use support::{Id, Named, Node, node, on_both_wires, seconds};
 
-/// Sizes at which the tables have the most reserve: the hash index has just doubled.
+/// Cluster sizes at which the hash index has just doubled, so spare capacity is at its peak.
 const JUST_GROWN: [u32; 9] = [15, 29, 57, 113, 225, 449, 897, 1_793, 7_169];
 
 fn id(n: u32) -> Id {
@@ -26,7 +26,7 @@ fn everybody(members: u32, incarnation: u32, state: State) -> impl Iterator<Item
     })
 }
 
-/// No task runs but gossip.
+/// Returns a config in which gossip is the only periodic task that runs.
 fn calm(members: u32) -> Config {
     let config = Config::lan().with(|it| {
         it.members_max = it.members_max.max(members as usize);
@@ -36,7 +36,7 @@ fn calm(members: u32) -> Config {
     config.expect("valid")
 }
 
-/// Takes all datagrams and events, and counts the datagrams.
+/// Drains all datagrams and events, and returns the number of datagrams.
 fn drain<I>(node: &mut Node<I>, now: Instant) -> usize
 where
     I: Identity,
@@ -50,7 +50,7 @@ where
     sent
 }
 
-/// Gossips until no update is left.
+/// Runs gossip rounds until the update queue is empty.
 fn fall_silent(node: &mut Node) {
     let mut silent = 0;
     while silent < 30 {
@@ -60,7 +60,7 @@ fn fall_silent(node: &mut Node) {
     }
 }
 
-/// Bytes that each member costs a node that went through `life`, beyond the cost of a node with one member.
+/// Returns the heap bytes per member after `scenario`, relative to a node with a single member.
 fn bytes_per_member(members: u32, life: impl Fn(&mut Node, u32)) -> f64 {
     let kept_bytes = |known: u32| {
         let config = calm(members);
@@ -108,7 +108,7 @@ fn at_most(bytes: f64, members: u32, name: &str, life: fn(&mut Node, u32)) {
     assert!(measured <= bytes, "{members} {name}: {measured:.1}");
 }
 
-/// This is the cost in a large cluster.
+/// In a large cluster, a member without a pending update costs at most 96 bytes.
 #[test]
 fn quiet_member_costs_96_bytes() {
     for members in [10_000, 65_537] {
@@ -120,7 +120,7 @@ fn quiet_member_costs_96_bytes() {
     }
 }
 
-/// Tables that have just grown hold the most reserve.
+/// A member costs at most 140 bytes in small tables and in tables that have just grown.
 #[test]
 fn small_tables_cost_140_bytes_a_member() {
     for members in (10..40).chain(JUST_GROWN).chain([100, 1_000]) {
@@ -132,17 +132,17 @@ fn small_tables_cost_140_bytes_a_member() {
     }
 }
 
-/// A member with a queued update costs 180.
+/// A suspect costs at most 280 bytes, and a member with a queued update at most 180.
 #[test]
 fn suspect_costs_280_bytes() {
     for members in (10..40).chain(JUST_GROWN).chain([1_000, 10_000]) {
         at_most(180.0, members, "queued", queued);
-        // This includes the tag of the suspecting member, and whether we asked the suspect.
+        // This includes the suspicion tag and the flag for whether the suspect was probed.
         at_most(280.0, members, "suspected", all_suspected);
     }
 }
 
-/// `Ping`s of one member, each with the same members at the next incarnation.
+/// Encodes one `Ping` per round, each carrying the same members at the next incarnation.
 fn pings<I: Identity>(config: &Config, us: I, from: I, told: &[I], rounds: u32) -> Vec<Vec<u8>>
 where
     PostcardCodec: Codec<I>,
@@ -159,7 +159,8 @@ where
     (0..rounds).map(ping).collect()
 }
 
-/// The heap while these datagrams are taken in and answered. A member is answered 32 times.
+/// Measures heap usage while the node handles and acks `datagrams`, one per second to stay below
+/// the limit of 32 replies per peer.
 fn answering<I: Identity>(node: &mut Node<I>, from: u64, datagrams: &[Vec<u8>]) -> Heap
 where
     PostcardCodec: Codec<I>,
@@ -174,7 +175,7 @@ where
     measure(answer).1
 }
 
-/// Each datagram has a hundred updates that change a record.
+/// Applying a hundred updates that each change a record does not allocate.
 #[test]
 fn changes_allocate_nothing() {
     for members in [1_000, 10_000] {
@@ -193,7 +194,7 @@ fn changes_allocate_nothing() {
     }
 }
 
-/// Each datagram has a hundred updates that change nothing.
+/// Applying a hundred redundant updates does not allocate.
 #[test]
 fn known_members_allocate_nothing() {
     for config in on_both_wires(&calm(1_000)) {
@@ -207,7 +208,7 @@ fn known_members_allocate_nothing() {
     }
 }
 
-/// A datagram causes one allocation for each name in it.
+/// With heap-allocated identities, a datagram costs at most one allocation per identity.
 #[test]
 fn heap_names_are_allocated_once() {
     let named = |n: usize| Named(format!("member-{n}.example"));
@@ -221,7 +222,7 @@ fn heap_names_are_allocated_once() {
         let (first, rest) = datagrams.split_at(10);
         answering(&mut node, 1, first);
         let heap = answering(&mut node, 20, rest);
-        // Sender, receiver, the members in the datagram, and those to which the updates are passed on at once.
+        // The source, the destination, the updates, and the peers that urgent gossip goes to.
         let names = 2 + told.len() + config.indirect_probes;
         let most = (rest.len() * names) as u64;
         assert!(heap.allocations <= most, "{heap:?}, at most {most}");

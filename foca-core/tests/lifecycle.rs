@@ -1,4 +1,4 @@
-//! A cluster forms, loses a member, sees one leave, and one return.
+//! End-to-end cluster lifecycle: formation, crash, leave and restart.
 
 use crate::support;
 
@@ -51,7 +51,8 @@ fn crashed_member_is_declared_down() {
     }
 }
 
-/// `Wire::Foca2` cannot tell the two apart.
+/// A graceful leave is reported as `MemberLeft` on `Wire::Native` and as `MemberDown` on
+/// `Wire::Foca2`.
 /// Rule: ID-14
 #[test]
 fn leave_is_no_failure_on_native() {
@@ -98,7 +99,7 @@ fn restart_replaces_earlier_generation() {
     }
 }
 
-/// This holds after a crash and after a leave.
+/// A node whose identity is a plain address can rejoin after a crash and after a leave.
 /// Rule: REF-10
 #[test]
 fn restarted_plain_address_returns() {

@@ -1,4 +1,4 @@
-//! Properties that hold for all inputs: merging of views, and readable datagrams.
+//! Property tests for merging member records and for the validity of sent datagrams.
 
 use crate::support;
 
@@ -14,7 +14,8 @@ use support::{
 
 const STATES: [State; 4] = [State::Alive, State::Suspect, State::Down, State::Left];
 
-/// Few addresses, generations and incarnations, so that records meet. The greatest ones are among them.
+/// Generates records from few addresses, generations and incarnations, so that they often conflict.
+/// Includes the maximum values.
 fn statement() -> impl Strategy<Value = Member<Id>> {
     let lives = prop_oneof![4 => 0..3_u16, 1 => Just(u16::MAX)];
     let incarnations = prop_oneof![
@@ -35,7 +36,7 @@ fn statements() -> impl Strategy<Value = Vec<Member<Id>>> {
     prop::collection::vec(statement(), 0..12)
 }
 
-/// All records of a new node after these updates, in their order.
+/// Merges `records` into a new node in order and returns its sorted member table.
 fn view<'a>(
     config: &Config,
     statements: impl IntoIterator<Item = &'a Member<Id>>,
@@ -49,8 +50,8 @@ fn view<'a>(
     view
 }
 
-/// The part of a view that does not depend on the order of updates: under `Rules::Native` everything, under
-/// `Rules::Foca2` which members are active, and their generations.
+/// Returns the order-independent part of a member table: everything under `Rules::Native`, and only
+/// identity and activity under `Rules::Foca2`.
 fn settled(rules: Rules, view: &[Member<Id>]) -> Vec<(Id, u32, u8)> {
     let reduce = |member: &Member<Id>| match rules {
         Rules::Native => (member.id, member.incarnation, member.state as u8),
@@ -59,7 +60,7 @@ fn settled(rules: Rules, view: &[Member<Id>]) -> Vec<(Id, u32, u8)> {
     view.iter().map(reduce).collect()
 }
 
-/// Whether `after` is not older than `before`.
+/// Returns whether `after` is at least as new as `before` under `rules`.
 fn is_not_older(rules: Rules, before: &Member<Id>, after: &Member<Id>) -> bool {
     let place = |member: &Member<Id>| (member.id.life, member.incarnation, member.state);
     match rules {
@@ -67,7 +68,7 @@ fn is_not_older(rules: Rules, before: &Member<Id>, after: &Member<Id>) -> bool {
         Rules::Foca2 => {
             let same_life = after.id == before.id;
             let stays_down = before.state.is_active() || !after.state.is_active();
-            // The greatest generation cannot renew, so it returns by incarnation.
+            // The highest generation cannot renew, so it returns at a higher incarnation.
             let returns = before.id.life == u16::MAX && place(after) > place(before);
             after.id.life > before.id.life || (same_life && (stays_down || returns))
         }
@@ -77,7 +78,8 @@ fn is_not_older(rules: Rules, before: &Member<Id>, after: &Member<Id>) -> bool {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(support::cases(400)))]
 
-    /// Under `Rules::Foca2` this holds for who is active and in which generation.
+    /// Merge order does not affect the member table. `Rules::Foca2` guarantees this only for
+    /// identity and activity.
     /// Rule: PRE-5
     #[test]
     fn merging_is_commutative(
@@ -208,7 +210,7 @@ fn strike(network: &mut Cluster, config: &Config, fault: &Fault, turn: u16) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(support::cases(40)))]
 
-    /// Under random faults every datagram that a node sends is readable for the others.
+    /// Under random faults, every datagram that a node sends can be decoded by its peers.
     /// Rule: 2.2, 3.1
     #[test]
     fn sent_datagrams_are_readable(
@@ -238,8 +240,8 @@ proptest! {
             }
             for (at, node) in network.machines() {
                 for reject in Reject::all().iter().copied() {
-                    // These are no faults: datagrams to an earlier generation, to a node that stopped, or longer than
-                    // what the receiver has come to accept.
+                    // Expected rejections: the recipient has renewed, has stopped, or has lowered
+                    // its size limit.
                     let to_be_expected =
                         matches!(reject, Reject::NotForMe | Reject::Stopped | Reject::TooLong);
                     let count = node.stats().datagrams_rejected.of(reject);

@@ -1,4 +1,4 @@
-//! Values that follow the size of the cluster: transmissions, suspicion and the pace of gossip.
+//! Scaling of retransmissions, suspicion timeouts and the gossip interval with cluster size.
 
 use crate::support;
 
@@ -9,10 +9,11 @@ use foca_core::{Config, Event, Instant, Member, Message, Scaled, State, Timer};
 use support::fixture::Stage;
 use support::{Id, id, member, millis, on_both_wires, seconds};
 
-/// The largest error, because members are not counted again for each one that comes or goes.
+/// The maximum relative error of the cluster size, which is not recomputed on every membership
+/// change.
 const DRIFT: f64 = 1.0 / 64.0;
 
-/// No periodic task, and practically no bound on replies.
+/// Returns configs without periodic tasks and with a practically unlimited reply budget.
 fn quiet() -> [Config; 2] {
     let config = Config::simple().with(|it| {
         it.transmissions = Config::lan().transmissions;
@@ -21,7 +22,7 @@ fn quiet() -> [Config; 2] {
     on_both_wires(&config.expect("valid"))
 }
 
-/// The formula of memberlist for so many members, rounded after the multiplication.
+/// Returns memberlist's retransmit limit for a cluster size, rounded up after the multiplication.
 fn transmissions(members: f64) -> usize {
     (4.0 * (members + 1.0).log10()).max(4.0).ceil() as usize
 }
@@ -33,7 +34,7 @@ fn number(id: &Id) -> u16 {
     }
 }
 
-/// Lets the node send all its updates, and counts them by member.
+/// Drains the update queue and counts the transmissions per member.
 fn told(stage: &mut Stage) -> BTreeMap<u16, usize> {
     let mut times = BTreeMap::new();
     loop {
@@ -73,7 +74,8 @@ fn transmissions_follow_cluster_size() {
     }
 }
 
-/// A node that learns of a large cluster at once must not gossip each member as often as an isolated node would.
+/// During a bulk merge, each update's retransmit limit reflects the cluster size at the time it is
+/// queued.
 /// Rule: SCALE-3
 #[test]
 fn bulk_join_follows_cluster_size() {
@@ -92,7 +94,7 @@ fn bulk_join_follows_cluster_size() {
     }
 }
 
-/// The time from a suspicion to `Down` while all other members answer.
+/// Returns the time from suspicion to `Down` while all other peers ack their probes.
 fn suspicion_lasts(config: &Config, others: u16) -> Duration {
     let mut stage = Stage::new(config, others);
     stage.pass_in_peace(millis(10));
@@ -127,7 +129,7 @@ fn suspicion_follows_cluster_size() {
     }
 }
 
-/// The moments at which gossip is due while there are always updates.
+/// Returns the times of the next `count` gossip rounds while the update queue is kept non-empty.
 fn rounds(stage: &mut Stage, count: usize) -> Vec<Instant> {
     let (mut rounds, mut incarnation) = (Vec::new(), 0);
     while rounds.len() < count {
@@ -145,7 +147,7 @@ fn rounds(stage: &mut Stage, count: usize) -> Vec<Instant> {
     rounds
 }
 
-/// `gossip_base_members` can fix the pause.
+/// The gossip interval shrinks in clusters larger than `gossip_base_members`.
 /// Rule: SCALE-4
 #[test]
 fn gossip_pause_follows_cluster_size() {

@@ -1,9 +1,9 @@
-//! The scenarios, one file per mechanism, in one program: each program of its own would compile the whole protocol
-//! again.
+//! Integration tests for `foca-core`. They share one binary because each additional binary would
+//! compile the protocol again.
 
 use foca_core_support as support;
 
-/// Counts per thread, so tests that run at the same time do not disturb each other.
+/// Tracks allocations per thread, so concurrent tests do not affect each other's measurements.
 #[global_allocator]
 static ALLOCATOR: support::counting::Counting = support::counting::Counting;
 

@@ -1,4 +1,4 @@
-//! Anti-entropy: how statements that a comparison brings are applied.
+//! Applying records received through anti-entropy.
 
 use crate::support;
 
@@ -11,7 +11,7 @@ use support::{Id, id, life, member, millis, seconds};
 
 use State::{Alive, Down, Left, Suspect};
 
-/// A node that gets nothing but what the test sends. It neither probes nor gossips for an hour.
+/// Creates a node that neither probes nor gossips for an hour.
 fn quiet(others: u16) -> Stage {
     let config = Config::lan().with(|it| {
         it.probe_period = seconds(3_600);
@@ -21,14 +21,14 @@ fn quiet(others: u16) -> Stage {
     Stage::new(&config.expect("valid"), others)
 }
 
-/// Sends these statements of `id(1)`, and returns what the node sends then.
+/// Delivers `records` in a `Compare` from `id(1)` and returns the packets sent in response.
 fn told(stage: &mut Stage, told: Vec<Told<Id>>) -> Vec<Packet<Id>> {
     let question = compare(id(1), id(0), (0, 9), &[Entry::Members((0, 0), told)]);
     assert_eq!(stage.tell_packet(&question), Ok(()));
     stage.said()
 }
 
-/// All statements of the node, as a member gets them that asks for everything.
+/// Requests the full range and returns the records in the node's response.
 fn tells(stage: &mut Stage) -> Vec<Told<Id>> {
     let padding = vec![Entry::Split((1, 2)); 100];
     let asked = [&[Entry::Members(EVERYWHERE, vec![])], &padding[..]].concat();
@@ -41,7 +41,8 @@ fn tells(stage: &mut Stage) -> Vec<Told<Id>> {
     told
 }
 
-/// An active member that another member considers down is suspected. It is told at once and can refute.
+/// A tombstone for an active member only makes it suspect. The member is notified immediately so
+/// that it can refute.
 /// Rule: REC-8
 #[test]
 fn down_becomes_suspicion() {
@@ -71,7 +72,7 @@ fn down_becomes_suspicion() {
         "older"
     );
 
-    // A member that does not refute is declared down when any other suspect would be.
+    // Without a refutation, the member is declared down after the normal suspicion timeout.
     told(&mut stage, vec![gone(id(3), 4, Down, 50)]);
     assert_eq!(stage.member(3), Some(member(3, 4, Suspect)));
     let suspicion = stage.node.pace().suspicion;
@@ -82,7 +83,8 @@ fn down_becomes_suspicion() {
     assert_eq!(stage.state(3), Some(Down));
 }
 
-/// Many members consider it down already. It hears of that at once, and needs no longer to refute.
+/// A suspect that was notified of its tombstone has two probe periods to refute, because many peers
+/// already consider it down.
 /// Rule: REC-8
 #[test]
 fn told_suspect_has_two_probe_periods() {
@@ -97,7 +99,8 @@ fn told_suspect_has_two_probe_periods() {
     assert_eq!(stage.state(2), Some(Down));
 }
 
-/// It ends two probe periods after the comparison, unless the suspicion is at a higher incarnation.
+/// A tombstone cuts a running suspicion to two probe periods, unless the suspicion has a higher
+/// incarnation.
 /// Rule: REC-8
 #[test]
 fn earlier_suspicion_is_shortened() {
@@ -136,7 +139,7 @@ fn untold_suspect_has_usual_time() {
     }
 }
 
-/// One datagram with many `Down` statements must not cause as many datagrams to others.
+/// A datagram with many tombstones must not trigger one notification for each.
 /// Rule: RCV-12
 #[test]
 fn few_suspects_are_told_at_once() {
@@ -159,7 +162,7 @@ fn few_suspects_are_told_at_once() {
     assert_eq!(stage.state(60), Some(Suspect));
 }
 
-/// `Left`, later generations and unknown members are stored as they are told.
+/// `Left` records, later generations and unknown members are stored unchanged.
 /// Rule: REC-8
 #[test]
 fn other_statements_are_taken_over() {
@@ -190,7 +193,7 @@ fn other_statements_are_taken_over() {
     assert_eq!(stage.events(), expected);
 }
 
-/// The first statement makes the node defunct. The second is neither stored nor passed on.
+/// Once a record has made the node defunct, the remaining records are neither stored nor gossiped.
 /// Rule: ID-12
 #[test]
 fn statements_after_defunct_are_ignored() {
@@ -217,7 +220,7 @@ fn statement_about_us_is_refuted() {
     assert!(said.iter().any(|it| it.header.message == Message::Gossip));
 }
 
-/// It is forgotten everywhere when it is forgotten where it was first known.
+/// A tombstone keeps its remaining lifetime, so that it expires on all nodes at the same time.
 /// Rule: REC-9
 #[test]
 fn dead_member_keeps_remaining_time() {
@@ -252,7 +255,7 @@ fn dead_member_keeps_remaining_time() {
     }
 }
 
-/// Our restart does not prolong it, whatever others say of the member.
+/// A restart does not extend a tombstone: a peer's remaining lifetime applies at any incarnation.
 /// Rule: REC-9
 #[test]
 fn news_of_a_restored_dead_member_keep_its_remaining_time() {
@@ -267,7 +270,7 @@ fn news_of_a_restored_dead_member_keep_its_remaining_time() {
     }
 }
 
-/// A dead member is not listed in its last second.
+/// The remaining lifetime is rounded down, so a tombstone is not sent during its last second.
 /// Rule: REC-9
 #[test]
 fn remaining_time_is_rounded_down() {
@@ -310,14 +313,15 @@ fn endless_memory_is_told_as_never() {
     assert_eq!(seconds, [50, NEVER, NEVER]);
 }
 
-/// The number of datagrams with this member until no update is left.
+/// Runs the node for a minute and counts the datagrams that carry an update about the given member.
 fn tellings(stage: &mut Stage, of: Id) -> usize {
     let said = stage.pass_in_peace(seconds(60));
     let tells = |it: &&Packet<Id>| it.members.iter().any(|told| told.id == of);
     said.iter().filter(tells).count()
 }
 
-/// A member that comparing found is gossiped at most three times, and not at all while 64 updates wait.
+/// A member learned through anti-entropy is gossiped at most three times, and not at all while 64
+/// updates are queued.
 /// Rule: REC-8
 #[test]
 fn found_member_is_gossiped_rarely() {
@@ -338,7 +342,7 @@ fn found_member_is_gossiped_rarely() {
     }
 }
 
-/// We spread a suspicion when a comparison brings its refutation.
+/// A refutation learned through anti-entropy is gossiped in place of the queued suspicion.
 /// Rule: REC-8
 #[test]
 fn found_refutation_takes_the_place_of_a_waiting_suspicion() {
@@ -352,7 +356,8 @@ fn found_refutation_takes_the_place_of_a_waiting_suspicion() {
     assert_ne!(said, []);
 }
 
-/// Members that hear of it by gossip would remember it for the whole time again.
+/// Tombstones learned through anti-entropy are not gossiped, because gossip would reset their
+/// lifetime.
 /// Rule: REC-8
 #[test]
 fn found_dead_member_is_not_gossiped() {
@@ -369,7 +374,7 @@ fn is_in_view(stage: &mut Stage, of: Id) -> bool {
     tells(stage).iter().any(|it| it.member.id == of)
 }
 
-/// A restored record of a dead member is no part of the view until another member says the same.
+/// A tombstone restored from a snapshot is excluded from digests until a peer confirms it.
 /// Rule: REC-2
 #[test]
 fn restored_dead_need_confirmation() {
@@ -400,7 +405,8 @@ fn restored_dead_need_confirmation() {
     }
 }
 
-/// The record was restored after a restart. Its confirmation says how long it is still remembered.
+/// A tombstone restored from a snapshot adopts the remaining lifetime reported by the peer that
+/// confirms it.
 /// Rule: REC-9
 #[test]
 fn confirmed_dead_are_kept_no_longer() {
@@ -411,7 +417,7 @@ fn confirmed_dead_are_kept_no_longer() {
     assert_eq!(stage.state(10), None);
 }
 
-/// Our own `Down` declarations are void once we were cut off.
+/// `Down` declarations that the node made while isolated are excluded from its digests.
 /// Rule: REC-2
 #[test]
 fn void_down_is_not_compared() {
@@ -441,7 +447,8 @@ fn void_down_is_not_compared() {
     assert_eq!(answer.expect("an answer").body().entries, [Entry::Equal]);
 }
 
-/// An update about it that still waited would let others remember it for the whole time again.
+/// A leave learned through anti-entropy cancels the queued update about that member, which would
+/// otherwise reset the tombstone's lifetime on peers.
 /// Rule: REC-8
 #[test]
 fn goodbye_that_a_comparison_brings_is_not_passed_on() {

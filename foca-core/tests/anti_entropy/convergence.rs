@@ -1,4 +1,4 @@
-//! Anti-entropy in a network: views become equal, quickly and for few bytes.
+//! Convergence time and bandwidth of anti-entropy in simulated clusters.
 
 use crate::support;
 
@@ -19,7 +19,7 @@ use State::{Alive, Down, Left};
 
 type Tapped = Rc<RefCell<Vec<(Instant, Packet<Id>)>>>;
 
-/// All datagrams from here on.
+/// Starts capturing every datagram on the network.
 fn tapped(network: &mut Cluster) -> Tapped {
     let log = Tapped::default();
     let into = log.clone();
@@ -37,7 +37,7 @@ const fn compares(packet: &Packet<Id>) -> bool {
     )
 }
 
-/// Bytes of all comparisons.
+/// Returns the total size of the captured anti-entropy datagrams.
 fn compared_bytes(tapped: &Tapped) -> usize {
     let sent = tapped.borrow();
     let packets = sent.iter().map(|(_, packet)| packet);
@@ -57,7 +57,8 @@ impl SplitMix64 {
     }
 }
 
-/// Random records of addresses from 100 on. Few are active, because the test has to play those.
+/// Generates random records for addresses from 100 up. Few are active, because the test has to ack
+/// their probes.
 fn some(random: &mut SplitMix64, count: u64) -> Vec<Member<Id>> {
     let one = |n| {
         let states = if n % 50 == 0 {
@@ -75,7 +76,7 @@ fn some(random: &mut SplitMix64, count: u64) -> Vec<Member<Id>> {
     all.into_iter().filter(|_| random.below(3) > 0).collect()
 }
 
-/// What both must know in the end, by PRE-1 and PRE-5.
+/// Returns the records that both nodes must converge on, according to PRE-1 and PRE-5.
 fn union(sets: &[Vec<Member<Id>>; 2]) -> BTreeMap<SocketAddr, Member<Id>> {
     let mut union = BTreeMap::new();
     for member in sets.iter().flatten() {
@@ -88,7 +89,7 @@ fn union(sets: &[Vec<Member<Id>>; 2]) -> BTreeMap<SocketAddr, Member<Id>> {
     union
 }
 
-/// Lets time pass. Members that exist only in the records answer each `Ping`, if they should be alive.
+/// Runs the network until `until`, acking probes on behalf of live members that have no node.
 fn pass(
     network: &mut Cluster,
     tapped: &Tapped,
@@ -111,12 +112,12 @@ fn pass(
     }
 }
 
-/// Two nodes with different records, which neither gossips any more.
+/// Creates two nodes that hold different records and have finished gossiping them.
 fn two_with(sets: &[Vec<Member<Id>>; 2], seed: u64, link: &Link) -> (Cluster, Tapped) {
     let mut network: Cluster = Network::new(seed).with_link(link.clone());
     let config = Config::local().with(|it| {
         it.periodic_announce_to_down = None;
-        // A fifth of all datagrams is lost, and there is no relay.
+        // A long timeout, because a fifth of all datagrams may be lost and there is no relay.
         it.suspicion = seconds(20).into();
     });
     let config = config.expect("valid");
@@ -146,7 +147,7 @@ fn two_with(sets: &[Vec<Member<Id>>; 2], seed: u64, link: &Link) -> (Cluster, Ta
     (network, tapped)
 }
 
-/// A view does not tell `Left` from `Down`: a node that has the member as down keeps that.
+/// Indexes members by address and maps `Left` to `Down`, since digests do not distinguish the two.
 fn as_compared(members: impl Iterator<Item = Member<Id>>) -> BTreeMap<SocketAddr, Member<Id>> {
     let one = |it: Member<Id>| Member {
         state: if it.state == Left { Down } else { it.state },
@@ -155,14 +156,14 @@ fn as_compared(members: impl Iterator<Item = Member<Id>>) -> BTreeMap<SocketAddr
     members.map(|it| (it.id.addr, one(it))).collect()
 }
 
-/// What a node knows of all members but the two.
+/// Returns the records held by node `n`, excluding the two real nodes.
 fn believes(network: &Cluster, n: u16) -> BTreeMap<SocketAddr, Member<Id>> {
     let node = network.machine(&addr(n)).expect("a node");
     let others = node.all_members().filter(|it| it.id.addr >= addr(100));
     as_compared(others.copied())
 }
 
-/// This holds on a good network and on one that loses, delays and duplicates datagrams.
+/// Two random member tables converge, even if the network drops, delays and duplicates datagrams.
 /// Rule: REC-8
 #[test]
 fn random_views_become_equal() {
@@ -207,11 +208,11 @@ fn random_views_become_equal() {
 
 const JOINED: u16 = 2_000;
 
-/// The member that it knows knows all the others. The byte budget holds on both sides.
+/// A joining node learns the whole cluster from one peer, and both stay within the rate limit.
 /// Rule: REC-11
 #[test]
 fn joiner_learns_all_members_from_one() {
-    // A budget of which one second's worth is just enough, and the default.
+    // The default rate limit, and a limit whose one-second burst is just enough.
     let tight = Config::lan().with(|it| {
         it.reconciliation_bytes_per_second = 28_000.try_into().expect("not zero");
     });
@@ -229,8 +230,8 @@ fn joiner_learns_all_members_from_one() {
         let statements: usize = (1..2 + JOINED)
             .map(|n| told_bytes(&alive(id(n), 0)).len())
             .sum();
-        // The first comparison comes after a fifth of the probe period and half of that. Then it takes some twenty
-        // round trips of 4 ms at most.
+        // The first round starts within 1.5 times a fifth of the probe period, and takes about
+        // twenty round trips of at most 4 ms.
         let deadline = at(0) + config.probe_period * 3 / 10 + millis(200);
         let complete = network.run_until_condition(deadline, |network| {
             let joiner = network.machine(&addr(0)).expect("a node");
@@ -277,7 +278,7 @@ fn equal_views_cost_two_small_datagrams() {
         .machine(&addr(0))
         .and_then(|it| it.pace().reconciliation);
     let pause = pause.expect("it compares").as_secs();
-    // Pauses are cut or stretched by up to half, evenly.
+    // Intervals have a uniform jitter of up to 50%.
     let expected = 5 * 3_600 / pause;
     let range = expected * 9 / 10..expected * 11 / 10;
     assert!(range.contains(&comparisons), "{comparisons} of {expected}");
@@ -297,8 +298,8 @@ fn equal_views_cost_two_small_datagrams() {
     assert_eq!(found(&network), found_before);
 }
 
-/// The most comparisons of one node in an hour if all are fruitless. Each pause is at least half of eight times the
-/// usual one, after a few shorter ones.
+/// Returns the maximum number of rounds per node and hour if none makes progress. After a short
+/// ramp-up, each interval is at least half of eight times the base interval.
 fn fruitless_max(network: &Cluster) -> u64 {
     let pause = network
         .machine(&addr(0))
@@ -310,7 +311,7 @@ fn stats_of(network: &Cluster, n: u16) -> foca_core::Stats {
     network.machine(&addr(n)).expect("a node").stats()
 }
 
-/// The keys are `reconciliation_key`. Views stay complete.
+/// Nodes that disagree on `reconciliation_key` back off, and their member lists stay complete.
 /// Rule: REC-13
 #[test]
 fn different_keys_cost_little() {
@@ -341,7 +342,7 @@ fn different_keys_cost_little() {
         "{comparisons}"
     );
     assert!(comparisons > 0);
-    // Both sides list all members that they know, in sixteen parts.
+    // Both sides list all their members, in sixteen subranges.
     let everybody = usize::from(MEMBERS) * told_bytes(&alive(id(1), 0)).len();
     let most = comparisons as usize * (2 * everybody + 2 * 16 * 4 + 80 + 6 * 60);
     let bytes = compared_bytes(&log);
@@ -388,7 +389,8 @@ fn full_member_costs_little() {
     }
 }
 
-/// No living member is declared down or changes its identity.
+/// A healed partition merges within ten seconds, and no live member is declared down or changes its
+/// identity.
 /// Rule: REC-8
 #[test]
 fn halves_merge_in_ten_seconds() {
@@ -404,7 +406,7 @@ fn halves_merge_in_ten_seconds() {
         }
         network.heal();
         let healed = network.now();
-        // Finding the other half is the task of the search for dead members, which is not due at once.
+        // Announce explicitly, because the periodic announce to down members is not due yet.
         network.with(&addr(0), |node, now| node.announce(now, &addr(MEMBERS - 1)));
         let complete = network.run_until_condition(healed + seconds(10), views_complete);
         assert!(complete, "seed {seed}");
@@ -420,7 +422,7 @@ fn halves_merge_in_ten_seconds() {
     }
 }
 
-/// A member that is gone is forgotten by all, however often they compare.
+/// Anti-entropy does not keep a tombstone alive beyond `forget_after`.
 /// Rule: REC-9
 #[test]
 fn dead_are_not_remembered_longer() {
@@ -444,7 +446,7 @@ fn dead_are_not_remembered_longer() {
         let deadline = network.now() + seconds(60);
         let down = network.run_until_condition(deadline, |it| holds(it, |it| it == Down) == 5);
         assert!(down, "seed {seed}");
-        // A new member hears of it when half of the time is over.
+        // A new member learns of the tombstone halfway through its lifetime.
         network.run_for(forget_after / 2);
         network.insert(addr(6), node(id(6), config.clone().expect("valid"), 77));
         support::announce(&mut network, 6, 0);

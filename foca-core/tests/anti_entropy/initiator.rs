@@ -1,6 +1,6 @@
-//! Anti-entropy, the side that asks: which questions follow, how long it waits, and when it stops.
+//! The initiating side of an anti-entropy round: follow-up requests, timeouts, backoff and limits.
 
-// Any other variant fails the test.
+// An unexpected variant fails the test.
 #![allow(clippy::wildcard_enum_match_arm)]
 
 use crate::support;
@@ -16,10 +16,10 @@ use support::view::View;
 use support::wire::{Packet, packet};
 use support::{Id, id, life, millis, seconds};
 
-/// A node that compares. The test plays all other members.
+/// A node that initiates anti-entropy rounds with scripted peers.
 struct Asker {
     stage: Stage,
-    /// The nonce of the last answer. Each answer has the next one.
+    /// The nonce of the last response. Incremented for each response.
     nonce: u32,
 }
 
@@ -35,7 +35,7 @@ impl Asker {
         View::of(&self.stage.node)
     }
 
-    /// Lets time pass until the node asks. Probed members answer.
+    /// Advances the clock, acking probes, until the node sends a `Compare`.
     fn asks(&mut self) -> Packet<Id> {
         for _ in 0..1_000_000 {
             let said = self.stage.next();
@@ -47,7 +47,7 @@ impl Asker {
         panic!("it never asks")
     }
 
-    /// Lets the asked member answer, and returns the question that follows at once.
+    /// Delivers a response to `request` and returns the immediate follow-up request, if any.
     fn hears(&mut self, asked: &Packet<Id>, entries: &[Entry<Id>]) -> Option<Packet<Id>> {
         self.hears_flagged(asked, 0, entries)
     }
@@ -67,7 +67,8 @@ impl Asker {
         next.pop()
     }
 
-    /// Answers with these sums of everything, and then that nothing else is new. Returns all questions.
+    /// Responds to the root digest with `sums` and to every follow-up with no new records. Returns
+    /// the entries of all follow-ups.
     fn asked_after(&mut self, sums: Vec<u32>) -> Vec<Entry<Id>> {
         let first = self.asks();
         let mut next = self.hears(&first, &[Entry::Sums(EVERYWHERE, sums)]);
@@ -81,7 +82,7 @@ impl Asker {
         all
     }
 
-    /// An answer without anything that the asking side does not know.
+    /// Returns a response entry that contains nothing new to the initiator.
     fn nothing_new(&self, question: &Entry<Id>) -> Entry<Id> {
         nothing_new(&self.view(), question)
     }
@@ -94,7 +95,7 @@ impl Asker {
         self.stage.node.config().probe_period / 5
     }
 
-    /// Asserts that the next comparison begins after about this pause.
+    /// Asserts that the next round starts after `interval`, give or take 50% jitter.
     fn assert_pause(&mut self, pause: Duration) -> Packet<Id> {
         let ended = self.stage.now;
         let asked = self.asks();
@@ -126,7 +127,7 @@ fn comparing(said: Vec<Packet<Id>>) -> Vec<Packet<Id>> {
     said.into_iter().filter(asks).collect()
 }
 
-/// These sums, changed where wanted.
+/// Changes the digests at the selected indices to a different nonzero value.
 fn spoilt(mut sums: Vec<u32>, wanted: impl Fn(usize) -> bool) -> Vec<u32> {
     for (index, sum) in sums.iter_mut().enumerate() {
         if wanted(index) {
@@ -136,7 +137,8 @@ fn spoilt(mut sums: Vec<u32>, wanted: impl Fn(usize) -> bool) -> Vec<u32> {
     sums
 }
 
-/// It begins a fifth of a probe period after joining, cut or stretched at random.
+/// The first round starts with the root digest, a fifth of a probe period (with jitter) after
+/// joining.
 /// Rule: REC-3
 #[test]
 fn comparison_starts_with_total_sum() {
@@ -155,7 +157,8 @@ fn comparison_starts_with_total_sum() {
     }
 }
 
-/// Where the asking side knows few members it lists them, elsewhere it asks for the parts.
+/// For each mismatched range, the initiator lists its members if they are few, and requests a split
+/// otherwise.
 /// Rule: REC-5
 #[test]
 fn differing_sums_are_followed_up() {
@@ -183,7 +186,7 @@ fn differing_sums_are_followed_up() {
     }
 }
 
-/// Sorts the entries by range and joins lists that were split because they did not fit a datagram.
+/// Sorts the entries by range and rejoins member lists that were split across datagrams.
 fn whole(mut asked: Vec<Entry<Id>>, spans: &[Span]) -> Vec<Entry<Id>> {
     asked.sort_by_key(first_of);
     let mut whole: Vec<Entry<Id>> = vec![];
@@ -208,7 +211,7 @@ fn first_of(entry: &Entry<Id>) -> u32 {
     }
 }
 
-/// A sum of zero says that the other side knows nobody there.
+/// A zero digest means that the peer has no members in the range, so the initiator sends them all.
 /// Rule: REC-5
 #[test]
 fn zero_sum_gets_all_members_in_pages() {
@@ -260,7 +263,7 @@ fn rest_of_page_is_asked_for() {
     assert_eq!(asker.hears(&asked, &[Entry::Members(rest, vec![])]), None);
 }
 
-/// It doubles at most, up to 64.
+/// The number of entries per request at most doubles with each response, up to 64.
 /// Rule: REC-7
 #[test]
 fn question_count_grows_while_answered() {
@@ -275,7 +278,7 @@ fn question_count_grows_while_answered() {
         let answers: Vec<_> = questions.iter().map(|it| asker.nothing_new(it)).collect();
         next = asker.hears(&asked, &answers);
     }
-    // The first datagram had room for eight questions, and was answered.
+    // The first request had a window of eight entries and was answered, so the window doubled.
     assert_eq!(counts[0], 16);
     assert!(
         counts.windows(2).all(|pair| pair[1] <= pair[0] * 2),
@@ -308,7 +311,7 @@ fn unanswered_questions_are_repeated() {
     assert_eq!((answered.len(), datagrams), (20, 7));
 }
 
-/// The pauses between the attempts to send a question while no member answers.
+/// Leaves `request` unanswered until the round fails, and returns the timeout of each attempt.
 fn attempts(asker: &mut Asker, asked: &Packet<Id>) -> Vec<Duration> {
     let (mut sent_at, mut attempts) = (asker.stage.now, vec![]);
     let unanswered = asker.stage.node.stats().comparisons_unanswered;
@@ -329,7 +332,8 @@ fn attempts(asker: &mut Asker, asked: &Packet<Id>) -> Vec<Duration> {
     attempts
 }
 
-/// The time-out follows the last round trip and grows with each attempt.
+/// A request is sent three times. Its timeout is based on the last round trip and grows with each
+/// attempt.
 /// Rule: REC-7
 #[test]
 fn questions_are_sent_three_times() {
@@ -349,7 +353,8 @@ fn questions_are_sent_three_times() {
     }
 }
 
-/// One time-out is enough: the peer may be gone, and others know as much.
+/// The first request of a round is not retried, because the peer may be down and any other peer
+/// will do.
 /// Rule: REC-7
 #[test]
 fn silent_peer_is_given_up_soon() {
@@ -359,7 +364,8 @@ fn silent_peer_is_given_up_soon() {
     assert_eq!(attempts(&mut asker, &first), [config.probe_rtt]);
 }
 
-/// This happens once per comparison. No `Announce` is sent.
+/// A `Challenge` makes the node resend its request with the token, once per round and without an
+/// `Announce`.
 /// Rule: REC-10
 #[test]
 fn challenge_repeats_question_with_token() {
@@ -395,14 +401,15 @@ fn question_echoes_nonce_of_last_answer() {
     ));
 }
 
-/// The statements in a late, foreign or repeated answer count if it echoes our nonce.
+/// Late, duplicate and unsolicited responses trigger no follow-up, but their records are applied if
+/// they echo our nonce.
 /// Rule: REC-7
 #[test]
 fn unrelated_answers_start_no_questions() {
-    // New statements would cause a round of gossip.
+    // New records would otherwise trigger a gossip round.
     let quiet = Config::lan().with(|it| it.periodic_gossip = None);
     let mut asker = Asker::new(&quiet.expect("valid"), 100);
-    // This member was asked before, and can prove that it received the question.
+    // The peer of an earlier round holds a valid nonce too.
     let earlier = asker.asks();
     assert_eq!(asker.hears(&earlier, &[Entry::Equal]), None);
     let first = asker.asks();
@@ -412,7 +419,7 @@ fn unrelated_answers_start_no_questions() {
     let spoilt_sums = Entry::Sums(EVERYWHERE, vec![7; 16]);
     let elsewhere = Entry::Sums((0, 1 << 30), vec![7; 2]);
     let due = asker.stage.node.poll_timeout();
-    // An answer that does not echo the question counts for nothing.
+    // A response that does not echo the nonce is ignored.
     for echo in [0, words.0 ^ 1] {
         let forged = [
             spoilt_sums.clone(),
@@ -446,7 +453,7 @@ fn unrelated_answers_start_no_questions() {
     assert!(asker.stage.node.member(&id(2_000).addr).is_some());
     assert_eq!(asker.stage.node.stats().comparisons_equal, 1);
 
-    // The right answer, then the same again, and again when the comparison is over.
+    // Deliver the expected response, then duplicates during and after the round.
     let answer = differences(peer, id(0), words, &[spoilt_sums]);
     assert_eq!(asker.stage.tell_packet(&answer), Ok(()));
     assert_eq!(comparing(asker.stage.said()).len(), 1);
@@ -468,7 +475,7 @@ fn unrelated_answers_start_no_questions() {
     }
 }
 
-/// It grows up to the setting.
+/// The interval doubles after each round that finds equal digests, up to the configured interval.
 /// Rule: REC-13
 #[test]
 fn equal_views_double_the_pause() {
@@ -484,7 +491,7 @@ fn equal_views_double_the_pause() {
     assert_eq!(asker.stage.node.stats().comparisons_equal, 10);
 }
 
-/// Lets the pause grow to its usual length, and returns the question that follows.
+/// Runs rounds until the interval has reached its configured value, and returns the next request.
 fn settled(asker: &mut Asker) -> Packet<Id> {
     loop {
         let asked = asker.asks();
@@ -496,7 +503,8 @@ fn settled(asker: &mut Asker) -> Packet<Id> {
     }
 }
 
-/// Ends the comparison with so many new statements here and so many there.
+/// Completes the round with `here` records that are new to the node and `there` that were new to
+/// the peer.
 fn finds(asker: &mut Asker, asked: &Packet<Id>, here: u16, there: u16) {
     let spans = parts(EVERYWHERE, 2);
     let sums = spoilt(asker.view().sums(&spans), |index| index == 0);
@@ -516,7 +524,7 @@ fn finds(asker: &mut Asker, asked: &Packet<Id>, here: u16, there: u16) {
     assert_eq!(comparing(asker.stage.said()), []);
 }
 
-/// Statements that were new to the other side count as well.
+/// Records that were new to either side shorten the interval.
 /// Rule: REC-13
 #[test]
 fn new_statements_shorten_the_pause() {
@@ -530,7 +538,8 @@ fn new_statements_shorten_the_pause() {
     }
 }
 
-/// If views differ and nobody learns anything, the pause grows to eight times the usual one.
+/// While digests differ but neither side learns anything, the interval backs off to eight times its
+/// base value.
 /// Rule: REC-13
 #[test]
 fn fruitless_comparisons_slow_down() {
@@ -564,14 +573,14 @@ fn silent_or_busy_peer_keeps_the_pause() {
 fn always_busy_peers_grow_the_pause() {
     let mut asker = Asker::new(&Config::lan(), 8);
     let mut asked = asker.asks();
-    // Other members may have time: the pause stays the same four times in a row.
+    // Another peer may not be busy, so the backoff starts only after four attempts.
     for times in [1, 1, 1, 1, 2, 4, 8] {
         assert_eq!(asker.hears_flagged(&asked, BUSY, &[]), None);
         asked = asker.assert_pause(asker.shortest() * times);
     }
 }
 
-/// The node moves to the address of the member that it compares with.
+/// A node that moves to the address of its anti-entropy peer does not send requests to itself.
 /// Rule: OWN-4
 #[test]
 fn moved_node_does_not_ask_itself() {
@@ -587,7 +596,7 @@ fn moved_node_does_not_ask_itself() {
     }
 }
 
-/// This holds for either side.
+/// A round ends after the root digest if the member table of either side is full.
 /// Rule: REC-14
 #[test]
 fn full_side_ends_comparison() {
@@ -611,7 +620,8 @@ fn full_side_ends_comparison() {
     assert_eq!(asker.stage.node.stats().comparisons_fruitless, 1);
 }
 
-/// Its sender is there, and knows more than a datagram holds. If it lists few, many may be joining through it.
+/// The first `Feed` starts a round immediately. Its sender is preferred, being reachable and well
+/// informed, unless a shortened feed suggests that many nodes are joining through it.
 /// Rule: REC-15
 #[test]
 fn first_feed_starts_comparison_at_once() {
@@ -634,7 +644,7 @@ fn first_feed_starts_comparison_at_once() {
         assert_eq!(asker.stage.now, now);
         assert_eq!(asked.header.dst == id(1), last != 4, "{last} members");
         assert_eq!(asker.hears(&asked, &[Entry::Equal]), None);
-        // A later feed does not bring a comparison forward.
+        // A later feed does not trigger another round.
         let feed = packet(id(2), id(0), Message::Feed { echo: 0 });
         assert_eq!(asker.stage.tell_packet(&feed), Ok(()));
         let pause = asker.shortest() * 2;
@@ -642,7 +652,7 @@ fn first_feed_starts_comparison_at_once() {
     }
 }
 
-/// The other side finds everything different for as long as more questions are taken.
+/// At most 1,024 ranges are pending, even if the peer keeps reporting mismatches.
 /// Rule: REC-12
 #[test]
 fn at_most_1_024_questions_wait() {
@@ -659,7 +669,7 @@ fn at_most_1_024_questions_wait() {
         let answers: Vec<_> = match &questions[0] {
             Entry::All(_) if !limited => vec![Entry::Sums(EVERYWHERE, vec![7; 255])],
             Entry::Split(span) if !limited => vec![Entry::Sums(*span, vec![7; 255])],
-            // Sixteen sums take some 70 bytes.
+            // Only 15 entries fit a response, because sixteen digests take about 70 bytes.
             Entry::All(_)
             | Entry::Split(_)
             | Entry::Members(..)
@@ -677,12 +687,13 @@ fn at_most_1_024_questions_wait() {
         assert!(asked_for <= 2_000 && provoked <= 10_000, "it never ends");
         next = asker.hears(&asked, &answers);
     }
-    // Questions that were under way at the bound are asked as well, and a few lists in two pages.
+    // The slack covers ranges in flight when the limit was hit, and a few lists that need two
+    // pages.
     assert!((1_000..1_300).contains(&asked_for), "{asked_for}");
     assert!(provoked > 1_024, "{provoked}");
 }
 
-/// This is the bound of one comparison. Each answer here covers one position, which would go on for ever.
+/// A round ends after 2,048 datagrams, even if each response covers only a single position.
 /// Rule: REC-12
 #[test]
 fn at_most_2_048_datagrams_are_sent() {
@@ -692,7 +703,7 @@ fn at_most_2_048_datagrams_are_sent() {
     let mut next = asker.hears(&first, &[sums]);
     let mut datagrams = 1;
     while asker.stage.node.stats().comparisons_fruitless == 0 {
-        // If no question follows at once, the node waits for its byte budget.
+        // Without an immediate follow-up, the node is waiting for its rate limit.
         let asked = next.take().unwrap_or_else(|| asker.asks());
         datagrams += 1;
         assert!(datagrams <= 2_048, "it never ends");
@@ -704,7 +715,8 @@ fn at_most_2_048_datagrams_are_sent() {
     assert_eq!(datagrams, 2_048);
 }
 
-/// The comparison ends then. Each answer here covers one position and comes late.
+/// A round is aborted after 60 probe periods, even if the peer keeps it alive with slow, minimal
+/// responses.
 /// Rule: REC-12
 #[test]
 fn comparison_lasts_60_probe_periods() {
@@ -754,7 +766,7 @@ fn questions_keep_within_byte_budget() {
     assert!(asker.stage.node.stats().comparisons_limited > 0);
 }
 
-/// Each pause is cut or stretched by up to half.
+/// Jitter of up to 50% does not shift the mean interval.
 /// Rule: REC-13
 #[test]
 fn mean_pause_is_as_documented() {
@@ -778,7 +790,7 @@ fn mean_pause_is_as_documented() {
     }
 }
 
-/// A node with a pause that never ends still compares after joining.
+/// A node with an infinite anti-entropy interval still runs rounds after joining.
 /// Rule: REC-13
 #[test]
 fn endless_pause_is_allowed() {
@@ -798,7 +810,8 @@ fn endless_pause_is_allowed() {
     assert_eq!(asker.stage.node.stats().comparisons_fruitless, 12);
 }
 
-/// Its part of the cluster may have been cut off from ours.
+/// The next round goes to a member that has returned from `Down`, because it may have been on the
+/// other side of a partition.
 /// Rule: REC-16
 #[test]
 fn returned_member_is_asked_next() {
@@ -811,7 +824,7 @@ fn returned_member_is_asked_next() {
         .merge(asker.stage.now, [support::member(7, 0, State::Down)]);
     asker.stage.pass_in_peace(seconds(60));
     assert_eq!(asker.stage.state(7), Some(State::Down));
-    // The member proves its address after it has refuted.
+    // The member refutes first and then validates its address.
     let cookie = asker.stage.ask(7, Message::Announce { nonce: 5, proof: 0 });
     assert!(matches!(
         cookie[0].header.message,
@@ -828,7 +841,7 @@ fn returned_member_is_asked_next() {
         nonce: 5,
         proof: cookie,
     };
-    // This ends any comparison that is under way.
+    // Let any round in progress time out.
     asker.stage.pass_in_peace(seconds(5));
     let proven = packet(back, id(0), proof).incarnation(1);
     assert_eq!(asker.stage.tell_packet(&proven), Ok(()));

@@ -1,4 +1,4 @@
-//! Anti-entropy, the side that answers: it keeps no state, and never sends much more than it gets.
+//! The responding side of an anti-entropy round, which is stateless and rate limited.
 
 use crate::support;
 
@@ -15,7 +15,7 @@ fn config() -> Config {
     Config::lan()
 }
 
-/// A node that knows a few hundred members, some of them gone. All have proven their addresses.
+/// Creates a node with three peers plus `others` members in mixed states, and no pending updates.
 fn knowledgeable(others: u16) -> Stage {
     let quiet = config().with(|it| it.probe_period = seconds(3_600));
     let mut stage = Stage::new(&quiet.expect("valid"), 3);
@@ -33,7 +33,7 @@ fn crowd(others: u16) -> impl Iterator<Item = Member<Id>> {
     })
 }
 
-/// Lets `id(1)` prove its address as JOIN-4 has it, and returns what it echoes from then on.
+/// Validates the address of `id(1)` as in JOIN-4, and returns the token to echo in later requests.
 fn prove(stage: &mut Stage) -> u32 {
     let question = compare(id(1), id(0), (0, 5), &[Entry::All(0)]);
     let answers = ask(stage, &question);
@@ -51,7 +51,7 @@ fn ask(stage: &mut Stage, question: &Packet<Id>) -> Vec<Packet<Id>> {
     said.into_iter().filter(answers).collect()
 }
 
-/// The one answer to these questions of `id(1)`.
+/// Sends a request from `id(1)` and returns the body of the only response.
 fn answer(stage: &mut Stage, echo: u32, questions: &[Entry<Id>]) -> Body<Id> {
     let answers = ask(stage, &compare(id(1), id(0), (echo, 9), questions));
     assert_eq!(answers.len(), 1);
@@ -71,7 +71,7 @@ fn told(members: impl IntoIterator<Item = Member<Id>>) -> Vec<Told<Id>> {
     members.into_iter().map(one).collect()
 }
 
-/// Ranges that are a prefix, of all lengths, and ranges that are not.
+/// Returns prefix ranges of every length, and ranges that are not prefixes.
 fn spans() -> Vec<Span> {
     let mut spans = vec![
         EVERYWHERE,
@@ -90,7 +90,7 @@ fn spans() -> Vec<Span> {
     spans
 }
 
-/// Question and answer cost 14 bytes beside their headers.
+/// A round between equal views costs 14 bytes in addition to the two headers.
 /// Rule: REC-3
 #[test]
 fn equal_views_get_equal() {
@@ -118,7 +118,7 @@ fn equal_views_get_equal() {
     assert_eq!(cost, headers(&question) + headers(&answers[0]) + 14);
 }
 
-/// The sums are those of 16 equal parts of all positions.
+/// A mismatched root digest is answered with the digests of 16 equal subranges.
 /// Rule: REC-4
 #[test]
 fn different_views_get_16_sums() {
@@ -151,7 +151,7 @@ fn split_gets_sums_of_its_parts() {
     }
 }
 
-/// A list of members is answered by those that it lacks or has in an older state.
+/// A member list is answered with the records that it lacks or holds in an older state.
 /// Rule: REC-6
 #[test]
 fn members_get_missing_and_newer_ones() {
@@ -160,7 +160,7 @@ fn members_get_missing_and_newer_ones() {
     for span in spans() {
         let view = View::of(&stage.node);
         let mut known = told(view.within(span).map(|it| it.2));
-        // The asking side lacks every third member, and knows every fifth in an older state.
+        // The initiator lacks every third member and has an older record of every fifth.
         known = known
             .into_iter()
             .enumerate()
@@ -201,7 +201,8 @@ fn statements_taken_in_are_counted() {
     assert_eq!(answered.entries, [Entry::Members((7, 8), vec![])]);
 }
 
-/// Whatever does not fit follows behind the shortened range, each member once and in order.
+/// A response that does not fit covers a shorter range, and paging returns each member once, in
+/// order.
 /// Rule: REC-6
 #[test]
 fn pages_cover_range_without_gaps() {
@@ -222,7 +223,7 @@ fn pages_cover_range_without_gaps() {
             if covered.1 == u32::MAX {
                 break;
             }
-            // A full page has no room for another statement.
+            // Every page but the last is full.
             assert!(page.len() >= 70, "{} in page {pages}", page.len());
             span.0 = covered.1 + 1;
             stage.now = stage.now + seconds(0);
@@ -252,7 +253,7 @@ fn answering_side_keeps_no_state() {
     assert!(first.iter().all(|answered| !answered.entries.is_empty()));
 }
 
-/// The answer has all that was asked, in the same order, as far as it fits.
+/// A request gets one response, which answers as many entries as fit, in order.
 /// Rule: REC-7
 #[test]
 fn one_datagram_gets_one_answer() {
@@ -271,7 +272,7 @@ fn one_datagram_gets_one_answer() {
     }
 }
 
-/// A suspect is listed as alive. Two views that differ by a suspicion only are equal.
+/// Suspects are listed as alive, so views that differ only in suspicions have equal digests.
 /// Rule: REC-2
 #[test]
 fn suspicion_is_no_part_of_view() {
@@ -313,12 +314,12 @@ fn every_question() -> Vec<Vec<Entry<Id>>> {
     ]
 }
 
-/// It gets at most three times the bytes of its question, whether it is known from others, a stranger or down.
+/// An unverified initiator gets at most three times the bytes that it sent, whatever its state.
 /// Rule: REC-10
 #[test]
 fn unproven_asker_gets_triple_bytes() {
     for questions in every_question() {
-        // A member known from others, a stranger, and a member that is down.
+        // A member known only through gossip, an unknown sender, and a member that is down.
         for asker in [1, 900, 14] {
             let mut stage = knowledgeable(300);
             let stranger = life(asker, if asker == 14 { 2 } else { 0 });
@@ -341,7 +342,7 @@ fn unproven_asker_gets_triple_bytes() {
     }
 }
 
-/// An unproven address gets a power of two of sums, at most 16.
+/// A response shortened by the anti-amplification limit still has a power-of-two number of digests.
 /// Rule: REC-4
 #[test]
 fn short_answer_has_fewer_sums() {
@@ -358,7 +359,7 @@ fn short_answer_has_fewer_sums() {
     }
 }
 
-/// It is answered once it echoes the token.
+/// An unknown initiator gets a response only after it echoes an address validation token.
 /// Rule: REC-10
 #[test]
 fn stranger_is_challenged_first() {
@@ -391,7 +392,7 @@ fn member_that_is_down_gets_no_answer() {
     assert_eq!(stage.said(), []);
 }
 
-/// The sum of everything is answered nevertheless. A second later the budget is back.
+/// A rate-limited node responds with `BUSY`, except to root digests, and recovers within a second.
 /// Rule: REC-11
 #[test]
 fn exhausted_budget_is_answered_by_busy() {
@@ -418,7 +419,8 @@ fn exhausted_budget_is_answered_by_busy() {
     assert_eq!(answer(&mut stage, echo, &question).flags, 0, "and forgiven");
 }
 
-/// Busy answers and those to the sum of everything are bounded per member and probe period.
+/// Responses that bypass the byte rate limit count against `replies_max`, per peer and probe
+/// period.
 /// Rule: REC-11
 #[test]
 fn answers_beyond_budget_are_bounded() {
@@ -447,7 +449,7 @@ fn full_member_sets_full_flag() {
     }
 }
 
-/// This holds however many questions arrive before anything can be sent.
+/// The rate limit holds however many requests arrive before the node can send.
 /// Rule: REC-11
 #[test]
 fn flood_is_answered_within_budget() {
@@ -483,7 +485,7 @@ fn flood_is_answered_within_budget() {
     assert_eq!(stage.node.member(&addr(0)), None);
 }
 
-/// The asking side asks the others again.
+/// Only the first 64 entries of a request are answered. The initiator has to repeat the rest.
 /// Rule: REC-7
 #[test]
 fn at_most_64_questions_are_answered() {

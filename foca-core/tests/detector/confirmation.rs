@@ -1,5 +1,5 @@
-//! Confirmation: after a failed probe the target is asked again, directly and by relays, before any member hears of a
-//! suspicion.
+//! Failure confirmation: after a failed probe, the target is probed again, directly and through
+//! relays, before it is suspected.
 
 use crate::support;
 
@@ -13,7 +13,7 @@ use support::{Id, addr, id, life, member, millis, seconds};
 
 const VICTIM: u16 = 1;
 
-/// What a relay reports about the victim.
+/// The way relays respond to a `PingReq`.
 #[derive(Clone, Copy, PartialEq)]
 enum Observers {
     Nothing,
@@ -21,11 +21,11 @@ enum Observers {
     Answer,
 }
 
-/// All members but the victim answer.
+/// A node whose peers all ack their probes, except for `VICTIM`.
 struct Play {
     stage: Stage,
     observers: Observers,
-    /// The relays that report anything; all if empty.
+    /// The relays that respond to a `PingReq`. Empty means all.
     who: Vec<u16>,
     said: Vec<(Instant, Packet<Id>)>,
 }
@@ -80,7 +80,7 @@ impl Play {
         assert_eq!(self.stage.tell(from, message), Ok(()));
     }
 
-    /// Lets time pass until the probe of the victim has failed, and forgets what was sent before.
+    /// Advances the clock until a probe of the victim fails, and clears the earlier packet log.
     fn fail_probe(&mut self) {
         let started = self.stage.node.stats().checks_started;
         while self.stage.node.stats().checks_started == started {
@@ -90,7 +90,7 @@ impl Play {
         assert_eq!(self.stage.state(VICTIM), Some(State::Alive));
     }
 
-    /// When the victim was sent a `Ping`, and its number.
+    /// Returns the time and probe number of each `Ping` sent to the victim.
     fn pings(&self) -> Vec<(Instant, u32)> {
         let ping = |(at, said): &(Instant, Packet<Id>)| {
             let Message::Ping { number } = said.header.message else {
@@ -101,7 +101,7 @@ impl Play {
         self.said.iter().filter_map(ping).collect()
     }
 
-    /// The relays that were asked to reach the victim, in this order.
+    /// Returns the destination of each `PingReq`, in order.
     fn asked(&self) -> Vec<u16> {
         let asks = |message: &Message<Id>| matches!(message, Message::PingReq { .. });
         let requests = self
@@ -116,7 +116,8 @@ impl Play {
     }
 }
 
-/// A probe period of three seconds has three rounds: one a second.
+/// Returns a config with a three-second probe period, which gives one confirmation round per
+/// second.
 fn config() -> Config {
     let config = Config::lan().with(|it| {
         it.probe_period = seconds(3);
@@ -126,7 +127,7 @@ fn config() -> Config {
     config.expect("valid")
 }
 
-/// A round is one `Ping` to the target and a `PingReq` to each of three relays. It is no event.
+/// Each confirmation round sends one `Ping` and three `PingReq`s to new relays, and emits no event.
 /// Rule: CHK-1
 #[test]
 fn each_round_asks_new_relays() {
@@ -164,7 +165,7 @@ fn suspected_relays_are_asked_last() {
     }
 }
 
-/// Once all relays were asked, each round asks them again.
+/// Relays are reused once every peer has served as a relay.
 /// Rule: CHK-1
 #[test]
 fn few_relays_are_asked_again() {
@@ -174,7 +175,8 @@ fn few_relays_are_asked_again() {
     assert_eq!(play.asked().len(), 6, "two others in each of three rounds");
 }
 
-/// The suspicion is gossiped in the fourth round. The member is declared down two rounds later.
+/// With nacks from two relays, the target is suspected in the fourth round and declared down two
+/// rounds later.
 /// Rule: CHK-3, CHK-4
 #[test]
 fn two_nacks_confirm_failure() {
@@ -194,13 +196,13 @@ fn two_nacks_confirm_failure() {
     assert_eq!(play.stage.node.stats().checks_agreed, 1);
 }
 
-/// It alone can refute the suspicion, and may receive little.
+/// A suspect gets four pings per round, because only it can refute and its link may be lossy.
 /// Rule: CHK-4
 #[test]
 fn suspect_gets_four_pings_per_round() {
     let mut play = Play::new(&config(), 9, Observers::NoAnswer);
     play.fail_probe();
-    // The member is down by then, and no round begins with that.
+    // The member is declared down within this time, which does not start another round.
     play.pass(millis(5_500));
     assert_eq!(play.stage.state(VICTIM), Some(State::Down));
     let mut pings = play.pings();
@@ -214,7 +216,8 @@ fn suspect_gets_four_pings_per_round() {
     assert_eq!(rounds, [1, 1, 1, 4, 4]);
 }
 
-/// After twice the rounds the member is suspected and has the usual time to refute.
+/// Nacks from a single relay do not confirm a failure. After twice the rounds, the target is
+/// suspected with the normal timeout.
 /// Rule: CHK-3, CHK-4
 #[test]
 fn repeated_nack_counts_once() {
@@ -223,7 +226,7 @@ fn repeated_nack_counts_once() {
     play.fail_probe();
     play.pass(millis(9_500));
     assert!(play.told().is_empty());
-    // Twice the rounds have passed without agreement. The usual time to refute follows.
+    // Twice the rounds have passed without confirmation, so the normal suspicion timeout starts.
     play.pass(millis(1_000));
     assert_eq!(play.told(), [Event::MemberSuspect(id(VICTIM))]);
     assert_eq!(play.stage.node.stats().checks_agreed, 0);
@@ -233,7 +236,7 @@ fn repeated_nack_counts_once() {
     assert_eq!(play.stage.state(VICTIM), Some(State::Down));
 }
 
-/// In a cluster of three there is only one relay to ask.
+/// In a three-node cluster, the nack of the only relay confirms a failure.
 /// Rule: CHK-3, CHK-4
 #[test]
 fn only_other_member_confirms_failure() {
@@ -256,7 +259,8 @@ fn without_relays_suspicion_times_out() {
     assert_eq!(play.stage.state(VICTIM), Some(State::Down));
 }
 
-/// A `ForwardedAck` ends it, and so does an `Ack` with the number of the confirmation or of the failed probe.
+/// A confirmation ends on a `ForwardedAck`, or on an `Ack` for either the confirmation or the
+/// failed probe.
 /// Rule: CHK-2
 #[test]
 fn any_answer_ends_confirmation() {
@@ -269,7 +273,7 @@ fn any_answer_ends_confirmation() {
     assert_eq!(forwarded.pings().len(), rounds);
     assert!(forwarded.told().is_empty());
 
-    // The number of the confirmation, or that of the failed probe.
+    // Ack with the probe number of the confirmation, then with that of the failed probe.
     for late in [false, true] {
         let mut play = Play::new(&config(), 9, Observers::NoAnswer);
         let probe = loop {
@@ -290,7 +294,7 @@ fn any_answer_ends_confirmation() {
     }
 }
 
-/// The number of a question must fit into an answer on `Wire::Foca2`.
+/// An ack in the `Wire::Foca2` format ends a confirmation, so probe numbers must fit that format.
 /// Rule: CHK-1, CHK-2
 #[test]
 fn answer_on_other_accepted_wire_counts() {
@@ -318,7 +322,7 @@ fn answer_on_other_accepted_wire_counts() {
     }
 }
 
-/// A wrong number, a relay that was not asked and another target do not count.
+/// A confirmation ignores acks and nacks with the wrong probe number, relay or target.
 /// Rule: CHK-2
 #[test]
 fn unrelated_answers_are_ignored() {
@@ -364,7 +368,7 @@ fn unrelated_answers_are_ignored() {
     assert!(play.told().is_empty(), "one agreed, once");
 }
 
-/// A refutation, a later generation and a `Down` of others end it.
+/// A confirmation ends on a refutation, a later generation or a gossiped `Down` of its target.
 /// Rule: CHK-2
 #[test]
 fn newer_record_ends_confirmation() {
@@ -386,7 +390,7 @@ fn newer_record_ends_confirmation() {
     }
 }
 
-/// Leaving ends it as well.
+/// A confirmation ends when the node leaves or changes its identity.
 /// Rule: CHK-6
 #[test]
 fn identity_change_ends_confirmation() {
@@ -407,20 +411,20 @@ fn identity_change_ends_confirmation() {
     }
 }
 
-/// Beyond the bound a failed probe suspects at once.
+/// With `checks_max` confirmations running, a failed probe suspects its target immediately.
 /// Rule: CHK-7
 #[test]
 fn checks_max_bounds_confirmations() {
     let few = config().with(|it| it.checks_max = 1).expect("valid");
     let mut stage = Stage::new(&few, 9).acquainted();
-    // No member answers anything.
+    // No peer responds.
     let said = stage.pass(millis(12_500));
     let stats = stage.node.stats();
     assert_eq!((stats.checks_started, stats.checks_refused > 0), (1, true));
     let suspects = (1..=9).filter(|n| stage.state(*n) == Some(State::Suspect));
     let suspects: Vec<u16> = suspects.collect();
     assert_eq!(suspects.len() as u64, stats.checks_refused);
-    // Without a confirmation the probe itself has to ask as many relays as usual.
+    // Without a confirmation, the probe itself must use the full number of relays.
     for suspect in suspects {
         let asks = |it: &&Packet<Id>| matches!(it.header.message, Message::PingReq { target, .. } if name(&target) == suspect);
         assert!(
@@ -441,7 +445,8 @@ fn foca2_has_no_confirmations() {
     );
 }
 
-/// If relays got no answer either, the failed probe says nothing about this node.
+/// Nacks undo the local health penalty of a failed probe, because they show that the target is at
+/// fault.
 /// Rule: PROBE-13, CHK-4
 #[test]
 fn nacks_restore_local_health() {
@@ -451,7 +456,7 @@ fn nacks_restore_local_health() {
         let mut play = Play::new(&config, 9, observers);
         play.fail_probe();
         assert!(play.stage.node.stats().local_health > 0);
-        // The next probe lasts at least twice as long, so nothing else has changed the count by then.
+        // The next probe takes at least twice as long, so it has not affected the score yet.
         play.pass(millis(5_000));
         assert_eq!(play.stage.node.stats().local_health, doubt);
     }

@@ -1,4 +1,4 @@
-//! Limits of confirmations: memory, traffic and extreme settings, whatever happens to the node and its socket.
+//! Failure confirmation under send errors, isolation and extreme settings.
 
 use crate::support;
 
@@ -9,7 +9,7 @@ use support::fixture::{Stage, name};
 use support::wire::Packet;
 use support::{Id, id, member, millis, seconds, transmits};
 
-/// One probe a second, with three rounds in it.
+/// Returns a config with one probe and three confirmation rounds per second.
 fn config() -> Config {
     let config = Config::lan().with(|it| {
         it.periodic_gossip = None;
@@ -23,11 +23,11 @@ fn is_ping(message: &Message<Id>) -> bool {
     matches!(message, Message::Ping { .. })
 }
 
-/// The socket takes nothing for an hour.
+/// The outbox stays bounded while the socket is blocked for an hour.
 #[test]
 fn blocked_socket_bounds_the_queue() {
     let config = config().with(|it| it.outbox_max = 64);
-    // The clock of a probe that never leaves stands still. With this setting it does not.
+    // By default a probe cannot time out before its `Ping` is sent.
     let config = config
         .expect("valid")
         .with(|it| it.detector.sent_probes_only = false);
@@ -65,7 +65,7 @@ fn one_queued_ping_per_confirmation() {
     assert!(numbers.len() > 1);
 }
 
-/// Datagrams in the last of that many minutes during which no member answers.
+/// Runs a node whose peers never respond, and counts the datagrams sent in the last minute.
 fn sent_without_answers(others: u16, minutes: u64) -> usize {
     let mut stage = Stage::new(&config(), others);
     stage.pass(seconds(60 * (minutes - 1)));
@@ -76,17 +76,17 @@ fn sent_without_answers(others: u16, minutes: u64) -> usize {
 fn deaf_node_sends_little() {
     for others in [20, 200] {
         let sent = sent_without_answers(others, 5);
-        // A probe and three `PingReq`s a second, and as many for a confirmation.
+        // At most one `Ping` and three `PingReq`s per second, and as many again for confirmations.
         assert!((60..=60 * 8).contains(&sent), "{others}: {sent}");
     }
 }
 
-/// A node that is confirming the failed probe of a member.
+/// Creates a node with nine peers that is confirming a failed probe. Also returns the target.
 fn confirming(config: &Config) -> (Stage, u16) {
     confirming_among(config, 9)
 }
 
-/// The same with that many other members.
+/// Creates a node with `others` peers that is confirming a failed probe. Also returns the target.
 fn confirming_among(config: &Config, others: u16) -> (Stage, u16) {
     let mut stage = Stage::new(config, others).acquainted();
     let (target, _) = stage.next_probe();
@@ -100,7 +100,7 @@ fn confirming_among(config: &Config, others: u16) -> (Stage, u16) {
     (stage, target)
 }
 
-/// It may be set to anything while a confirmation is under way.
+/// The probe period can be set to `Duration::MAX` during a confirmation.
 #[test]
 fn probe_period_can_change_meanwhile() {
     let (mut stage, _) = confirming(&config());
@@ -122,7 +122,7 @@ fn timeout_at_end_of_time_returns() {
     assert!(stage.said().iter().any(|it| is_ping(&it.header.message)));
 }
 
-/// The member did not answer because it is down, not because of this node.
+/// The local health penalty of a failed probe is undone when the target turns out to be down.
 #[test]
 fn down_restores_local_health() {
     let config = config().with(|it| it.detector.local_health = Some(LocalHealth::PAPER));
@@ -131,13 +131,12 @@ fn down_restores_local_health() {
     let down = [member(target, 0, State::Down)];
     let from = if target == 1 { 2 } else { 1 };
     assert_eq!(stage.tell_with(from, Message::Gossip, &down), Ok(()));
-    // The next round comes before the next probe ends.
+    // The next confirmation round runs before the next probe ends.
     stage.pass(seconds(1));
     assert_eq!(stage.node.stats().local_health, 0);
 }
 
-/// Answers of others have already taken away what the failed probe added. What was added later, for another reason,
-/// stays.
+/// A confirmation does not undo a local health penalty that was added after its own had decayed.
 /// Rule: PROBE-13, CHK-4
 #[test]
 fn only_own_penalty_is_taken_back() {
@@ -181,7 +180,8 @@ fn probe_of_down_member_is_void() {
     assert_eq!(stats.probes_void, 1);
 }
 
-/// For a minute other members are heard. The socket first blocks and then refuses the messages that `refuses` names.
+/// Runs the node for a minute with responsive peers, while sends that match the predicate block and
+/// then fail.
 fn refuse(stage: &mut Stage, target: u16, refuses: impl Fn(u16, &Message<Id>) -> bool) {
     let (end, wire) = (stage.now + seconds(60), stage.wire());
     let mut out = [0; 2_000];
@@ -227,7 +227,7 @@ fn refused_questions_suspect_nobody() {
     assert_eq!(stage.state(target), Some(State::Alive));
 }
 
-/// The socket refuses our own `Ping`s, and the relays get no answer.
+/// Indirect probes alone can lead to a suspicion when every direct `Ping` fails to send.
 /// Rule: CHK-9
 #[test]
 fn relays_alone_can_suspect() {
@@ -236,7 +236,7 @@ fn relays_alone_can_suspect() {
     assert_eq!(stage.state(target), Some(State::Suspect));
 }
 
-/// The socket refuses every request to the only relay, and takes our own `Ping`s.
+/// Direct pings alone can lead to a suspicion when every `PingReq` fails to send.
 /// Rule: CHK-9
 #[test]
 fn pings_alone_can_suspect() {
@@ -245,7 +245,8 @@ fn pings_alone_can_suspect() {
     assert_eq!(stage.state(target), Some(State::Suspect));
 }
 
-/// The last other member would be considered alive for ever otherwise.
+/// The only peer is suspected even if every send fails, because it would otherwise stay alive
+/// forever.
 /// Rule: CHK-9
 #[test]
 fn unreachable_last_member_is_suspected() {

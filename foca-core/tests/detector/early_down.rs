@@ -1,4 +1,4 @@
-//! A `Down` that others report counts once the member has had time to refute.
+//! The grace period for refuting a gossiped `Down`.
 
 use crate::support;
 
@@ -12,13 +12,14 @@ fn tell(stage: &mut Stage, state: State) {
     tell_at(stage, 0, state);
 }
 
-/// Gossips, as `id(1)`, a record of the suspect.
+/// Delivers an update about `SUSPECT` from `id(1)`.
 fn tell_at(stage: &mut Stage, incarnation: u32, state: State) {
     let news = [member(SUSPECT, incarnation, state)];
     assert_eq!(stage.tell_with(1, Message::Gossip, &news), Ok(()));
 }
 
-/// A `Down` that comes without an earlier suspicion is one itself. It ends after a third of a probe period.
+/// A `Down` without a preceding suspicion is treated as a suspicion that lasts a third of a probe
+/// period.
 /// Rule: SUS-13
 #[test]
 fn early_down_is_short_suspicion() {
@@ -49,7 +50,7 @@ fn refuted_member_is_not_declared_down() {
     assert_eq!(stage.events(), events);
 }
 
-/// This node suspected the member for a third of a probe period before the `Down` arrived.
+/// The node's own suspicion counts towards the grace period of a gossiped `Down`.
 /// Rule: SUS-13
 #[test]
 fn own_suspicion_counts_as_warning() {
@@ -70,7 +71,8 @@ fn own_suspicion_counts_as_warning() {
     }
 }
 
-/// The member has been suspected for a third of a probe period.
+/// A gossiped `Down` applies immediately once the member has been suspect for a third of a probe
+/// period.
 /// Rule: SUS-13
 #[test]
 fn down_after_suspicion_counts_at_once() {
@@ -88,14 +90,14 @@ fn down_after_suspicion_counts_at_once() {
     }
 }
 
-/// The `Down` has a higher incarnation than the suspicion, so the member refuted that one.
+/// A suspicion at a lower incarnation does not count towards the grace period of a `Down`.
 /// Rule: SUS-13
 #[test]
 fn refuted_suspicion_is_no_warning() {
     let mut stage = Stage::new(&Config::lan(), 9).acquainted();
     tell(&mut stage, State::Suspect);
     stage.now = stage.now + millis(400);
-    // The member refuted the suspicion, or the `Down` would not have a higher incarnation.
+    // The higher incarnation shows that the member refuted the suspicion.
     tell_at(&mut stage, 1, State::Down);
     assert_eq!(stage.state(SUSPECT), Some(State::Suspect));
 }
@@ -114,7 +116,7 @@ fn outdated_down_is_ignored() {
     assert_eq!(stage.state(SUSPECT), Some(State::Suspect));
 }
 
-/// So it does on `Wire::Foca2`.
+/// A gossiped `Down` applies immediately without `doubts_early_verdicts`, and on `Wire::Foca2`.
 /// Rule: SUS-13
 #[test]
 fn without_setting_down_counts_at_once() {
@@ -126,8 +128,8 @@ fn without_setting_down_counts_at_once() {
     }
 }
 
-/// Half of 32 members are cut off together and return. Counts members of the other half that are declared down by
-/// members of their own half.
+/// Partitions 32 members into halves and heals them. Returns how often members of the upper half
+/// declare each other down.
 fn wrongly_down(config: &Config) -> usize {
     let (members, away) = (32, 16);
     let cuts = [3, 4, 5, 6, 8, 10, 12, 16, 20].into_iter().zip(0..);
@@ -146,7 +148,8 @@ fn wrongly_down(config: &Config) -> usize {
     downs.sum()
 }
 
-/// Half of the members were cut off together and agree that the others are down.
+/// After a partition heals, `Down` updates from one half do not make the other half declare its own
+/// members down.
 /// Rule: SUS-13
 #[test]
 fn returning_half_declares_nobody_down() {

@@ -1,4 +1,5 @@
-//! Deafness: a node that receives nothing is more likely cut off than surrounded by dead members.
+//! Isolation detection: a node that receives nothing assumes that it is cut off, not that all its
+//! peers failed.
 
 use crate::support;
 
@@ -13,7 +14,7 @@ fn joined(config: Config) -> Node {
     knowing(config, (1..=6).map(|n| member(n, 0, Alive)))
 }
 
-/// Serves the next deadline and drops what the node sends. Returns `false` after a minute.
+/// Fires the next timer and discards the output. Returns `false` once a minute has passed.
 fn step(node: &mut Node) -> bool {
     let Some(now) = node.poll_timeout().filter(|now| *now <= at(60)) else {
         return false;
@@ -28,7 +29,7 @@ fn downs(told: &[Event<Id>]) -> usize {
     told.iter().filter(down).count()
 }
 
-/// This holds as long as any member counts as alive.
+/// A node that receives nothing declares no peer down until it suspects all of them.
 /// Rule: SUS-7
 #[test]
 fn deaf_node_declares_nobody_down() {
@@ -50,13 +51,14 @@ fn deaf_node_declares_nobody_down() {
     }
 }
 
-/// It declares nobody down for two probe periods: others have that time to report what happened.
+/// After isolation ends, `Down` declarations wait for two probe periods so that refutations can
+/// arrive.
 /// Rule: SUS-7
 #[test]
 fn recovered_node_waits() {
     for config in both_wires() {
         let mut stage = Stage::new(&config, 9);
-        // The first suspicion is due by then.
+        // The first suspicion has timed out by then.
         stage.pass(config.probe_period * 2 + config.suspicion.least);
         assert_eq!(stage.tell(1, Message::Gossip), Ok(()));
         let end = config.probe_period * 2;
@@ -67,7 +69,7 @@ fn recovered_node_waits() {
     }
 }
 
-/// Its local health is bad, but it cannot find out which member is slow.
+/// An isolated node keeps its normal probe interval despite a bad local health score.
 /// Rule: PROBE-14, SUS-7
 #[test]
 fn deaf_node_probes_at_usual_pace() {
@@ -81,7 +83,8 @@ fn deaf_node_probes_at_usual_pace() {
     }
 }
 
-/// A node that receives little would otherwise never declare a member down.
+/// Repeated silence does not defer `Down` declarations again, or a node with little traffic would
+/// never make any.
 /// Rule: SUS-7
 #[test]
 fn further_silence_extends_nothing() {
@@ -99,7 +102,7 @@ fn further_silence_extends_nothing() {
     }
 }
 
-/// Being alone makes its `Down` declarations void.
+/// A node that suspects all its peers declares them down and becomes `Alone`.
 /// Rule: SUS-1, SUS-7
 #[test]
 fn node_that_suspects_all_ends_alone() {
@@ -122,14 +125,14 @@ fn node_that_suspects_all_ends_alone() {
     }
 }
 
-/// The one member that sends does not answer probes.
+/// Any received datagram ends isolation, even from a peer that does not ack probes.
 /// Rule: SUS-7
 #[test]
 fn any_received_datagram_ends_deafness() {
     for config in both_wires() {
         let mut stage = Stage::new(&config, 9);
         let end = stage.now + config.probe_period * 2 + config.suspicion.least * 2;
-        // One member sends gossip but answers no probe. All others are silent.
+        // One peer gossips but never acks. The rest send nothing.
         while stage.now < end {
             stage.pass(config.suspicion.least / 3);
             assert_eq!(stage.tell(1, Message::Gossip), Ok(()));

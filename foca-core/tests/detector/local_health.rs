@@ -1,4 +1,4 @@
-//! Local health: a node whose probes fail suspects itself, and takes more time for its probes.
+//! Lifeguard's local health score, which slows down probing on a node whose probes fail.
 
 use crate::support;
 
@@ -22,7 +22,7 @@ fn config(health: LocalHealth, nack_percent: Option<u8>) -> Config {
     config.expect("valid")
 }
 
-/// Relays send `Nack`s.
+/// Returns a config with the parameters of the Lifeguard paper, including nacks.
 fn paper() -> Config {
     config(LocalHealth::PAPER, Some(80))
 }
@@ -40,7 +40,7 @@ fn health(stage: &Stage) -> u8 {
     stage.node.stats().local_health
 }
 
-/// The `Ping` that waits, or the next one. Returns its receiver and number.
+/// Returns the target and probe number of the queued `Ping`, or else of the next `Ping`.
 fn probe(stage: &mut Stage) -> (u16, u32) {
     for said in stage.said() {
         if let Message::Ping { number } = said.header.message {
@@ -50,7 +50,7 @@ fn probe(stage: &mut Stage) -> (u16, u32) {
     stage.next_probe()
 }
 
-/// A probe fails while so many relays send a `Nack`. Ends when the next `Ping` is due.
+/// Fails one probe with nacks from `nacking` relays, and stops when the next `Ping` is due.
 fn fail(stage: &mut Stage, speaking: usize) {
     let (target, number) = probe(stage);
     let relays = receivers(&stage.next(), |it| matches!(it, Message::PingReq { .. }));
@@ -67,7 +67,7 @@ fn succeed(stage: &mut Stage) {
     stage.serve();
 }
 
-/// The failed probe adds one. Relays that sent no `Nack` add one together.
+/// A failed probe adds one to the score, and one more if any relay sent no `Nack`.
 /// Rule: PROBE-13
 #[test]
 fn silent_relay_adds_one_per_probe() {
@@ -78,7 +78,7 @@ fn silent_relay_adds_one_per_probe() {
     }
 }
 
-/// The failed probe itself adds nothing.
+/// In memberlist mode, each missing `Nack` adds one to the score and the failed probe adds nothing.
 /// Rule: PROBE-13
 #[test]
 fn memberlist_counts_each_silent_relay() {
@@ -89,7 +89,7 @@ fn memberlist_counts_each_silent_relay() {
     }
 }
 
-/// Relays cannot say that they got no answer where `Nack` is off or a wire has none.
+/// Missing nacks are not penalised if nacks are disabled or an accepted wire format lacks them.
 /// Rule: PROBE-13
 #[test]
 fn without_nacks_silence_is_ignored() {
@@ -107,7 +107,7 @@ fn without_nacks_silence_is_ignored() {
     }
 }
 
-/// An answer does so once per probe, whether it is direct or forwarded.
+/// A successful probe, direct or indirect, lowers the score by one however many acks arrive.
 /// Rule: PROBE-13
 #[test]
 fn answered_probe_takes_one_away() {
@@ -183,7 +183,7 @@ fn count_ends_at_maximum() {
     }
 }
 
-/// `scales_rtt` stretches the time until relays are asked as well.
+/// The score scales the probe period and, with `scales_rtt`, the direct probe timeout.
 /// Rule: PROBE-14
 #[test]
 fn count_stretches_probe_period() {
@@ -204,7 +204,7 @@ fn count_stretches_probe_period() {
     }
 }
 
-/// This needs `scales_pause`.
+/// With `scales_pause`, the score also scales the delay after a successful probe.
 /// Rule: PROBE-14
 #[test]
 fn count_stretches_pause_after_answer() {
@@ -224,7 +224,8 @@ fn count_stretches_pause_after_answer() {
     }
 }
 
-/// The answer took longer than `probe_period`, and the pause after an answer is not stretched.
+/// Without `scales_pause`, an ack that arrives after `probe_period` starts the next probe
+/// immediately.
 /// Rule: PROBE-14
 #[test]
 fn late_forwarded_ack_starts_next_probe() {

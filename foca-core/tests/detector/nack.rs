@@ -1,4 +1,4 @@
-//! `Nack`: a relay reports in time that it got no answer.
+//! Nacks, by which a relay reports that an indirect probe got no ack.
 
 use crate::support;
 
@@ -8,7 +8,7 @@ use foca_core::{Config, Message, State, Timer};
 use support::fixture::{Stage, receivers};
 use support::{Id, credulous, id, member, millis, on_both_wires};
 
-/// Relays wait for 80 % of 500 ms.
+/// The time after which a relay sends a `Nack`: 80% of the 500 ms `probe_rtt`.
 const WAIT: Duration = Duration::from_millis(400);
 
 const fn is_nack(message: &Message<Id>) -> bool {
@@ -30,7 +30,7 @@ fn nack(origin: u16, number: u32) -> Message<Id> {
     Message::Nack { origin, number }
 }
 
-/// A node that probes no member itself meanwhile.
+/// Creates a relay that sends no probes of its own during the test.
 fn helper(config: &Config, others: u16) -> Stage {
     let config = config.with(|it| {
         it.probe_period = support::seconds(3_600);
@@ -39,7 +39,8 @@ fn helper(config: &Config, others: u16) -> Stage {
     Stage::new(&config.expect("valid"), others)
 }
 
-/// A node that asked relays. Returns the target, the number and the relays.
+/// Creates a node with an indirect probe in progress. Also returns the target, probe number and
+/// relays.
 fn asker() -> (Stage, u16, u32, Vec<u16>) {
     let mut stage = Stage::new(&config(), 9);
     let (target, number) = stage.next_probe();
@@ -117,7 +118,7 @@ fn repeated_ping_req_gets_one_nack() {
     assert_eq!(told, [1, 3]);
 }
 
-/// Beyond the bound a relay still probes, but sends no `Nack`.
+/// A relay that tracks `relays_max` probes still forwards more, but sends no `Nack` for them.
 /// Rule: RCV-12, PROBE-11
 #[test]
 fn relays_max_bounds_remembered_probes() {
@@ -183,7 +184,7 @@ fn no_nack_when_off_or_on_foca2() {
     }
 }
 
-/// It comes from a relay that was asked, has its target and number, and counts once.
+/// A `Nack` counts once, and only if its relay, target and probe number match the running probe.
 /// Rule: PROBE-12
 #[test]
 fn only_expected_nack_counts() {

@@ -1,4 +1,4 @@
-//! A suspicion that was refuted in time has no consequences, however lossy the network is.
+//! Stability of the failure detector on a lossy network.
 
 use crate::support;
 
@@ -12,7 +12,7 @@ use support::{Cluster, Id, events, formed, id, millis, on_both_wires, seconds};
 
 const MEMBERS: u16 = 64;
 
-/// One datagram in ten is lost, and the rest overtake each other.
+/// Returns a link with 10% packet loss and reordering.
 fn lossy() -> Link {
     Link {
         latency: millis(1)..=millis(50),
@@ -21,13 +21,13 @@ fn lossy() -> Link {
     }
 }
 
-/// Counts every `TurnUndead` that is sent from here on.
+/// Starts counting the `TurnUndead` messages on the network.
 fn turn_undeads(network: &mut Cluster, wire: Wire) -> Rc<Cell<usize>> {
     let count = Rc::new(Cell::new(0));
     let counter = count.clone();
     network.tap(move |_, _, _, mut datagram| {
         let is_turn_undead = match wire {
-            // The kind is the first byte of the payload.
+            // The message type is the first byte of the payload.
             Wire::Native => datagram[7] == 10,
             Wire::Foca2 => {
                 let header: Option<Header<Id>> = PostcardCodec.decode_header(&mut datagram);
@@ -39,16 +39,17 @@ fn turn_undeads(network: &mut Cluster, wire: Wire) -> Rc<Cell<usize>> {
     count
 }
 
-/// 64 members at a loss of 10 % for five minutes. Refuted suspicions have no consequences, and `TurnUndead` needs a
-/// `Down` declaration.
+/// In five minutes at 10% loss, refuted suspicions cause almost no renewals among 64 members, and
+/// `TurnUndead` is sent only after a `Down`.
 /// Rule: SUS-2
 #[test]
 fn loss_changes_hardly_any_identity() {
-    // With confirmations a member is hardly ever suspected, and has nothing to refute.
+    // Confirmations would prevent nearly all of the suspicions that this test needs.
     let unchecked = Config::lan().with(|it| it.detector.check = None);
     for config in on_both_wires(&unchecked.expect("valid")) {
         let rules = config.rules;
-        // The published crate sends some 125 in five minutes, and causes thousands of renewals.
+        // For comparison, the `foca` crate sends about 125 `TurnUndead`s and causes thousands of
+        // renewals.
         let renewed_max = match rules {
             Rules::Native => 0,
             Rules::Foca2 => 12,

@@ -1,4 +1,4 @@
-//! Refused datagrams: the process of a member died, and its host says so.
+//! Faster failure detection through ICMP port unreachable errors.
 
 use crate::support;
 
@@ -10,10 +10,11 @@ use support::fixture::{Stage, name, receivers};
 use support::wire::Packet;
 use support::{Id, id, millis, seconds};
 
-/// The host of this member refuses everything. All others answer, and none reaches it.
+/// The peer whose host returns port unreachable for every datagram. Relays cannot reach it either.
 const VICTIM: u16 = 1;
 
-/// A probe period of three seconds has three rounds: one a second.
+/// Returns a config with a three-second probe period, which gives one confirmation round per
+/// second.
 fn config() -> Config {
     let config = Config::lan().with(|it| {
         it.probe_period = seconds(3);
@@ -42,7 +43,7 @@ fn acquainted(config: &Config) -> Stage {
     stage.acquainted()
 }
 
-/// The `Ping` of the probe that meets the victim.
+/// Runs a new node until it probes the victim, and returns the node and that `Ping`.
 fn first_ping(config: &Config) -> (Stage, Packet<Id>) {
     let mut stage = acquainted(config);
     loop {
@@ -55,7 +56,7 @@ fn first_ping(config: &Config) -> (Stage, Packet<Id>) {
     }
 }
 
-/// Lets time pass, and returns what was sent.
+/// Advances the clock while peers react to the node, and returns the packets sent.
 fn pass(stage: &mut Stage, duration: Duration) -> Vec<(Instant, Packet<Id>)> {
     let (end, mut all) = (stage.now + duration, Vec::new());
     while stage.node.poll_timeout().is_some_and(|at| at <= end) {
@@ -99,7 +100,7 @@ fn refused_ping_fails_its_probe_at_once() {
     assert_eq!(receivers(&said, is_ping_req).len(), 3);
     assert_eq!(stage.state(VICTIM), Some(State::Alive));
     assert_eq!(stage.events(), []);
-    // The next probe comes when it would have come.
+    // The schedule of the next probe is unchanged.
     let pings = pass(&mut stage, millis(3_100));
     let next = pings
         .iter()
@@ -171,7 +172,8 @@ fn any_refused_datagram_makes_us_ask() {
     assert_eq!(stage.events(), []);
 }
 
-/// Otherwise each question would make one more member ask others.
+/// A relay starts no confirmation on port unreachable, or each `PingReq` would trigger more of
+/// them.
 /// Rule: PROBE-15
 #[test]
 fn refusal_as_a_relay_starts_no_confirmation() {
@@ -183,7 +185,8 @@ fn refusal_as_a_relay_starts_no_confirmation() {
     assert_eq!(stage.node.stats().checks_started, 0);
 }
 
-/// The suspicion is gossiped two rounds after the first refusal, and ends two rounds later.
+/// An unreachable member is suspected two rounds after the first ICMP error, and declared down two
+/// rounds later.
 /// Rule: CHK-10
 #[test]
 fn refused_member_is_down_after_four_rounds() {
@@ -218,7 +221,7 @@ fn refused_suspect_is_asked_all_the_time_and_can_refute() {
             .iter()
             .any(|(_, said)| is_ping_req(&said.header.message))
     );
-    // Its firewall is back: the next question is answered.
+    // The victim becomes reachable again and acks the next `Ping`.
     let next = core::iter::repeat_with(|| stage.next()).flatten();
     let mut to_victim = next.filter(|it| name(&it.header.dst) == VICTIM);
     let ping = to_victim.next().expect("a question");

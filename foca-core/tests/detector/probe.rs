@@ -1,4 +1,4 @@
-//! Probes: their targets, times and relays, and the answers that count.
+//! Direct and indirect probes: target selection, timing and ack matching.
 
 use crate::support;
 
@@ -20,7 +20,7 @@ const fn is_ping_req(message: &Message<Id>) -> bool {
     matches!(message, Message::PingReq { .. })
 }
 
-/// Lets a probe go on until it asks relays. Returns its target, its number and the relays.
+/// Lets a direct probe time out, and returns its target, probe number and relays.
 fn asked_for_help(stage: &mut Stage) -> (u16, u32, Vec<u16>) {
     let (target, number) = stage.next_probe();
     let relays = receivers(&stage.next(), is_ping_req);
@@ -28,7 +28,7 @@ fn asked_for_help(stage: &mut Stage) -> (u16, u32, Vec<u16>) {
     (target, number, relays)
 }
 
-/// A member that is neither the target nor a relay.
+/// Returns a peer that is neither the target nor a relay.
 fn bystander(target: u16, relays: &[u16]) -> u16 {
     (1..=9)
         .find(|n| *n != target && !relays.contains(n))
@@ -45,7 +45,7 @@ fn node_without_members_has_no_timer() {
     }
 }
 
-/// The `PingReq`s follow after `probe_rtt`, the next `Ping` after `probe_period`.
+/// A probe sends its `PingReq`s after `probe_rtt`, and the next probe starts after `probe_period`.
 /// Rule: PROBE-1
 #[test]
 fn probe_is_ping_then_ping_req() {
@@ -76,7 +76,8 @@ fn probe_is_ping_then_ping_req() {
     }
 }
 
-/// Chance alone would leave one of twenty members without a visitor for seven seconds each minute.
+/// Every member is probed at least every four seconds. Purely random targets would leave one of
+/// twenty members unprobed for seven seconds each minute.
 /// Rule: PROBE-16
 #[test]
 fn nobody_waits_long_for_a_visitor() {
@@ -97,7 +98,7 @@ fn nobody_waits_long_for_a_visitor() {
     assert!(longest <= Some(seconds(4)), "{longest:?}");
 }
 
-/// The order of each round is random. A suspect has its turn, a member that is down has none.
+/// Each round probes every active member once, suspects included, in random order.
 /// Rule: PRE-13
 #[test]
 fn each_member_is_probed_once_per_round() {
@@ -139,7 +140,7 @@ fn ack_ends_probe() {
     }
 }
 
-/// It has another number, or comes from another member.
+/// An `Ack` with the wrong probe number or from the wrong peer is ignored.
 /// Rule: PROBE-4
 #[test]
 fn unrelated_ack_is_ignored() {
@@ -173,7 +174,7 @@ fn ack_of_other_generation_is_ignored() {
     }
 }
 
-/// The target is not among them.
+/// Relays are distinct, randomly chosen active members other than the target.
 /// Rule: PROBE-5
 #[test]
 fn relays_are_random_active_members() {
@@ -194,7 +195,7 @@ fn relays_are_random_active_members() {
     }
 }
 
-/// A failed probe is followed by a confirmation, which asks more relays.
+/// With confirmations enabled, a probe uses one relay, because the confirmation will use more.
 /// Rule: PROBE-5
 #[test]
 fn confirmation_needs_one_relay_first() {
@@ -241,7 +242,7 @@ fn suspected_relays_are_asked_last() {
 /// Rule: PROBE-5
 #[test]
 fn search_for_relays_is_bounded() {
-    // One of some 300 members is not suspected. Among the 67 that are drawn it is not every time.
+    // Only one of about 300 members is not suspect, and the 67 draws do not always find it.
     for config in both_wires() {
         let found = (280..300).filter(|others| {
             let mut stage = Stage::new(&config, *others);
@@ -368,7 +369,7 @@ fn one_forwarded_ack_suffices() {
     }
 }
 
-/// It must come from a relay that was asked, with the target and the number of the probe.
+/// A `ForwardedAck` is ignored unless its relay, target and probe number match the running probe.
 /// Rule: PROBE-7
 #[test]
 fn unrelated_forwarded_ack_is_ignored() {
@@ -405,7 +406,7 @@ fn ack_after_ping_req_counts() {
     }
 }
 
-/// The suspicion has the incarnation that was known when the probe began.
+/// A failed probe suspects its target at the incarnation known when the probe started.
 /// Rule: PROBE-8
 #[test]
 fn silent_member_is_suspected() {
@@ -423,7 +424,7 @@ fn silent_member_is_suspected() {
     }
 }
 
-/// The member raised it during the probe.
+/// A failed probe does not suspect a target that raised its incarnation during the probe.
 /// Rule: PROBE-8
 #[test]
 fn newer_target_is_not_suspected() {

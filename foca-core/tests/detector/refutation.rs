@@ -1,4 +1,4 @@
-//! Refutation of a suspicion by a higher incarnation.
+//! Refuting a suspicion by raising the local incarnation.
 
 use crate::support;
 
@@ -16,12 +16,12 @@ fn joined(config: Config) -> Node {
     knowing(config, (1..=5).map(|n| member(n, 0, Alive)))
 }
 
-/// Gossip of member 1.
+/// Builds a `Gossip` packet from member 1.
 fn gossip(news: impl IntoIterator<Item = Member<Id>>) -> Packet<Id> {
     packet(id(1), id(0), Message::Gossip).members(news)
 }
 
-/// Ours becomes one more than that of the suspicion.
+/// A refutation sets the local incarnation to that of the suspicion plus one.
 /// Rule: REF-1
 #[test]
 fn refutation_is_next_incarnation() {
@@ -38,7 +38,7 @@ fn refutation_is_next_incarnation() {
     }
 }
 
-/// It is in the header, and spreads as an update about ourselves.
+/// A refutation is gossiped immediately, both in the header and as an update.
 /// Rule: REF-2
 #[test]
 fn refutation_is_gossiped_at_once() {
@@ -72,8 +72,8 @@ fn refutation_ends_suspicion() {
     }
 }
 
-/// A suspect that does not know of the suspicion keeps its incarnation. It is told first, and declared down in the
-/// end.
+/// Traffic from a suspect at the same incarnation does not clear the suspicion. The suspect is
+/// notified and eventually declared down.
 /// Rule: REF-3
 #[test]
 fn other_messages_refute_nothing() {
@@ -96,7 +96,7 @@ fn other_messages_refute_nothing() {
     }
 }
 
-/// It causes no datagram either.
+/// A suspicion at an outdated incarnation triggers neither a refutation nor a datagram.
 /// Rule: REF-4
 #[test]
 fn suspicion_at_lower_incarnation_is_ignored() {
@@ -110,7 +110,7 @@ fn suspicion_at_lower_incarnation_is_ignored() {
     }
 }
 
-/// These are `Down`, `Left` and `Alive` at a lower incarnation.
+/// `Down`, `Left` and `Alive` updates about the local node are ignored at an outdated incarnation.
 /// Rule: REF-4
 #[test]
 fn outdated_own_records_are_ignored() {
@@ -128,7 +128,7 @@ fn outdated_own_records_are_ignored() {
     assert_eq!(node.incarnation(), 201);
 }
 
-/// Sends until the node has no updates left.
+/// Drains the node's queue of pending updates.
 fn settle(node: &mut Node) {
     while !sent(node, NOW).is_empty() || has_news(node) {}
 }
@@ -152,7 +152,7 @@ fn one_datagram_causes_one_refutation() {
     }
 }
 
-/// There are at most four per probe period, however many suspicions arrive.
+/// At most four refutations are gossiped per probe period, however many suspicions arrive.
 /// Rule: REF-5
 #[test]
 fn refutation_rounds_are_bounded() {
@@ -186,7 +186,8 @@ fn foca2_incarnations_have_16_bits() {
     assert_eq!(told(&mut node), [Event::Renewed(life(0, 1))]);
 }
 
-/// The rules decide, not the wire: a member of the other wire could not follow.
+/// `Rules::Foca2` limits incarnations to 16 bits even on `Wire::Native`, because peers on
+/// `Wire::Foca2` cannot represent more.
 /// Rule: REF-9
 #[test]
 fn migrating_incarnations_have_16_bits() {
@@ -210,7 +211,7 @@ fn native_incarnations_have_32_bits() {
     assert_eq!((node.identity(), node.incarnation()), (&life(0, 1), 0));
 }
 
-/// At the last incarnation an identity that cannot renew is defunct.
+/// A node that cannot renew its identity becomes defunct when it runs out of incarnations.
 /// Rule: REF-9
 #[test]
 fn plain_address_can_run_out() {
@@ -230,7 +231,7 @@ fn plain_address_can_run_out() {
     }
 }
 
-/// The member that it is about does not matter.
+/// Restored records are never gossiped, whereas merged records are.
 /// Rule: PRE-16, OWN-6
 #[test]
 fn restored_state_is_not_gossiped() {

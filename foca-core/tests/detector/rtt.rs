@@ -1,4 +1,4 @@
-//! Round trips are measured for the statistics only.
+//! Round-trip time measurement, which only feeds the statistics.
 
 use crate::support;
 
@@ -18,7 +18,7 @@ fn configs() -> [Config; 2] {
     on_both_wires(&config.expect("valid"))
 }
 
-/// So many probes are answered after this time.
+/// Acks the next `probes` probes, each with a delay of `after`.
 fn answer(stage: &mut Stage, probes: u32, after: Duration) {
     for _ in 0..probes {
         let (target, number) = stage.next_probe();

@@ -1,4 +1,4 @@
-//! A process that was stopped for a while suspects no member for the answers that it missed.
+//! Process stalls, which must not cause false suspicions.
 
 use crate::support;
 
@@ -10,7 +10,7 @@ use support::{
     Cluster, Id, addr, announce, at, both_wires, events, id, node, on_both_wires, seconds,
 };
 
-/// Ten seconds pass, and nothing serves the node.
+/// Advances the clock by ten seconds without polling the node.
 fn stall(stage: &mut Stage) {
     stage.now = stage.now + seconds(10);
 }
@@ -21,7 +21,7 @@ fn assert_nobody_is_suspected(stage: &mut Stage) {
     assert_eq!(stage.node.stats().probes_failed, 0);
 }
 
-/// The `Ack` waited in the socket while the process was stopped.
+/// An `Ack` that sat in the socket buffer during a stall still completes its probe.
 /// Rule: TIME-6
 #[test]
 fn late_read_ack_beats_its_deadline() {
@@ -39,7 +39,8 @@ fn late_read_ack_beats_its_deadline() {
     }
 }
 
-/// A network whose member 4 is stopped for ten seconds. Its socket keeps so many datagrams.
+/// Creates a cluster whose member 4 has just resumed from a ten-second stall, with up to
+/// `socket_buffer` datagrams buffered.
 fn paused(config: &Config, seed: u64, socket_buffer: usize) -> Cluster {
     let mut network = Network::new(seed).with_socket_buffer(socket_buffer);
     for n in 0..8 {
@@ -58,7 +59,7 @@ fn paused(config: &Config, seed: u64, socket_buffer: usize) -> Cluster {
     network
 }
 
-/// The process stops for ten seconds.
+/// A ten-second stall gets no member other than the stalled member suspected.
 /// Rule: PROBE-8, TIME-6
 #[test]
 fn stopped_process_suspects_nobody() {
@@ -83,7 +84,7 @@ fn stopped_process_suspects_nobody() {
     }
 }
 
-/// The member that is suspected, declared down or renamed.
+/// Returns the subject of a suspect, down or rename event.
 const fn suspect(event: &Event<Id>) -> Option<&Id> {
     if let Event::MemberSuspect(id) | Event::MemberDown(id) | Event::Renamed { from: id, .. } =
         event

@@ -1,4 +1,4 @@
-//! Suspicion: how long it lasts, what ends it, and which members are told.
+//! Suspicion timeouts, refutation and notification of the suspect.
 
 use crate::support;
 
@@ -15,7 +15,8 @@ const fn is_turn_undead(message: &Message<Id>) -> bool {
     matches!(message, Message::TurnUndead { .. })
 }
 
-/// A node with nine members that has just suspected one for its silence.
+/// Creates a node with nine peers that has just suspected one after a failed probe. Also returns
+/// the suspect.
 fn suspected(config: &Config) -> (Stage, u16) {
     let mut stage = Stage::new(config, 9);
     let (target, _) = stage.next_probe();
@@ -25,7 +26,8 @@ fn suspected(config: &Config) -> (Stage, u16) {
     (stage, target)
 }
 
-/// Answers all probes but those of the suspect. Returns the suspect once for each `TurnUndead` that it gets.
+/// Advances the clock, acking all probes except those of `silent`. Returns one entry per
+/// `TurnUndead` sent to that peer.
 fn pass_while_silent(stage: &mut Stage, silent: u16, until: Instant) -> Vec<u16> {
     let mut suspect = Vec::new();
     let mut waiting = stage.said();
@@ -65,7 +67,7 @@ fn unrefuted_suspicion_becomes_down() {
     }
 }
 
-/// No `TurnUndead` is sent then.
+/// A refuted suspicion leads to neither `Down` nor `TurnUndead`.
 /// Rule: SUS-2
 #[test]
 fn refutation_prevents_down() {
@@ -98,7 +100,7 @@ fn gossiped_refutation_counts() {
     }
 }
 
-/// Its record comes before all other updates.
+/// A datagram to a suspect carries the suspicion ahead of all other updates.
 /// Rule: SUS-4
 #[test]
 fn suspect_hears_of_suspicion_first() {
@@ -115,7 +117,7 @@ fn suspect_hears_of_suspicion_first() {
     }
 }
 
-/// The suspicion was about an earlier one.
+/// A suspicion does not carry over to a later generation of the member.
 /// Rule: PRE-1
 #[test]
 fn new_generation_is_not_suspected() {
@@ -130,7 +132,7 @@ fn new_generation_is_not_suspected() {
     }
 }
 
-/// `tell_the_down` can switch this off.
+/// A member that is declared down gets a `TurnUndead`, unless `tell_the_down` is disabled.
 /// Rule: SUS-1
 #[test]
 fn down_member_is_told_by_turn_undead() {
@@ -146,7 +148,7 @@ fn down_member_is_told_by_turn_undead() {
     }
 }
 
-/// The suspicion comes by gossip, by merging or by restoring.
+/// A suspicion learned through gossip, `merge` or `restore` also times out.
 /// Rule: SUS-1
 #[test]
 fn second_hand_suspicion_becomes_down() {
@@ -169,8 +171,8 @@ fn second_hand_suspicion_becomes_down() {
     }
 }
 
-/// All members that heard of the suspicion declare the member down at the same time. Only a suspecting member sends
-/// `TurnUndead`.
+/// Only a node whose own probe failed sends `TurnUndead`, because gossiped suspicions time out on
+/// all nodes at once.
 /// Rule: SUS-1
 #[test]
 fn second_hand_suspicion_tells_nobody() {
@@ -229,13 +231,13 @@ fn later_suspicion_replaces_deadline() {
     }
 }
 
-/// This node sends no `TurnUndead` then.
+/// A gossiped `Down` ends the node's own suspicion without a `TurnUndead`.
 /// Rule: SUS-6
 #[test]
 fn down_of_others_ends_suspicion() {
     for config in configs() {
         let (mut stage, silent) = suspected(&config);
-        // The member has had time to refute.
+        // Wait out the grace period for refuting.
         let warned = stage.now + config.probe_period / 2;
         pass_while_silent(&mut stage, silent, warned);
         let teller = silent % 9 + 1;

@@ -1,4 +1,4 @@
-//! Longer suspicion after a return: a member that was down and is alive again gets more time.
+//! Longer suspicion timeouts for members that have returned from `Down`.
 
 use crate::support;
 
@@ -6,7 +6,7 @@ use foca_core::{Config, Message, State};
 use support::fixture::Stage;
 use support::{life, member, seconds};
 
-/// Suspicions last ten seconds.
+/// Creates a node with a ten-second suspicion timeout.
 fn stage(patience: bool) -> Stage {
     let config = Config::simple().with(|it| {
         it.suspicion = seconds(10).into();
@@ -21,7 +21,7 @@ fn hear(stage: &mut Stage, incarnation: u32, state: State) {
     stage.said();
 }
 
-/// Whether a suspicion at this incarnation lasts exactly so many seconds.
+/// Suspects member 2 and returns whether it is declared down after exactly `duration` seconds.
 fn lasts(stage: &mut Stage, incarnation: u32, duration: u64) -> bool {
     hear(stage, incarnation, State::Suspect);
     stage.pass_in_peace(seconds(duration) - support::millis(1));
@@ -30,7 +30,7 @@ fn lasts(stage: &mut Stage, incarnation: u32, duration: u64) -> bool {
     not_less && stage.state(2) == Some(State::Down)
 }
 
-/// It grows to four times the usual time at most.
+/// Each return from `Down` doubles the member's suspicion timeout, up to four times the base value.
 /// Rule: CHK-8
 #[test]
 fn each_return_doubles_suspicion() {
@@ -41,7 +41,7 @@ fn each_return_doubles_suspicion() {
     }
 }
 
-/// A returned member has the usual time.
+/// With `patience` disabled, a member that returned from `Down` gets the base suspicion timeout.
 /// Rule: CHK-8
 #[test]
 fn without_patience_nothing_doubles() {
@@ -69,7 +69,7 @@ fn new_generation_has_usual_suspicion() {
     assert_eq!(stage.state(2), Some(State::Down));
 }
 
-/// One doubling ends after 600 probe periods.
+/// One doubling of the suspicion timeout expires after 600 probe periods.
 /// Rule: CHK-8
 #[test]
 fn doubling_ends_in_time() {
@@ -80,7 +80,7 @@ fn doubling_ends_in_time() {
     assert!(lasts(&mut stage, 1, 10));
 }
 
-/// This holds for members that returned before as well.
+/// Disabling `patience` also resets the timeout of members that returned earlier.
 /// Rule: CHK-8
 #[test]
 fn switching_off_holds_at_once() {

@@ -1,4 +1,4 @@
-//! Suspicions end sooner the more members agree.
+//! Lifeguard's dynamic suspicion timeout, which shrinks as more peers confirm a suspicion.
 
 use crate::support;
 
@@ -9,16 +9,16 @@ use support::{id, member, millis, seconds};
 
 const SUSPECT: u16 = 2;
 
-/// A suspect has ten seconds if all agree, and sixty if nobody does.
+/// Returns a config whose suspicion timeout is 60 s without confirmations and 10 s at the minimum.
 fn config() -> Config {
     let config = Config::simple().with(|it| {
         it.suspicion = seconds(10).into();
-        // Updates go only with answers, and no member is probed for long.
+        // Send updates only on acks, and keep probes out of the way.
         it.periodic_gossip = None;
         it.probe_period = seconds(100);
         it.probe_rtt = seconds(50);
         it.detector.decay = Some(Decay::PAPER);
-        // Only suspecting members send anything here.
+        // Peers send almost nothing here, which would look like isolation.
         it.detector.deafness = false;
     });
     config.expect("valid")
@@ -28,14 +28,14 @@ fn stage() -> Stage {
     Stage::new(&config(), 9)
 }
 
-/// `id(1)` gossips that a member with this tag suspects the suspect.
+/// Delivers a suspicion of `SUSPECT` that is attributed to the peer with this tag.
 fn add_suspicion(stage: &mut Stage, tag: u8) {
     let told = packet(id(1), id(0), Message::Gossip);
     let told = told.suspect(member(SUSPECT, 0, State::Suspect), tag);
     assert_eq!(stage.tell_packet(&told), Ok(()));
 }
 
-/// When the suspicion ends if nothing more arrives.
+/// Runs the node without further input and returns the time at which `SUSPECT` is declared down.
 fn ends(mut stage: Stage) -> Instant {
     while stage.state(SUSPECT) == Some(State::Suspect) {
         stage.next();
@@ -44,14 +44,15 @@ fn ends(mut stage: Stage) -> Instant {
     stage.now
 }
 
-/// `60 − 50 · log(C + 1) / log 4` seconds for C members that agree with the first.
+/// The suspicion timeout in microseconds after C confirmations: `60 − 50 · log(C + 1) / log 4`
+/// seconds.
 const TIMES: [u64; 4] = [60_000_000, 35_000_000, 20_375_000, 10_000_000];
 
 fn is_about(end: Instant, micros: u64) -> bool {
     end.as_micros().abs_diff(micros) < 1_000
 }
 
-/// The time follows the formula of Lifeguard.
+/// Confirmations shorten the suspicion timeout according to the Lifeguard formula.
 /// Rule: SUS-9
 #[test]
 fn agreement_shortens_suspicion() {
@@ -70,7 +71,7 @@ fn agreement_shortens_suspicion() {
     }
 }
 
-/// A suspicion whose shortened time is over ends at once.
+/// The shortened timeout counts from the start of the suspicion, so it may expire immediately.
 /// Rule: SUS-9
 #[test]
 fn shortened_time_counts_from_beginning() {
@@ -84,7 +85,7 @@ fn shortened_time_counts_from_beginning() {
     assert_eq!(stage.state(SUSPECT), Some(State::Down), "20.4 s are over");
 }
 
-/// A suspicion without a tag never counts as agreement.
+/// Duplicate and untagged suspicions do not count as confirmations.
 /// Rule: SUS-10
 #[test]
 fn each_suspecting_member_counts_once() {
@@ -118,13 +119,13 @@ fn surplus_agreement_is_not_gossiped() {
     assert_eq!(told[0].tags, [4], "the last that counted");
 }
 
-/// The tag in the answer to a `Ping`, as long as the suspicion is an update.
+/// Pings the node and returns the suspicion tag on its `Ack`, if the suspicion is still queued.
 fn tag_sent(stage: &mut Stage) -> Option<u8> {
     let told = stage.ask(1, Message::Ping { number: 1 });
     told[0].tags.first().copied()
 }
 
-/// Each agreement that counts is an update. Its tag tells the suspecting member.
+/// Each new confirmation is gossiped with the tag of the peer that raised it.
 /// Rule: SUS-10
 #[test]
 fn agreement_is_gossiped_with_tag() {
@@ -150,11 +151,11 @@ fn own_failed_probe_agrees_with_own_tag() {
     let config = config().with(|it| {
         it.probe_period = seconds(1);
         it.probe_rtt = millis(400);
-        // The suspicions of this test must not end.
+        // No suspicion may time out during this test.
         it.suspicion = seconds(1_000).into();
     });
     let mut stage = Stage::new(&config.expect("valid"), 9);
-    // No member answers, so all come under suspicion.
+    // No peer acks, so all become suspect.
     add_suspicion(&mut stage, 1);
     add_suspicion(&mut stage, 1);
     assert_eq!(stage.node.stats().suspicions_confirmed, 0);
@@ -171,7 +172,7 @@ fn own_failed_probe_agrees_with_own_tag() {
     let told = stage.ask(SUSPECT, Message::Ping { number: 1 });
     let ours = about_suspect(&told[0]).expect("what the suspect must hear");
     assert!(ours > 1, "not what we were told: {ours}");
-    // All members that we suspect first carry the same tag.
+    // Every suspicion raised by this node carries the same tag.
     let told = stage.ask(3, Message::Ping { number: 1 });
     let place = told[0].members.iter().position(|it| it.id == id(3));
     assert_eq!(told[0].tags[place.expect("told")], ours);
@@ -192,11 +193,11 @@ fn refutation_resets_agreement() {
     assert!(is_about(ends(stage), TIMES[0]));
 }
 
-/// Fewer than three members could agree.
+/// The minimum timeout applies from the start if fewer than three peers could confirm.
 /// Rule: SUS-9
 #[test]
 fn small_cluster_has_short_suspicion() {
-    // The members are the suspect, the first that suspects it and the others, among them this node.
+    // The suspect and the first peer to suspect it cannot confirm. The local node can.
     for (others, micros) in [(4, TIMES[0]), (3, TIMES[3])] {
         let mut stage = Stage::new(&config(), others);
         add_suspicion(&mut stage, 1);
@@ -204,7 +205,7 @@ fn small_cluster_has_short_suspicion() {
     }
 }
 
-/// The suspicion lasts as long as `suspicion` says.
+/// With `decay` disabled, suspicions carry no tags and the timeout is fixed at `suspicion`.
 /// Rule: SUS-9
 #[test]
 fn without_decay_no_tags_are_sent() {
@@ -245,7 +246,8 @@ fn switching_off_forgets_agreement() {
     assert!(is_about(ends(stage), TIMES[1]), "what was set stands");
 }
 
-/// A node whose own probe has failed. Returns when the suspicion began, and the suspect.
+/// Creates a node whose own probe has failed. Also returns the start of the suspicion and the
+/// suspect.
 fn suspecting() -> (Stage, Instant, u16) {
     let config = config().with(|it| {
         it.probe_period = seconds(1);
@@ -262,7 +264,7 @@ fn suspecting() -> (Stage, Instant, u16) {
         }
     }
     let began = stage.now;
-    // No other member is probed from here on.
+    // Stop probing other members.
     assert_eq!(stage.node.set_config(stage.now, self::config()), Ok(()));
     (stage, began, target)
 }

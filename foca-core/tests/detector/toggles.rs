@@ -1,4 +1,4 @@
-//! Parts of the failure detector can be switched off, as in published detectors.
+//! Settings that disable parts of the failure detector to match other SWIM implementations.
 
 use crate::support;
 
@@ -9,7 +9,8 @@ use support::{
     addr, both_wires, credulous, events, formed, id, member, millis, on_both_wires, seconds,
 };
 
-/// On both wires, with the default and with one part changed.
+/// Returns, for each wire format, the default config paired with `true` and the changed config
+/// paired with `false`.
 fn configs(switch_off: fn(&mut Detector)) -> Vec<(bool, Config)> {
     let mut all = vec![];
     for config in both_wires() {
@@ -24,7 +25,7 @@ fn is_suspected(member: &Member<support::Id>) -> bool {
     member.state == State::Suspect
 }
 
-/// Without `sent_probes_only` the clock of a probe starts before its `Ping` leaves.
+/// Without `sent_probes_only`, a probe can time out while its `Ping` is still queued.
 /// Rule: PROBE-10
 #[test]
 fn queued_ping_can_suspect() {
@@ -48,7 +49,7 @@ fn queued_ping_can_suspect() {
     }
 }
 
-/// Without `sent_probes_only` a `Ping` that fails to leave counts as unanswered.
+/// Without `sent_probes_only`, a `Ping` that fails to send counts as unanswered.
 /// Rule: PROBE-10
 #[test]
 fn unsent_ping_can_suspect() {
@@ -69,7 +70,7 @@ fn unsent_ping_can_suspect() {
     }
 }
 
-/// Without `sent_probes_only` relays are asked and count as well.
+/// Indirect probes work with and without `sent_probes_only`.
 /// Rule: PROBE-10
 #[test]
 fn early_clock_accepts_relay_answers() {
@@ -92,7 +93,8 @@ fn early_clock_accepts_relay_answers() {
     }
 }
 
-/// Without `buddy` a suspect hears of its suspicion as of any other update.
+/// With `buddy`, every datagram to a suspect carries the suspicion, even after its transmissions
+/// are used up.
 /// Rule: SUS-8
 #[test]
 fn buddy_tells_suspects_each_time() {
@@ -108,7 +110,8 @@ fn buddy_tells_suspects_each_time() {
     }
 }
 
-/// A node that receives nothing declares others down only without `deafness`.
+/// A node that receives nothing declares peers down only if `deafness` (isolation detection) is
+/// disabled.
 /// Rule: SUS-8
 #[test]
 fn deafness_prevents_down() {
@@ -121,7 +124,8 @@ fn deafness_prevents_down() {
     }
 }
 
-/// The node answers questions as well. The sender stays down.
+/// With `talks_to_the_down`, the node applies updates and acks pings from a down member, which
+/// stays down.
 /// Rule: RCV-9
 #[test]
 fn talks_to_the_down_accepts_updates() {
@@ -161,7 +165,7 @@ fn talks_to_the_down_sends_gossip() {
     }
 }
 
-/// Without `refutes_at_once` it goes with the next datagram.
+/// Without `refutes_at_once`, a refutation is piggybacked on the next datagram.
 /// Rule: REF-5
 #[test]
 fn refutation_can_wait() {
@@ -177,7 +181,7 @@ fn refutation_can_wait() {
     }
 }
 
-/// The events and counters of eight members on a lossy network, with one member away for a while.
+/// Runs eight members through packet loss and a stall, and returns the events and counters of each.
 fn hardship(config: &Config) -> (Vec<Vec<Event<support::Id>>>, Vec<Stats>) {
     let mut network = formed(8, config, 3, id);
     network.set_link(Link {

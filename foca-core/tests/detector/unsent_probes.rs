@@ -1,5 +1,4 @@
-//! The clock of a probe follows the socket: a `Ping` that waits in our queue, or never leaves, is no reason for a
-//! suspicion.
+//! Probes on a blocked or failing socket. A `Ping` that was never sent must not cause a suspicion.
 
 use crate::support;
 
@@ -18,7 +17,8 @@ fn hand_out(stage: &mut Stage) -> Option<Packet<Id>> {
     Some(Packet::read(wire, &out[..len]))
 }
 
-/// The `Ping` of a probe has just been handed out. Returns its receiver and number.
+/// Creates a node whose `Ping` was just returned by `poll_transmit`. Also returns the target and
+/// probe number.
 fn pinging(config: &Config) -> (Stage, u16, u32) {
     let mut stage = Stage::new(config, 9);
     stage.serve();
@@ -30,7 +30,7 @@ fn pinging(config: &Config) -> (Stage, u16, u32) {
     (stage, target, number)
 }
 
-/// The `PingReq`s of a probe are due, and none is handed out yet.
+/// Creates a node whose `PingReq`s are queued. Also returns the target and probe number.
 fn asking(config: &Config) -> (Stage, u16, u32) {
     let (mut stage, target, number) = pinging(config);
     stage.serve();
@@ -59,7 +59,8 @@ fn probe_clock_starts_when_ping_leaves() {
     }
 }
 
-/// The socket may refuse one address and take others: relays can still reach the target.
+/// A `Ping` that fails to send starts an indirect probe, because the error may affect only that
+/// destination.
 /// Rule: PROBE-2
 #[test]
 fn unsent_ping_starts_indirect_probe() {
@@ -76,7 +77,7 @@ fn unsent_ping_starts_indirect_probe() {
     }
 }
 
-/// Our own `Ping` cannot leave, and no relay reports an answer.
+/// A member is suspected if the `Ping` fails to send and the indirect probe gets no ack.
 /// Rule: PROBE-8
 #[test]
 fn unreachable_member_is_suspected() {
@@ -89,7 +90,7 @@ fn unreachable_member_is_suspected() {
     }
 }
 
-/// Neither the `Ping` nor any `PingReq` leaves. Probing goes on.
+/// A probe is discarded if its `Ping` and all `PingReq`s fail to send. Probing continues.
 /// Rule: PROBE-2
 #[test]
 fn unsent_probe_is_void() {
@@ -106,7 +107,7 @@ fn unsent_probe_is_void() {
     }
 }
 
-/// The clock starts when the `Ping` leaves.
+/// The timeout of a blocked `Ping` starts when it is finally sent.
 /// Rule: PROBE-2
 #[test]
 fn blocked_ping_starts_clock_late() {
@@ -129,7 +130,7 @@ fn blocked_ping_starts_clock_late() {
     }
 }
 
-/// The target does not answer after the `Ping` left at last.
+/// A `Ping` that was blocked, then sent and never acked causes a suspicion.
 /// Rule: PROBE-2
 #[test]
 fn unanswered_blocked_ping_suspects() {
@@ -146,7 +147,7 @@ fn unanswered_blocked_ping_suspects() {
     }
 }
 
-/// The `Ping` is blocked first and fails later.
+/// A `Ping` that blocks and then fails to send causes no suspicion.
 /// Rule: PROBE-2
 #[test]
 fn failed_blocked_ping_is_void() {
@@ -161,7 +162,7 @@ fn failed_blocked_ping_is_void() {
     }
 }
 
-/// The `Ping` left, but none of the `PingReq`s did.
+/// A probe is discarded if its `Ping` was sent but all `PingReq`s failed to send.
 /// Rule: PROBE-8
 #[test]
 fn probe_without_sent_ping_req_is_void() {
@@ -179,7 +180,7 @@ fn probe_without_sent_ping_req_is_void() {
     }
 }
 
-/// One `PingReq` does not leave. The answer of another relay counts.
+/// If one `PingReq` fails to send, an ack through another relay still counts.
 /// Rule: PROBE-8
 #[test]
 fn unsent_ping_req_keeps_others() {
@@ -202,7 +203,7 @@ fn unsent_ping_req_keeps_others() {
     }
 }
 
-/// The `PingReq` waits in the socket until its probe is over. It does not count for the next probe.
+/// A `PingReq` that stays blocked until its probe ends is not credited to the next probe.
 /// Rule: PROBE-2, PROBE-8
 #[test]
 fn late_ping_req_ends_with_probe() {
@@ -224,7 +225,8 @@ fn late_ping_req_ends_with_probe() {
     }
 }
 
-/// The socket refuses the `Ping` after its probe was given up. Relays are not asked about the next target for that.
+/// A send error for the `Ping` of an abandoned probe does not start an indirect probe of the next
+/// target.
 /// Rule: PROBE-2, PROBE-8
 #[test]
 fn ping_of_old_probe_asks_no_relay() {
@@ -241,7 +243,7 @@ fn ping_of_old_probe_asks_no_relay() {
     }
 }
 
-/// The `PingReq` was blocked for a while.
+/// An ack counts even if its `PingReq` was blocked for a while.
 /// Rule: PROBE-8
 #[test]
 fn late_relay_answer_counts() {
@@ -259,7 +261,7 @@ fn late_relay_answer_counts() {
     }
 }
 
-/// Relays need as much time as if they had been asked at once.
+/// A delayed `PingReq` extends the probe, so that relays get their full time.
 /// Rule: PROBE-8
 #[test]
 fn late_ping_req_extends_probe() {
@@ -306,7 +308,7 @@ fn other_unsent_datagrams_are_ignored() {
     }
 }
 
-/// A caller may serve deadlines before it reports what the socket took.
+/// Probing continues if the caller fires timers before it reports a blocked send.
 /// Rule: PROBE-2
 #[test]
 fn late_blocked_report_keeps_probing() {

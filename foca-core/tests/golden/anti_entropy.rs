@@ -1,4 +1,4 @@
-//! The worked examples of `Compare` and `Differences` in `docs/PROTOCOL.md`, and encodings that are rejected.
+//! The `Compare` and `Differences` examples of `docs/PROTOCOL.md`, and invalid encodings.
 
 use crate::support;
 
@@ -16,16 +16,15 @@ use State::{Alive, Down, Left};
 
 const NOW: Instant = Instant::ZERO;
 
-/// Node a asks b for the first time. Then b asks a everything that can be asked, and a answers. The checksums were
-/// computed with zlib, the sums with another implementation of SipHash.
+/// Three datagrams: a's first request to b, a request from b with every entry type, and a's
+/// response. The checksums were computed with zlib, and the digests with an independent SipHash.
 const EXAMPLES: [&str; 3] = [
     "f0 ca | 01 | 00 00 00 00 | 0c | 00 7f 00 00 01 c0 3e | ac 02 | 00 0a 00 00 02 8a 3e | 00 00 00 00 | 01 02 03 04 | 00 | 00 a7 05 b5 66 1a 3f e3 92 | c2 3c 04 46",
     "f0 ca | 01 | 00 00 00 00 | 0c | 00 0a 00 00 02 8a 3e | 00 | 00 7f 00 00 01 c0 3e | 05 06 07 08 | 01 02 03 04 | 01 | 00 67 0a 98 4c 64 fd fe 11 | 01 1f c0 ff ee 00 | 01 ff 00 00 00 03 00 00 00 04 | 02 00 02 03 05 d8 04 01 20 01 0d b8 00 00 00 00 00 00 00 00 00 00 00 01 a8 46 00 00 00 0a 00 00 02 8a 3e | ff 19 99 b7",
     "f0 ca | 01 | 00 00 00 00 | 0d | 00 7f 00 00 01 c0 3e | ac 02 | 00 0a 00 00 02 8a 3e | 01 02 03 04 | 09 0a 0b 0c | 01 | 00 01 | 03 | 04 1f c0 ff ee 00 02 00 00 00 00 00 00 00 00 | 04 ff 00 00 00 03 00 00 00 04 02 00 00 00 00 00 00 00 00 | 02 00 02 00 ac 02 00 7f 00 00 01 c0 3e 02 80 80 04 80 a3 05 00 0a 00 00 04 8a 3e | e9 76 59 05",
 ];
 
-/// What the document has for the members in the examples: address, incarnation, whether it is gone, hash of the
-/// address, digest.
+/// The documented digests, as (address, incarnation, is tombstone, address hash, digest).
 const DIGESTS: [(&str, u32, bool, u64, u64); 4] = [
     (
         "127.0.0.1:8000",
@@ -75,7 +74,7 @@ fn said(n: usize, incarnation: u32, state: State) -> Member<SocketAddr> {
     }
 }
 
-/// A range of two positions that is a prefix of 31 bits, and one that is no prefix.
+/// Two ranges of two positions each: `TWO` is a 31-bit prefix and `ODD` is not a prefix.
 const TWO: (u32, u32) = (0xc0ff_ee00, 0xc0ff_ee01);
 const ODD: (u32, u32) = (3, 4);
 
@@ -132,7 +131,7 @@ fn examples_have_documented_meaning() {
     }
 }
 
-/// The paper of SipHash has the vector for the bytes 0 to 14 under the key 0 to 15.
+/// The reference SipHash matches the test vector of the SipHash paper and the documented digests.
 /// Rule: REC-1
 #[test]
 fn digest_is_siphash() {
@@ -151,7 +150,7 @@ fn digest_is_siphash() {
     }
 }
 
-/// This holds for several keys, generations and states.
+/// The core's root digest matches the reference implementation across keys, generations and states.
 /// Rule: REC-1
 #[test]
 fn core_sums_are_as_documented() {
@@ -185,7 +184,7 @@ fn core_sums_are_as_documented() {
     }
 }
 
-/// Node a at incarnation 300, without any update.
+/// Creates node a of the examples, at incarnation 300.
 fn speaker() -> Node<SocketAddr> {
     let config = Config::simple().with(|it| {
         it.reconciliation = Some(support::seconds(5).into());
@@ -231,7 +230,7 @@ fn core_writes_examples() {
     asked.merge(NOW, [said(3, 65_536, Down)]);
     let full = asked.config().with(|it| {
         it.members_max = 3;
-        // Longer than dead members are remembered, so nobody is displaced.
+        // Keeps tombstones from being evicted, so that the table counts as full.
         it.suspicion = support::seconds(10_000).into();
     });
     assert_eq!(asked.set_config(NOW, full.expect("valid")), Ok(()));
@@ -271,7 +270,7 @@ fn core_reads_examples() {
     }
 }
 
-/// A node that gets comparisons, and an empty one of each kind.
+/// Returns a node, and an empty `Compare` and `Differences` addressed to it.
 fn victim() -> (Node, Packet<support::Id>, Packet<support::Id>) {
     let mut node = node(id(0), Config::lan(), 1);
     node.restore(NOW, (1..5).map(|n| Member::alive(id(n))));
@@ -347,7 +346,7 @@ fn non_canonical_comparison_is_rejected() {
     for (packet, entries) in [(&asks, questions), (&differs, answers)] {
         for (why, entry) in entries {
             let mut packet = packet.clone();
-            // The valid entry before the wrong one does not count either.
+            // The valid entry that precedes the invalid entry must not be applied either.
             packet.comparison.extend(members(&[0]));
             packet.comparison.extend(entry);
             assert_unreadable(&mut node, &packet, why);
@@ -364,7 +363,7 @@ fn non_canonical_comparison_is_rejected() {
     }
 }
 
-/// It is accepted only if it ends where an entry ends.
+/// A truncated anti-entropy body is accepted only if it ends on an entry boundary.
 /// Rule: 2.2
 #[test]
 fn truncated_comparison_is_rejected() {

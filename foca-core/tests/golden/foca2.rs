@@ -1,8 +1,8 @@
-//! Whole datagrams of `Wire::Foca2` as the published `foca` crate 2.0.0 emits and takes them.
+//! `Wire::Foca2` datagrams recorded from the `foca` crate, version 2.0.0.
 //!
-//! The bytes were recorded from that crate: a = 127.0.0.1:8000 knows b = 10.0.0.2:7946 alive,
-//! c = [2001:db8::1]:9000 suspect at incarnation 1 and d = 10.0.0.4:7946 down, and has the broadcasts
-//! "hello" and "AB" to spread.
+//! The sender is a = 127.0.0.1:8000. It knows b = 10.0.0.2:7946 as alive, c = [2001:db8::1]:9000 as
+//! suspect at incarnation 1 and d = 10.0.0.4:7946 as down, and has queued the broadcasts "hello"
+//! and "AB".
 
 use crate::support;
 
@@ -54,7 +54,7 @@ fn b() -> SocketAddr {
     addr("10.0.0.2:7946")
 }
 
-/// The records of b, c and d.
+/// Returns the records of nodes b, c and d.
 fn news() -> [Member<SocketAddr>; 3] {
     let (c, d) = (addr("[2001:db8::1]:9000"), addr("10.0.0.4:7946"));
     [(b(), 0, Alive), (c, 1, Suspect), (d, 0, Down)].map(|(id, incarnation, state)| Member {
@@ -66,7 +66,7 @@ fn news() -> [Member<SocketAddr>; 3] {
 
 type Talker = Node<SocketAddr>;
 
-/// Node a with these updates, in this order.
+/// Creates node a with `updates` queued in order.
 fn speaker(news: impl IntoIterator<Item = Member<SocketAddr>>) -> Talker {
     let task = Some(Periodic {
         every: seconds(1),
@@ -87,7 +87,7 @@ fn spread_items(node: &mut Talker) {
     }
 }
 
-/// Lets b answer a probe, or it would get at most three times the bytes that it sends.
+/// Verifies b's address by acking a probe, which lifts the anti-amplification limit.
 fn hear(node: &mut Talker) -> Instant {
     loop {
         let (now, target, number) = next_ping(node);
@@ -99,7 +99,7 @@ fn hear(node: &mut Talker) -> Instant {
     }
 }
 
-/// The first datagram to b of this kind, while time passes.
+/// Runs the node until it sends `message` to b, and returns the datagram.
 fn first(node: &mut Talker, message: &Message<SocketAddr>) -> Vec<u8> {
     let mut now = NOW;
     loop {
@@ -123,7 +123,8 @@ fn announce_is_identical() {
     assert_eq!(first(&mut node, &message), bytes(ANNOUNCE));
 }
 
-/// The published crate sends the largest of equally often sent updates first, this one the oldest.
+/// Among updates with equal transmit counts, the `foca` crate sends the largest first and this
+/// crate the oldest, so the test queues them by size.
 /// Rule: 3.1
 #[test]
 fn gossip_is_identical() {
@@ -168,7 +169,7 @@ fn ack_is_identical() {
     assert_eq!(ack, bytes(ACK_9));
 }
 
-/// Our own `Down` record comes first: it was sent least.
+/// A leave puts the node's own `Down` record first, because it has the lowest transmit count.
 /// Rule: 3.1
 #[test]
 fn leave_is_identical() {
@@ -180,7 +181,8 @@ fn leave_is_identical() {
     assert_eq!(first(&mut node, &Message::Gossip), bytes(LEAVE));
 }
 
-/// The published crate also sends gossip without updates; this one does not.
+/// An `Ack` without updates has a member count of zero. Unlike the `foca` crate, the node sends no
+/// empty `Gossip`.
 #[test]
 fn ack_without_updates_has_zero_count() {
     let mut node = speaker([]);
@@ -190,7 +192,7 @@ fn ack_without_updates_has_zero_count() {
     let expected = EMPTY_GOSSIP.replace("08 00 00", "01 09 00 00");
     let ack = transmits(&mut node, NOW);
     assert_eq!(ack, [(b(), bytes(&expected))]);
-    // An unanswered probe would cause an update.
+    // Stop before a probe can fail and queue an update.
     let until = NOW + node.config().probe_period;
     let mut timers = vec![];
     while let Some((now, timer)) = node.next_timer().filter(|(at, _)| *at < until) {
@@ -238,7 +240,8 @@ fn published_datagrams_are_accepted() {
     assert!(told.contains(&Event::MemberDown(a())));
 }
 
-/// A rejected datagram changes nothing here. The published crate has already taken in the sender by then.
+/// Malformed datagrams are rejected without side effects, whereas the `foca` crate adds their
+/// sender first.
 /// Rule: 3.1, RCV-6
 #[test]
 fn unusual_datagrams_are_judged() {

@@ -1,4 +1,5 @@
-//! The worked examples of `docs/PROTOCOL.md`, byte for byte: in the document, written and read.
+//! The `Wire::Native` examples of `docs/PROTOCOL.md`, checked against the document, the encoder and
+//! the decoder.
 
 use crate::support;
 
@@ -12,7 +13,7 @@ use State::{Alive, Down, Left, Suspect};
 
 const NOW: Instant = Instant::ZERO;
 
-/// One datagram per kind, in the order of the kinds. Fields are separated as in the document. The checksums were
+/// One datagram per message type, with fields separated as in the document. The checksums were
 /// computed with zlib.
 const EXAMPLES: [&str; 13] = [
     // Ping
@@ -77,7 +78,7 @@ fn said(id: SocketAddr, incarnation: u32, state: State) -> Member<SocketAddr> {
     }
 }
 
-/// The examples as packets, from a at incarnation 300 to b.
+/// Returns the decoded examples, all sent by a at incarnation 300 to b.
 fn packets() -> Vec<Packet<SocketAddr>> {
     let (target, origin, number) = (c(), c(), 7);
     let (echo, cookie) = (0x0506_0708, 0x090a_0b0c);
@@ -126,7 +127,7 @@ fn examples_have_documented_meaning() {
 
 type Talker = Node<SocketAddr>;
 
-/// Node a at incarnation 300, with these members and no update.
+/// Creates node a at incarnation 300, with the `known` members and no pending updates.
 fn speaker(known: impl IntoIterator<Item = Member<SocketAddr>>) -> Talker {
     let config = Config::simple().with(|settings| settings.suspicion = seconds(600).into());
     let mut node = node_with(
@@ -155,7 +156,7 @@ fn with_items(node: &mut Talker) {
     }
 }
 
-/// The first datagram to b that `wanted` accepts, while time passes.
+/// Runs the node until it sends b a packet that matches `wanted`, and returns that packet.
 fn wait_for(node: &mut Talker, wanted: impl Fn(&Packet<SocketAddr>) -> bool) -> Packet<SocketAddr> {
     let mut now = NOW;
     loop {
@@ -169,7 +170,7 @@ fn wait_for(node: &mut Talker, wanted: impl Fn(&Packet<SocketAddr>) -> bool) -> 
     }
 }
 
-/// The only answer of node a.
+/// Delivers `request` and returns the only response.
 fn answer(node: &mut Talker, question: Packet<SocketAddr>) -> Packet<SocketAddr> {
     let mut answers = exchange(node, NOW, &question);
     assert_eq!(answers.len(), 1, "{answers:?}");
@@ -177,8 +178,8 @@ fn answer(node: &mut Talker, question: Packet<SocketAddr>) -> Packet<SocketAddr>
     answers.remove(0).1
 }
 
-/// What the core writes, one datagram per example. Random values (the number of a probe, tokens) are replaced by those
-/// of the example.
+/// Makes the core send one packet per example. The caller replaces the random probe numbers and
+/// tokens.
 fn written() -> Vec<Packet<SocketAddr>> {
     let known = || [Member::alive(c())];
     let from = |src, message| packet(src, a(), message);
@@ -246,7 +247,7 @@ fn written() -> Vec<Packet<SocketAddr>> {
     ]
 }
 
-/// The `Nack` of a to b, which asked for a probe of c. No answer came from c.
+/// Returns the `Nack` that a sends to b after an indirect probe of c times out.
 fn nack() -> Packet<SocketAddr> {
     let (target, number) = (c(), 7);
     let mut helper = speaker([Member::alive(target)]);

@@ -1,4 +1,4 @@
-//! Custom broadcasts: which ones are accepted, passed on and given up, and which members get them.
+//! Custom broadcasts: validation, queueing and retransmission.
 
 use crate::support;
 
@@ -14,7 +14,7 @@ use support::{
     on_both_wires, seconds, transmits,
 };
 
-/// Each update and each broadcast is sent three times.
+/// Returns configs that transmit each update and broadcast three times.
 fn configs() -> [Config; 2] {
     let config = Config::simple().with(|it| it.transmissions = 3.into());
     on_both_wires(&config.expect("valid"))
@@ -38,7 +38,8 @@ fn gossip_with(items: &[&[u8]]) -> Packet<Id> {
     packet(id(1), id(0), Message::Gossip).items(items)
 }
 
-/// The rest of a datagram that carries broadcasts still counts.
+/// `NoBroadcasts` treats every broadcast as malformed, but the rest of the datagram is still
+/// applied.
 /// Rule: ITEM-1
 #[test]
 fn without_policy_all_are_malformed() {
@@ -57,7 +58,8 @@ fn without_policy_all_are_malformed() {
     }
 }
 
-/// An empty one is refused before the policy sees it.
+/// The policy decides whether a local broadcast is queued. Empty broadcasts are rejected before it
+/// runs.
 /// Rule: ITEM-1
 #[test]
 fn policy_judges_own_broadcasts() {
@@ -77,7 +79,7 @@ fn policy_judges_own_broadcasts() {
     }
 }
 
-/// Obsolete are queued broadcasts whose key is less than or equal to that of the new one.
+/// A broadcast replaces queued broadcasts whose key is less than or equal to its own.
 /// Rule: ITEM-2
 #[test]
 fn newer_broadcast_replaces_older() {
@@ -91,7 +93,7 @@ fn newer_broadcast_replaces_older() {
     }
 }
 
-/// New ones are passed on. A malformed one does not affect the others.
+/// New broadcasts from peers are forwarded, and a malformed broadcast does not affect the rest.
 /// Rule: RCV-13, ITEM-1
 #[test]
 fn policy_judges_received_broadcasts() {
@@ -133,7 +135,7 @@ fn broadcast_message_carries_no_members() {
     }
 }
 
-/// One broadcast is to leave twice. The third `Broadcast` message has nothing to carry and is not sent.
+/// With two transmissions and three recipients, no empty third `Broadcast` is sent.
 /// Rule: ITEM-5
 #[test]
 fn sending_stops_when_queue_is_empty() {
@@ -148,7 +150,7 @@ fn sending_stops_when_queue_is_empty() {
     }
 }
 
-/// No round was due before.
+/// A local broadcast restarts the idle gossip timer.
 /// Rule: TASK-1
 #[test]
 fn own_broadcast_schedules_gossip() {
@@ -175,7 +177,7 @@ fn own_broadcast_schedules_gossip() {
     }
 }
 
-/// The policy keeps broadcasts, but not membership updates, from a member.
+/// A peer that the policy excludes from broadcasts still gets membership updates.
 /// Rule: ITEM-4
 #[test]
 fn unwanted_broadcasts_are_not_sent() {
@@ -194,7 +196,7 @@ fn unwanted_broadcasts_are_not_sent() {
     }
 }
 
-/// Each is sent `transmissions` times. The one that was sent least goes first.
+/// Each broadcast is sent `transmissions` times, lowest transmit count first.
 /// Rule: ITEM-4
 #[test]
 fn broadcast_is_sent_limited_times() {
@@ -211,7 +213,7 @@ fn broadcast_is_sent_limited_times() {
     }
 }
 
-/// It does not fit behind the membership updates.
+/// A broadcast that does not fit after the membership updates stays queued.
 /// Rule: ITEM-4
 #[test]
 fn broadcast_waits_for_room() {
@@ -238,7 +240,7 @@ fn broadcast_waits_for_room() {
     }
 }
 
-/// The large one does not fit behind the membership updates.
+/// A small broadcast is sent ahead of an older broadcast that does not fit.
 /// Rule: ITEM-4
 #[test]
 fn small_broadcast_overtakes_large_one() {
@@ -259,7 +261,8 @@ fn small_broadcast_overtakes_large_one() {
     }
 }
 
-/// The policy does not see it. The longest one that is accepted leaves at most 16 bytes unused.
+/// An oversized broadcast is rejected before the policy runs. The size limit wastes at most 16
+/// bytes of a datagram.
 /// Rule: ITEM-3
 #[test]
 fn oversized_broadcast_is_refused() {
@@ -315,7 +318,8 @@ fn longest_broadcast_reaches_all() {
     }
 }
 
-/// It fits no datagram to a certain member, and is dropped after `transmissions` attempts.
+/// A broadcast that does not fit beside a peer's long identity is dropped after `transmissions`
+/// attempts.
 /// Rule: ITEM-3
 #[test]
 fn unfit_broadcast_is_given_up() {
@@ -365,7 +369,7 @@ fn full_queue_drops_most_sent_broadcast() {
     }
 }
 
-/// The broadcast comes in the datagram whose update makes the node defunct.
+/// Broadcasts are ignored if an update in the same datagram makes the node defunct.
 /// Rule: ID-12
 #[test]
 fn defunct_node_takes_no_broadcasts() {

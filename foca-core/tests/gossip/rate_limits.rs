@@ -1,4 +1,4 @@
-//! Limits on bytes: gossip speeds up while many updates wait, keeps below the ceiling, and never holds up probes.
+//! Gossip bursts and the outgoing rate limit, which must never delay probes.
 
 use crate::support;
 
@@ -12,9 +12,9 @@ use support::wire::{Packet, packet};
 use support::{Id, Policy, id, member, millis, on_both_wires, seconds, transmits};
 
 const OTHERS: u16 = 20;
-/// Members that are gone, so that updates about them do not change the size of the cluster.
+/// The members that the updates are about. They are down, so the cluster size is unaffected.
 const NEWS: std::ops::Range<u16> = 1_000..3_000;
-/// `transmissions` for 21 members.
+/// The value of `transmissions` in a cluster of 21 members.
 const TRANSMISSIONS: usize = 6;
 const BURST: u64 = 64 * 1_024;
 
@@ -51,7 +51,7 @@ fn without_burst(config: &Config) -> Config {
     config.expect("valid")
 }
 
-/// Sends all that waits. Each `Ping` is answered.
+/// Appends all queued datagrams to the log, acking each `Ping`.
 fn leave(stage: &mut Stage, left: &mut Vec<Left>) {
     loop {
         let datagrams = transmits(&mut stage.node, stage.now);
@@ -98,7 +98,7 @@ fn pauses(left: &[Left]) -> Vec<Duration> {
     pairs.map(|it| it[1].duration_since(it[0])).collect()
 }
 
-/// How often each member was gossiped.
+/// Counts the transmissions of updates per member.
 fn told(left: &[Left]) -> BTreeMap<Id, usize> {
     let mut times = BTreeMap::new();
     for member in left.iter().flat_map(|it| &it.packet.members) {
@@ -113,7 +113,7 @@ fn all_were_told(left: &[Left]) -> bool {
         .all(|id| times.get(&id) == Some(&TRANSMISSIONS))
 }
 
-/// Asserts that no more than `per_second` had left at any moment, beyond `ahead` bytes.
+/// Asserts that the bytes sent never exceed a rate of `per_second` plus a burst of `ahead`.
 fn assert_within(left: &[Left], per_second: u64, ahead: u64) {
     let Some(first) = left.first() else { return };
     let mut sum = 0;
@@ -125,7 +125,7 @@ fn assert_within(left: &[Left], per_second: u64, ahead: u64) {
     }
 }
 
-/// The usual pace returns afterwards.
+/// A backlog of updates is gossiped at the burst rate, after which the normal interval resumes.
 /// Rule: SCALE-5
 #[test]
 fn gossip_burst_keeps_byte_rate() {
@@ -146,7 +146,7 @@ fn gossip_burst_keeps_byte_rate() {
         let least = Duration::from_micros(bytes * 1_000_000 / BURST) + millis(600);
         assert!(end(&left) <= least, "the burst is made use of: {least:?}");
 
-        // One datagram holds these updates, and they are too many to go with probes alone.
+        // These updates fit one datagram, but are too many to be left to piggybacking.
         let few = (3_000..3_017).map(|n| member(n, 0, State::Down));
         fast.node.merge(fast.now, few);
         let after = pauses(&pass(&mut fast, seconds(5)));
@@ -161,7 +161,7 @@ fn broadcasts_cause_bursts_too() {
         let [slow, fast] = [without_burst(&config), with_burst(&config)].map(|config| {
             let mut stage =
                 Stage::with_broadcasts(&config, Policy::everything(), OTHERS).acquainted();
-            // Broadcasts of another member: our own would leave at once.
+            // Use a peer's broadcasts, because local broadcasts are sent immediately.
             for n in 0..500_u16 {
                 let item = [n.to_be_bytes(); 50].concat();
                 let heard = packet(id(1), id(0), Message::Gossip).items(&[&item]);
@@ -178,7 +178,7 @@ fn broadcasts_cause_bursts_too() {
     }
 }
 
-/// No update is lost to it.
+/// `bytes_per_second_max` is never exceeded, and it delays updates without dropping any.
 /// Rule: SCALE-6
 #[test]
 fn byte_ceiling_holds_at_every_moment() {
@@ -201,10 +201,11 @@ fn byte_ceiling_holds_at_every_moment() {
     }
 }
 
-/// More than two datagrams a second.
+/// A rate limit of a little over two full datagrams per second.
 const TIGHT: u32 = 2_800;
 
-/// For ten seconds all members ask more than the ceiling allows to answer.
+/// Creates a node whose peers have pinged it for ten seconds, faster than its rate limit allows it
+/// to ack.
 fn flooded(config: &Config) -> (Stage, Vec<Left>) {
     let config = limited(config, TIGHT).with(|it| it.replies_max = 60_000);
     let mut stage = Stage::new(&config.expect("valid"), OTHERS).acquainted();
@@ -221,7 +222,7 @@ fn flooded(config: &Config) -> (Stage, Vec<Left>) {
     (stage, left)
 }
 
-/// They leave as headers.
+/// Pings and acks bypass the rate limit, but then carry no updates.
 /// Rule: SCALE-7
 #[test]
 fn probes_ignore_the_byte_ceiling() {
@@ -259,7 +260,8 @@ fn suspect_is_told_despite_byte_ceiling() {
     }
 }
 
-/// It is dropped until then. Two seconds after the flood a new member is fed again.
+/// A rate-limited node does not respond to `Announce`, and recovers two seconds after the flood
+/// ends.
 /// Rule: SCALE-8
 #[test]
 fn announce_waits_for_byte_ceiling() {
@@ -275,7 +277,7 @@ fn announce_waits_for_byte_ceiling() {
     }
 }
 
-/// Answers carry no updates while more than half a second's worth of `gossip_burst_bytes_per_second` has left.
+/// Acks carry no updates once half a second's worth of `gossip_burst_bytes_per_second` is used up.
 /// Rule: SCALE-9
 #[test]
 fn burst_keeps_updates_off_answers() {

@@ -1,4 +1,4 @@
-//! Membership updates: which messages carry them, how often, in which order, and how long records are kept.
+//! Membership updates: piggybacking, retransmission, ordering and tombstone expiry.
 
 use crate::support;
 
@@ -10,7 +10,7 @@ use support::fixture::{Stage, name, receivers};
 use support::wire::{Packet, packet};
 use support::{Id, credulous, id, life, member, millis, on_both_wires, seconds, transmits};
 
-/// Each update is sent three times, and no task is periodic.
+/// Returns configs with three transmissions per update and no periodic tasks.
 fn configs() -> [Config; 2] {
     let config = Config::simple().with(|it| it.transmissions = 3.into());
     on_both_wires(&config.expect("valid"))
@@ -27,7 +27,7 @@ fn gossiping() -> [Config; 2] {
     })
 }
 
-/// Makes the node send an `Ack`, which may carry updates.
+/// Pings the node and returns its `Ack`, which may carry updates.
 fn ack(stage: &mut Stage) -> Packet<Id> {
     let said = stage.ask(1, Message::Ping { number: 9 });
     assert_eq!(said.len(), 1);
@@ -68,7 +68,7 @@ fn unknown_sender_is_gossiped() {
     assert_eq!(acks(&mut stage, 1), [[Member::alive(id(7))]]);
 }
 
-/// The header of a datagram shows it.
+/// A higher incarnation in a datagram header is gossiped as an update.
 /// Rule: NEWS-1
 #[test]
 fn raised_incarnation_is_gossiped() {
@@ -80,7 +80,7 @@ fn raised_incarnation_is_gossiped() {
     }
 }
 
-/// A restored record is not gossiped either.
+/// Redundant updates and restored records are not gossiped.
 /// Rule: NEWS-1
 #[test]
 fn unchanged_record_is_not_gossiped() {
@@ -97,7 +97,7 @@ fn unchanged_record_is_not_gossiped() {
     }
 }
 
-/// It is sent as often as if there had been none before.
+/// A newer update about a member replaces the queued update and resets its transmit count.
 /// Rule: NEWS-1
 #[test]
 fn later_update_replaces_earlier_one() {
@@ -115,7 +115,7 @@ fn later_update_replaces_earlier_one() {
     }
 }
 
-/// Among equals the oldest goes first.
+/// Updates are sent in order of transmit count, then age.
 /// Rule: NEWS-3
 #[test]
 fn least_sent_update_goes_first() {
@@ -136,7 +136,7 @@ fn least_sent_update_goes_first() {
     }
 }
 
-/// The rest goes with the next one.
+/// Updates fill each datagram, and the remainder goes into later datagrams.
 /// Rule: NEWS-3
 #[test]
 fn updates_fill_the_datagram() {
@@ -205,14 +205,15 @@ fn probe_messages_carry_updates() {
     }
 }
 
-/// It is the record of its receiver. On `Wire::Foca2` it carries nothing if the receiver can renew.
+/// `TurnUndead` carries only its recipient's record, and on `Wire::Foca2` no record if the
+/// recipient can renew.
 /// Rule: REF-7
 #[test]
 fn turn_undead_carries_one_record() {
     let [native, foca2] = configs();
     for (config, suspicion) in [
         (native, vec![member(3, 4, State::Down)]),
-        // An identity that renews needs no record, and the published crate expects none there.
+        // A renewable identity needs no record, and the `foca` crate expects none.
         (foca2, vec![]),
     ] {
         let mut stage = Stage::new(&credulous(&config), 4);
@@ -226,7 +227,7 @@ fn turn_undead_carries_one_record() {
     }
 }
 
-/// `Wire::Foca2` leaves it out where two bytes or less are left.
+/// `Wire::Foca2` omits the member count if at most two bytes remain after the header.
 /// Rule: 3.1
 #[test]
 fn member_count_needs_room() {
@@ -245,7 +246,7 @@ fn member_count_needs_room() {
     }
 }
 
-/// `Wire::Foca2` writes it.
+/// `Wire::Native` omits a member count of zero, whereas `Wire::Foca2` writes it.
 /// Rule: 2.2, 3.1
 #[test]
 fn native_wire_omits_zero_member_count() {
@@ -294,7 +295,7 @@ fn gossip_pauses_without_updates() {
     }
 }
 
-/// The moments at which gossip is due within so many seconds. All members answer.
+/// Runs the node for `during` seconds, acking probes, and returns the times of its gossip rounds.
 fn rounds(stage: &mut Stage, during: u64) -> Vec<Instant> {
     let (end, mut rounds) = (stage.now + seconds(during), vec![]);
     while let Some((at, timer)) = stage.node.next_timer().filter(|(at, _)| *at <= end) {
@@ -306,7 +307,7 @@ fn rounds(stage: &mut Stage, during: u64) -> Vec<Instant> {
     rounds
 }
 
-/// Without updates no round is due. Later rounds come when they would have come anyway.
+/// The gossip timer stops while there are no updates, and resumes on its original schedule.
 /// Rule: TASK-1
 #[test]
 fn gossip_rounds_keep_their_phase() {
@@ -314,7 +315,7 @@ fn gossip_rounds_keep_their_phase() {
         let mut stage = Stage::new(&config, 9);
         let step_us = stage.node.pace().gossip.expect("gossip").as_micros() as u64;
         let first = rounds(&mut stage, 5);
-        // A round that finds no update is the last one.
+        // A round that finds no update stops the timer.
         assert_eq!(first.len(), 1);
         for news in 0..20 {
             stage
@@ -338,7 +339,7 @@ fn gossip_rounds_keep_their_phase() {
     }
 }
 
-/// It goes to `indirect_probes` distinct members.
+/// A refutation is sent immediately to `indirect_probes` distinct peers.
 /// Rule: NEWS-4
 #[test]
 fn refutation_is_gossiped_at_once() {
@@ -357,7 +358,7 @@ fn refutation_is_gossiped_at_once() {
     }
 }
 
-/// `forget_after` counts from the moment at which the member was first known to be down.
+/// A tombstone expires `forget_after` after the member was first known to be down.
 /// Rule: PRE-12
 #[test]
 fn dead_members_are_forgotten_in_time() {
@@ -370,7 +371,7 @@ fn dead_members_are_forgotten_in_time() {
         assert_eq!(stage.tell_with(1, Message::Gossip, &down), Ok(()));
         assert_eq!(stage.events(), [Event::MemberDown(id(4))]);
         stage.pass_in_peace(seconds(30));
-        // Neither the same update nor a `Down` at a later incarnation prolongs it.
+        // Neither a duplicate nor a `Down` at a higher incarnation extends the tombstone.
         assert_eq!(stage.tell_with(1, Message::Gossip, &down), Ok(()));
         let again = [member(4, 1, State::Down), member(7, 1, State::Down)];
         assert_eq!(stage.tell_with(1, Message::Gossip, &again), Ok(()));

@@ -1,4 +1,4 @@
-//! Urgent updates are passed on when they arrive, not in the next round of gossip.
+//! Urgent updates, which are forwarded on arrival instead of in the next gossip round.
 
 use crate::support;
 
@@ -12,7 +12,7 @@ use support::{
     Cluster, Id, Node, addr, credulous, formed, id, life, member, millis, on_both_wires, seconds,
 };
 
-/// Members 1 to 6, all alive but the suspect 2.
+/// Creates a node with peers 1 to 6, of which peer 2 is suspect.
 fn with_a_suspect(config: &Config) -> Stage {
     let mut stage = Stage::new(config, 6).acquainted();
     let suspicion = [member(2, 0, State::Suspect)];
@@ -21,7 +21,7 @@ fn with_a_suspect(config: &Config) -> Stage {
     stage
 }
 
-/// The number of members that get this update by gossip at once.
+/// Delivers `update` and returns the number of peers that it is forwarded to immediately.
 fn passed_on(stage: &mut Stage, news: Member<Id>) -> usize {
     assert_eq!(stage.tell_with(1, Message::Gossip, &[news]), Ok(()));
     let said = stage.said();
@@ -29,7 +29,7 @@ fn passed_on(stage: &mut Stage, news: Member<Id>) -> usize {
     receivers(&said, |message| *message == Message::Gossip).len()
 }
 
-/// `Down`, a leave and a refutation are urgent.
+/// Failures, leaves and refutations are forwarded immediately.
 /// Rule: NEWS-6
 #[test]
 fn urgent_updates_go_out_at_once() {
@@ -59,12 +59,13 @@ fn other_updates_wait() {
     }
 }
 
-/// Others believe a `Down` sooner if they have heard of the suspicion.
+/// The node's own suspicion is gossiped immediately, because it starts the grace period that peers
+/// require before a `Down`.
 /// Rule: NEWS-6
 #[test]
 fn own_suspicion_goes_out_at_once() {
     let mut stage = Stage::new(&Config::lan(), 6).acquainted();
-    // No member answers any more.
+    // No peer acks from here on.
     let (said, suspect) = loop {
         let said = stage.next();
         if let Some(Event::MemberSuspect(suspect)) = stage.events().first() {
@@ -78,7 +79,7 @@ fn own_suspicion_goes_out_at_once() {
     assert_eq!(told.count(), 3);
 }
 
-/// This holds where views are compared.
+/// With anti-entropy enabled, a join is forwarded immediately unless many members are joining.
 /// Rule: NEWS-8
 #[test]
 fn join_is_urgent_unless_many_join() {
@@ -97,7 +98,7 @@ fn join_is_urgent_unless_many_join() {
     assert_eq!(gossip + others, 3);
 }
 
-/// Somebody adds a member to a cluster that runs. Before joins were urgent, this took seconds.
+/// All members of a running cluster learn of a new member within 300 ms.
 /// Rule: NEWS-8
 #[test]
 fn all_others_soon_know_a_newcomer() {
@@ -115,7 +116,8 @@ fn all_others_soon_know_a_newcomer() {
     }
 }
 
-/// The numbers of gossip datagrams and of others that carry these updates within five seconds.
+/// Delivers `updates` and counts the `Gossip` datagrams and the other datagrams that carry them
+/// within five seconds.
 fn told_by(config: &Config, news: &[Member<Id>]) -> (usize, usize) {
     let mut stage = Stage::new(config, 6).acquainted();
     assert_eq!(stage.tell_with(1, Message::Gossip, news), Ok(()));
@@ -130,7 +132,8 @@ fn told_of(stage: &mut Stage, news: &[Member<Id>]) -> (usize, usize) {
     (said.len(), all - said.len())
 }
 
-/// This holds where views are compared. More than 16 waiting updates cause rounds as well.
+/// With anti-entropy enabled, gossip rounds run only for urgent updates or a backlog of more
+/// than 16.
 /// Rule: NEWS-7
 #[test]
 fn only_urgent_updates_cause_rounds() {
@@ -145,7 +148,7 @@ fn only_urgent_updates_cause_rounds() {
     assert!(told_by(&foca2, &unknown[..1]).0 > 0);
 }
 
-/// The transmissions of other updates do not matter.
+/// Urgent updates trigger gossip rounds even at the maximum `transmissions`.
 #[test]
 fn urgent_updates_always_cause_rounds() {
     let most = Config::lan().with(|it| it.transmissions = u8::MAX.into());
@@ -153,7 +156,7 @@ fn urgent_updates_always_cause_rounds() {
     assert!(told_by(&most.expect("valid"), &suspicion).0 > 0);
 }
 
-/// A suspicion that others share is gossiped as often as any.
+/// Confirming a suspicion does not trigger additional gossip rounds.
 #[test]
 fn agreement_adds_no_urgent_rounds() {
     let suspicion = member(2, 0, State::Suspect);
@@ -166,7 +169,7 @@ fn agreement_adds_no_urgent_rounds() {
     assert_eq!(told_of(&mut stage, &[suspicion]).0, 3, "one round");
 }
 
-/// The rate is `gossip_burst_bytes_per_second`.
+/// Immediate forwarding is limited to `gossip_burst_bytes_per_second`.
 /// Rule: NEWS-6
 #[test]
 fn urgent_gossip_keeps_byte_rate() {
@@ -184,7 +187,7 @@ fn urgent_gossip_keeps_byte_rate() {
     assert!((1..=6).contains(&passed), "{passed} datagrams in no time");
 }
 
-/// The number of members that know that member 0 has left.
+/// Counts the nodes that know that member 0 has left.
 fn informed(network: &Cluster) -> usize {
     let holds = |node: &Node| {
         node.member(&addr(0))
@@ -198,8 +201,8 @@ fn informed(network: &Cluster) -> usize {
 fn leave_spreads_in_a_few_hops() {
     let mut network = formed(64, &Config::lan(), 3, id);
     network.with(&addr(0), |node, now| node.leave(now));
-    // A hop takes two milliseconds at most. When every member passes the leave on to three others at once, all but
-    // e^-3 of them are reached. A round of gossip comes every 200 milliseconds.
+    // A hop takes at most 2 ms, whereas gossip rounds are 200 ms apart. Forwarding to three peers
+    // reaches all but a fraction of e^-3 of the cluster.
     let soon = network.now() + millis(40);
     let most = |network: &Cluster| informed(network) >= 63 * 9 / 10;
     assert!(

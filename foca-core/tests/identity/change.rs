@@ -1,4 +1,4 @@
-//! Identity of a node: how it starts, when it is joined, and what a change of its identity does.
+//! Node status and identity changes through `set_identity`.
 
 use crate::support;
 
@@ -91,7 +91,7 @@ const fn kind<T>(message: &Message<T>) -> &'static str {
     }
 }
 
-/// The node then looks for the members that it knows. Probing begins again when one returns.
+/// A node that loses its last peer stops probing and announces to known members until one returns.
 /// Rule: ID-3
 #[test]
 fn losing_last_member_ends_probe() {
@@ -123,7 +123,8 @@ fn losing_last_member_ends_probe() {
     }
 }
 
-/// So is the same one. A later generation and another address are accepted.
+/// `set_identity` accepts a later generation or a new address, but not the same or an earlier
+/// generation.
 /// Rule: ID-4
 #[test]
 fn earlier_generation_is_refused() {
@@ -159,7 +160,7 @@ fn wide(n: u8, bytes: usize) -> support::Wide {
     }
 }
 
-/// Its incarnation is 0. It is gossiped at once.
+/// A new generation starts at incarnation 0 and is gossiped immediately.
 /// Rule: ID-5
 #[test]
 fn new_generation_starts_at_zero() {
@@ -197,7 +198,7 @@ fn moved_node_leaves_old_address() {
     }
 }
 
-/// Another member may have had the address before.
+/// A node that moves drops the record of the member that previously had its new address.
 /// Rule: ID-5
 #[test]
 fn record_of_new_address_is_dropped() {
@@ -209,7 +210,8 @@ fn record_of_new_address_is_dropped() {
     }
 }
 
-/// An application that follows events must not keep the member whose place we took.
+/// Taking over an active member's address emits `MemberDown`, so that applications remove that
+/// member.
 /// Rule: ID-5
 #[test]
 fn replaced_active_member_is_down_event() {
@@ -223,7 +225,7 @@ fn replaced_active_member_is_down_event() {
     }
 }
 
-/// A datagram to it is rejected.
+/// A datagram addressed to the node's previous identity is rejected.
 /// Rule: ID-7
 #[test]
 fn former_identity_is_not_ours() {
@@ -236,7 +238,7 @@ fn former_identity_is_not_ours() {
     }
 }
 
-/// Probing goes on, whatever the probe waits for when the identity changes.
+/// An identity change in any phase of a probe causes no suspicion, and probing continues.
 /// Rule: ID-7
 #[test]
 fn change_during_probe_suspects_nobody() {
@@ -276,7 +278,7 @@ fn change_during_probe_suspects_nobody() {
     }
 }
 
-/// It returns as the same identity at the next incarnation.
+/// A node that has left can rejoin under the same identity, at the next incarnation.
 /// Rule: ID-8
 #[test]
 fn stopped_node_can_return() {

@@ -1,4 +1,4 @@
-//! An identity that implements only `renew`, and whose counter restarts at 0.
+//! Identities whose generation is a counter that resets to 0 on restart.
 
 use crate::support;
 
@@ -29,7 +29,8 @@ fn restarted_counter_rejoins() {
     }
 }
 
-/// Each record could otherwise cost `RENEWALS_MAX` calls of `renew`.
+/// The node renews at most once per datagram, because each record could otherwise cost
+/// `RENEWALS_MAX` calls to `renew`.
 /// Rule: OWN-3
 #[test]
 fn outranking_happens_once_per_datagram() {
@@ -44,7 +45,7 @@ fn outranking_happens_once_per_datagram() {
     }
     assert_eq!(node.stats().outranks_deferred, 3);
 
-    // The limit does not apply to records from the application.
+    // The limit does not apply to records merged by the application.
     node.merge(now, [400, 500].map(|n| Member::alive(life(0, n))));
     assert_eq!(node.identity().generation(), 501);
 }

@@ -1,4 +1,4 @@
-//! A node does not look for itself, neither at its own address nor at a former one.
+//! Periodic announces, which must never target the node's current or former address.
 
 use crate::support;
 
@@ -11,7 +11,7 @@ use foca_sim_network::cluster::views_complete;
 use support::wire::Packet;
 use support::{Cluster, Id, addr, events, formed, id, life, member, on_both_wires, seconds};
 
-/// Sender and receiver of every `Announce` from here on.
+/// Starts capturing the source and destination of every `Announce`.
 fn announces(network: &mut Cluster, config: &Config) -> Rc<RefCell<Vec<(SocketAddr, SocketAddr)>>> {
     let (seen, wire) = (Rc::new(RefCell::new(Vec::new())), config.wire);
     let log = seen.clone();
@@ -24,7 +24,7 @@ fn announces(network: &mut Cluster, config: &Config) -> Rc<RefCell<Vec<(SocketAd
     seen
 }
 
-/// It renews after a `Down`, by command, and to outrank a later generation.
+/// A node does not announce to itself after any kind of renewal.
 /// Rule: OWN-4
 #[test]
 fn renewed_node_avoids_itself() {
@@ -32,7 +32,8 @@ fn renewed_node_avoids_itself() {
     for config in on_both_wires(&announcing.expect("valid")) {
         let mut network = formed(5, &config, 1, id);
         let announces = announces(&mut network, &config);
-        // They renew after a `Down`, by command, and to outrank a later generation.
+        // Nodes 1 to 3 renew after a `Down`, through `set_identity`, and to supersede a later
+        // generation.
         network.with(&addr(1), |node, now| {
             let suspicion = Member {
                 state: State::Down,
@@ -46,7 +47,7 @@ fn renewed_node_avoids_itself() {
             node.merge(now, [Member::alive(life(3, 4))]);
         });
         assert!(events(&mut network, 3).contains(&Event::Renewed(life(3, 5))));
-        // Updates about their earlier generations still spread.
+        // Updates about their earlier generations are still circulating.
         for n in 1..4 {
             network.with(&addr(n), |node, now| {
                 node.merge(now, [Member::alive(id(n)), member(n, 3, State::Down)]);
@@ -62,7 +63,7 @@ fn renewed_node_avoids_itself() {
     }
 }
 
-/// It does not announce to the address that it had before.
+/// A node that has moved does not announce to its previous address.
 /// Rule: OWN-4
 #[test]
 fn moved_node_avoids_old_address() {
@@ -85,7 +86,7 @@ fn moved_node_avoids_old_address() {
     }
 }
 
-/// The node moved to another address while it was isolated.
+/// A node that moved while isolated does not announce to its previous address.
 /// Rule: OWN-4
 #[test]
 fn isolated_node_avoids_old_address() {

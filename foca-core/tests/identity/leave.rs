@@ -1,4 +1,4 @@
-//! Leaving: which members are told, how often, and what the node does afterwards.
+//! Graceful leave.
 
 use crate::support;
 
@@ -14,7 +14,8 @@ use State::{Alive, Down, Left, Suspect};
 
 const NOW: Instant = Instant::ZERO;
 
-/// The first datagrams leave at once, to distinct members.
+/// A leave is gossiped `transmissions` times, starting immediately. On `Wire::Native`, each peer
+/// also gets two leave notices.
 /// Rule: ID-14, ID-17, ID-18
 #[test]
 fn leave_is_sent_transmissions_times() {
@@ -50,7 +51,7 @@ fn leave_is_sent_transmissions_times() {
     }
 }
 
-/// A process that is about to exit may send only what waits now.
+/// Every datagram after `leave` carries the leave, because the process may exit after any of them.
 /// Rule: ID-14
 #[test]
 fn every_datagram_carries_the_leave() {
@@ -58,7 +59,7 @@ fn every_datagram_carries_the_leave() {
         let everybody = |incarnation, state| (1..=400).map(move |n| member(n, incarnation, state));
         let mut node = knowing(config, everybody(0, Alive));
         node.merge(NOW, everybody(1, Alive));
-        // Of all updates these are sent most.
+        // Queue `Down` updates that compete with the leave for space.
         node.merge(NOW, everybody(1, Down).skip(200));
         node.leave(NOW);
         let goodbye = member(0, 0, farewell);
@@ -151,7 +152,8 @@ fn leave_drops_queued_datagrams() {
     }
 }
 
-/// A member that has left can no longer speak for itself.
+/// A `Suspect` or `Down` update about a member that left makes the node gossip the leave again,
+/// since the member cannot.
 /// Rule: NEWS-5
 #[test]
 fn missed_leave_is_gossiped_again() {
@@ -180,7 +182,7 @@ fn missed_leave_is_gossiped_again() {
     );
 }
 
-/// It still knows the members that it knew.
+/// A node that has left keeps its member table and can rejoin through it.
 /// Rule: ID-8
 #[test]
 fn node_that_left_can_join_again() {

@@ -1,4 +1,4 @@
-//! Records of other generations of our own address.
+//! Records about other generations of the local address.
 
 use crate::support;
 
@@ -13,7 +13,7 @@ use State::{Alive, Down, Left, Suspect};
 
 const NOW: Instant = Instant::ZERO;
 
-/// A node at generation 5, which knows member 1.
+/// Creates a node at generation 5 with one peer.
 fn sixth(config: Config) -> Node {
     let mut node = node(life(0, 5), config, 1);
     node.restore(NOW, [member(1, 0, Alive)]);
@@ -21,7 +21,7 @@ fn sixth(config: Config) -> Node {
     node
 }
 
-/// An earlier generation of our address is neither stored nor gossiped nor answered.
+/// A record of an earlier generation of the local address is not stored, gossiped or refuted.
 /// Rule: OWN-1
 #[test]
 fn earlier_generation_is_ignored() {
@@ -51,7 +51,8 @@ fn earlier_generation_is_ignored() {
     }
 }
 
-/// This holds after renewing and after hearing of an earlier generation.
+/// The node never announces to its own address, even after renewing or learning of an earlier
+/// generation.
 /// Rule: OWN-4
 #[test]
 fn node_never_announces_to_itself() {
@@ -88,7 +89,7 @@ fn node_never_announces_to_itself() {
     }
 }
 
-/// Whatever its state is, the node takes a generation after it.
+/// A record of a later generation of the local address, in any state, makes the node renew past it.
 /// Rule: OWN-2
 #[test]
 fn later_generation_is_outranked() {
@@ -112,7 +113,8 @@ fn later_generation_is_outranked() {
     }
 }
 
-/// No later generation exists.
+/// The node reports a conflict and becomes defunct if its address is claimed at the highest
+/// generation.
 /// Rule: OWN-3
 #[test]
 fn last_generation_is_a_conflict() {
@@ -127,8 +129,8 @@ fn last_generation_is_a_conflict() {
     }
 }
 
-/// A datagram from our own address may come from another process there. The two learn of each other only through other
-/// members.
+/// Datagrams from the local address are rejected, so two processes that share it learn of each
+/// other only through peers.
 /// Rule: OWN-5
 #[test]
 fn own_datagram_is_rejected() {
@@ -145,7 +147,8 @@ fn own_datagram_is_rejected() {
     }
 }
 
-/// A later generation in it must still be outranked.
+/// Restored records about the local node are ignored, except that a later generation forces a
+/// renewal.
 /// Rule: OWN-6
 #[test]
 fn restored_own_record_is_ignored() {

@@ -1,4 +1,4 @@
-//! A node that is declared down renews its identity, refutes by incarnation, or is defunct.
+//! Reactions to being declared down: renewing the identity, refuting, or becoming defunct.
 
 use crate::support;
 
@@ -19,7 +19,7 @@ fn foca2() -> Config {
     Config::simple().foca2()
 }
 
-/// A node that can renew, with one member.
+/// Creates a node with a renewable identity and one peer.
 fn joined(config: Config) -> Node {
     knowing(config, [member(1, 0, Alive)])
 }
@@ -74,7 +74,7 @@ fn down_is_refuted_under_native_rules() {
     }
 }
 
-/// An identity that cannot renew does so under either rule set.
+/// A node that cannot renew its identity refutes a `Down` by incarnation, under both rule sets.
 /// Rule: REF-6
 #[test]
 fn plain_address_refutes_down() {
@@ -92,7 +92,8 @@ fn plain_address_refutes_down() {
     }
 }
 
-/// It raises the incarnation by one, however often it is repeated.
+/// A `TurnUndead` that carries a record raises the incarnation only once, however often it is
+/// repeated.
 /// Rule: REF-7
 #[test]
 fn turn_undead_with_record_counts_once() {
@@ -113,8 +114,8 @@ fn turn_undead_with_record_counts_once() {
     }
 }
 
-/// Once per suspicion time: members of the published crate repeat it for as long as they remember us, at any
-/// incarnation.
+/// A `TurnUndead` without a record counts once per suspicion timeout, because the `foca` crate
+/// repeats it at any incarnation while it holds the tombstone.
 /// Rule: REF-8
 #[test]
 fn bare_turn_undead_counts_rarely() {
@@ -130,7 +131,7 @@ fn bare_turn_undead_counts_rarely() {
     assert_eq!(node.status(), Status::Joined);
 }
 
-/// A renewal must be a later generation of the same address.
+/// The node becomes defunct if `renew` returns anything but a later generation of the same address.
 /// Rule: ID-11
 #[test]
 fn invalid_renewal_makes_defunct() {
@@ -156,12 +157,12 @@ fn invalid_renewal_makes_defunct() {
     }
 }
 
-/// A defunct node: its generations and incarnations are used up.
+/// Creates a node that is defunct because it has run out of generations and incarnations.
 fn defunct() -> Node {
     defunct_by([])
 }
 
-/// The same, with more updates in the datagram that made it defunct.
+/// Creates a defunct node, appending `more` updates to the datagram that makes it defunct.
 fn defunct_by<const N: usize>(more: [Member<Id>; N]) -> Node {
     let last = life(0, u16::MAX);
     let mut node = node(last, foca2(), 1);
@@ -200,7 +201,7 @@ fn defunct_node_does_nothing() {
     assert_eq!(node.stats().datagrams_rejected.of(Reject::Stopped), 4);
 }
 
-/// They follow, in the same datagram, the update that makes the node defunct.
+/// Once an update has made the node defunct, the remaining updates in the datagram are ignored.
 /// Rule: ID-12
 #[test]
 fn updates_after_defunct_are_ignored() {
@@ -209,7 +210,7 @@ fn updates_after_defunct_are_ignored() {
     assert!(node.all_members().eq([&member(1, 0, Alive)]));
 }
 
-/// The application gives it another address.
+/// A defunct node rejoins when the application gives it a new address.
 /// Rule: ID-13
 #[test]
 fn defunct_node_can_return() {

@@ -1,4 +1,4 @@
-//! A process that restarts as the same identity without its state is told how far its incarnation had gone.
+//! Recovering the incarnation after a restart under the same identity without saved state.
 
 use crate::support;
 
@@ -15,7 +15,8 @@ use State::{Alive, Suspect};
 
 const NOW: Instant = Instant::ZERO;
 
-/// Under `Rules::Foca2` the leave of an identity that can renew counts at any incarnation.
+/// Returns a config with `Rules::Native`. Under `Rules::Foca2`, a renewable identity can leave at
+/// any incarnation.
 fn native() -> Config {
     Config::lan()
 }
@@ -28,11 +29,12 @@ fn own_record(incarnation: u32) -> support::wire::Packet<Id> {
     packet(id(1), id(0), Message::Gossip).members([member(0, incarnation, Alive)])
 }
 
-/// The process came back at incarnation 0. Nobody reports its leave as a failure.
+/// A node that restarted at incarnation 0 can still leave gracefully, without being reported as
+/// failed.
 /// Rule: REF-12
 #[test]
 fn leave_after_restart_is_believed() {
-    // By comparing views the node could hear of itself as well.
+    // Anti-entropy would be another way for the node to learn its old incarnation.
     let config = native().with(|it| it.reconciliation = None).expect("valid");
     for seed in 0..4 {
         let mut network = formed(8, &config, seed, id);
@@ -40,7 +42,7 @@ fn leave_after_restart_is_believed() {
         network.with(&addr(5), suspect);
         network.run_for(seconds(60));
         assert_eq!(network.machine(&addr(5)).map(Node::incarnation), Some(5));
-        // The member is gone for too short a time to be suspected.
+        // The restart is too quick to cause a suspicion.
         network.remove(&addr(5));
         network.insert(addr(5), node(id(5), config.clone(), 99));
         announce(&mut network, 5, 0);
@@ -80,7 +82,8 @@ fn plain_address_resumes_incarnation() {
     }
 }
 
-/// The member gets `Gossip` with its own record and nothing else.
+/// A peer that sends an outdated incarnation gets a reminder: a `Gossip` that carries only its own
+/// record.
 /// Rule: REF-12
 #[test]
 fn lower_incarnation_is_reminded() {
@@ -113,7 +116,8 @@ fn lower_incarnation_is_reminded() {
     assert_eq!(stage.node.stats().members_reminded, before + 1);
 }
 
-/// Identities that can renew are believed at any incarnation there.
+/// `Rules::Foca2` sends no incarnation reminders, because it accepts renewable identities at any
+/// incarnation.
 /// Rule: REF-12
 #[test]
 fn foca2_rules_remind_nobody() {
@@ -125,7 +129,7 @@ fn foca2_rules_remind_nobody() {
     }
 }
 
-/// The bound holds per member and probe period.
+/// Incarnation reminders are rate limited per peer and probe period.
 /// Rule: REF-12
 #[test]
 fn reminders_are_bounded() {
@@ -139,7 +143,7 @@ fn reminders_are_bounded() {
         assert_eq!(stage.tell_packet(&gossip), Ok(()));
         told.extend(stage.said());
     }
-    // A quarter is kept for small replies.
+    // A quarter of the reply budget is reserved for small replies.
     let most = usize::from(stage.node.config().replies_max) * 3 / 4 / 8;
     assert_eq!(told.len(), most);
     let bytes = |packet: &support::wire::Packet<Id>| packet.bytes(stage.wire()).len();
@@ -153,7 +157,8 @@ fn reminders_are_bounded() {
     assert_eq!(limited, 1_000 - most as u64);
 }
 
-/// Ours becomes one more, or the last there is. The node does not renew for it.
+/// An `Alive` record of the local node at a higher incarnation raises the incarnation past it,
+/// saturating instead of renewing.
 /// Rule: REF-11
 #[test]
 fn higher_own_incarnation_is_resumed() {
@@ -175,7 +180,8 @@ fn higher_own_incarnation_is_resumed() {
     }
 }
 
-/// After a goodbye at the last incarnation the node is above it.
+/// The incarnation never decreases, even if leaving and rejoining pushed it past the 16-bit
+/// maximum.
 /// Rule: REF-11
 #[test]
 fn own_incarnation_never_falls() {

@@ -1,4 +1,5 @@
-//! Proof of address by an echoed token. An unproven address gets at most three times the bytes that came in its name.
+//! Address validation tokens, and the limit of three times the received bytes for unverified
+//! addresses.
 
 use crate::support;
 
@@ -13,7 +14,7 @@ use State::{Alive, Down, Suspect};
 
 const NOW: Instant = Instant::ZERO;
 
-/// A node that can fill datagrams: it has members, updates and broadcasts.
+/// Creates a node with enough members, updates and broadcasts to fill its datagrams.
 fn talkative<I: Identity>(name: impl Fn(u16) -> I) -> Node<I>
 where
     PostcardCodec: Codec<I>,
@@ -64,8 +65,8 @@ fn every_kind<I: Clone>(third: &I) -> Vec<Message<I>> {
     ]
 }
 
-/// Sends one datagram of every kind in the name of `victim`. Asserts that `victim` gets at most three times the bytes,
-/// at once and in the ten minutes that follow.
+/// Spoofs each message type from an unknown address, and asserts that the address gets at most
+/// three times the bytes within ten minutes.
 fn check_amplification<I: Identity<Addr = std::net::SocketAddr>>(name: impl Fn(u16) -> I)
 where
     PostcardCodec: Codec<I>,
@@ -92,7 +93,8 @@ where
     }
 }
 
-/// It gets at most three times the bytes that came in its name, at once and in the ten minutes that follow.
+/// An unknown sender gets at most three times the bytes that it sent, including over the next ten
+/// minutes.
 /// Rule: ADDR-2
 #[test]
 fn stranger_gets_triple_bytes() {
@@ -120,7 +122,7 @@ fn ping_of_stranger_gets_bare_ack() {
     ));
 }
 
-/// Its address counts as unproven.
+/// The address of a down member is subject to the anti-amplification limit.
 /// Rule: ADDR-2
 #[test]
 fn down_member_gets_triple_bytes() {
@@ -139,7 +141,7 @@ fn down_member_gets_triple_bytes() {
     }
 }
 
-/// Others reported the member. Nobody at its address has answered yet.
+/// A member known only through gossip is subject to the anti-amplification limit.
 /// Rule: ADDR-13
 #[test]
 fn second_hand_member_gets_triple_bytes() {
@@ -174,7 +176,8 @@ fn second_hand_member_gets_triple_bytes() {
     }
 }
 
-/// The proof is for the address of the member that answers, not for that of the member that asked.
+/// An ack forwarded to an unverified member is limited even if the peer that sent the ack is
+/// verified.
 /// Rule: ADDR-13
 #[test]
 fn relayed_answer_to_a_second_hand_member_gets_triple_bytes() {
@@ -200,7 +203,7 @@ fn relayed_answer_to_a_second_hand_member_gets_triple_bytes() {
     );
 }
 
-/// The challenge that a stranger gets when it announces itself.
+/// Delivers an `Announce` from an unknown sender and returns the resulting `Challenge`.
 fn challenge<I: Identity>(node: &mut Node<I>, now: Instant, stranger: &I) -> Packet<I>
 where
     PostcardCodec: Codec<I>,
@@ -220,7 +223,7 @@ fn cookie(node: &mut Node, now: Instant, stranger: Id) -> u32 {
     cookie
 }
 
-/// Announces with this proof, and returns whether it was accepted.
+/// Delivers an `Announce` with the token `proof` and returns whether the sender was admitted.
 fn joins(node: &mut Node, now: Instant, stranger: Id, proof: u32) -> bool {
     let announce = Message::Announce { nonce: 5, proof };
     let answers = exchange(node, now, &packet(stranger, id(0), announce));
@@ -242,7 +245,7 @@ fn token_joins_its_own_address_only() {
     assert!(joins(&mut node, NOW, life(8, 3), proof), "any of its lives");
 }
 
-/// It is valid for a minute at least and for two at most.
+/// An address validation token is valid for between one and two minutes.
 /// Rule: ADDR-3
 #[test]
 fn token_lasts_one_to_two_minutes() {
@@ -268,7 +271,8 @@ fn token_of_another_node_proves_nothing() {
     assert!(!joins(&mut one, NOW, id(8), proof));
 }
 
-/// Only a process at the address that we announced to can have seen the nonce.
+/// Echoing the nonce of an `Announce` verifies the sender, because only that address received the
+/// nonce.
 /// Rule: ADDR-4
 #[test]
 fn echoed_nonce_proves_sender() {
@@ -298,7 +302,8 @@ fn wide(n: u16, bytes: usize) -> Wide {
     }
 }
 
-/// An announce has an address where its answer has a whole identity. That must still fit.
+/// Long identities can join, although the `Challenge` has a full identity where the `Announce` has
+/// only an address.
 /// Rule: JOIN-4
 #[test]
 fn identities_of_any_length_can_join() {
@@ -319,7 +324,7 @@ fn identities_of_any_length_can_join() {
     }
 }
 
-/// One datagram with a forged source must not start an endless exchange of two nodes that do not know each other.
+/// One spoofed datagram must not start an endless exchange of challenges between two nodes.
 /// Rule: ADDR-8
 #[test]
 fn mutual_challenges_end() {
@@ -336,7 +341,7 @@ fn mutual_challenges_end() {
     }
 }
 
-/// Strangers are answered while there is room in the outbox.
+/// Responses to unknown senders cannot fill the outbox and crowd out responses to members.
 /// Rule: ADDR-10
 #[test]
 fn strangers_leave_room_for_members() {
@@ -358,7 +363,7 @@ fn strangers_leave_room_for_members() {
     assert_eq!(node.stats().outbox_full, 0);
 }
 
-/// It knows nobody after its restart. Members that consider it down look for it and tell it what to refute.
+/// A member that restarts without seeds rejoins, because its peers keep announcing to it.
 /// Rule: ADDR-11
 #[test]
 fn restarted_member_is_found() {
@@ -375,7 +380,8 @@ fn restarted_member_is_found() {
     }
 }
 
-/// The echoed token proves to the asking member that the answer comes from the address that it asked.
+/// A `Challenge` from a down member is answered with its token, which verifies our address to that
+/// member.
 /// Rule: ADDR-9
 #[test]
 fn challenge_of_down_member_is_answered() {
@@ -405,7 +411,8 @@ fn second_hand_member_is_challenged() {
     assert_eq!(answers[0].1.header.message, Message::Feed { echo: 3 });
 }
 
-/// A member that can send but not receive would otherwise return at once.
+/// A member returning from `Down` must validate its address again, or a node that can only send
+/// would rejoin.
 /// Rule: ADDR-1
 #[test]
 fn returning_member_needs_new_proof() {

@@ -1,4 +1,4 @@
-//! Joining: announce and feed, which senders become members, and which datagrams are for us.
+//! The join handshake, admission of new members and destination checks.
 
 use crate::support;
 
@@ -12,7 +12,8 @@ use State::{Alive, Down};
 
 const NOW: Instant = Instant::ZERO;
 
-/// Every kind of message, with a third party that does not exist.
+/// Returns one message of each type except anti-entropy, naming an unknown third party where
+/// needed.
 fn every_kind() -> [Message<Id>; 13] {
     let (target, origin, number) = (id(77), id(77), 5);
     [
@@ -38,7 +39,7 @@ fn kinds_of(wire: Wire) -> impl Iterator<Item = Message<Id>> {
     every_kind().into_iter().filter(spoken)
 }
 
-/// It changes nothing at the sender and spends no transmission of an update.
+/// An `Announce` carries no updates and does not change the sender's member table.
 /// Rule: JOIN-1
 #[test]
 fn announce_is_header_only() {
@@ -73,7 +74,8 @@ fn announce_is_header_only() {
     }
 }
 
-/// Announce, challenge, announce with the token, feed. It proves both addresses.
+/// A native join verifies both addresses: `Announce`, `Challenge`, `Announce` with the token,
+/// `Feed`.
 /// Rule: JOIN-4
 #[test]
 fn native_join_takes_two_round_trips() {
@@ -209,7 +211,7 @@ fn other_messages_match_one_identity() {
     }
 }
 
-/// The sender probes an identity that no longer exists, and learns of the present one.
+/// A `Ping` to an earlier generation is answered with an `Announce` of the current identity.
 /// Rule: JOIN-8
 #[test]
 fn ping_to_old_generation_gets_announce() {
@@ -238,7 +240,7 @@ fn ping_to_old_generation_gets_announce() {
     }
 }
 
-/// What is for another member is read no further than to the end of the header.
+/// A datagram for another node is rejected before its body is decoded.
 /// Rule: RCV-4
 #[test]
 fn foreign_datagram_is_not_decoded() {
@@ -272,7 +274,7 @@ fn node_does_not_join_itself() {
     }
 }
 
-/// A full node goes on answering the members that it knows.
+/// A node at `members_max` rejects new members but keeps responding to known members.
 /// Rule: JOIN-7
 #[test]
 fn members_max_refuses_new_members() {
@@ -324,7 +326,7 @@ fn full_node_still_answers_probes() {
         for (probe, answer) in probes {
             let said = exchange(&mut node, NOW, &packet(id(5), id(0), probe));
             assert_eq!(said[0], (addr(5), packet(id(0), id(5), answer)));
-            // `Native` also sends a `Challenge`.
+            // `Wire::Native` also sends a `Challenge`.
             assert_eq!(said.len(), if wire == Wire::Native { 2 } else { 1 });
         }
         let gossip = packet(id(5), id(0), Message::Gossip);

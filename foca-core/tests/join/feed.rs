@@ -1,4 +1,4 @@
-//! `Feed`: the members that a new member is told of.
+//! The member list that a joining node receives in a `Feed`.
 
 use crate::support;
 
@@ -11,7 +11,7 @@ use support::{Node, Wide, addr, both_wires, id, member, node};
 
 use State::{Alive, Down, Left, Suspect};
 
-/// A node to which `peer` has proven its address by an `Ack`.
+/// Creates a node that has verified the address of `peer` through an `Ack`. Also returns the time.
 fn having_heard<I: Identity>(we: I, peer: &I, config: &Config) -> (Node<I>, Instant)
 where
     PostcardCodec: Codec<I>,
@@ -25,7 +25,8 @@ where
     (node, now)
 }
 
-/// The `Feed` that `peer` gets when it announces itself, once per probe period.
+/// Delivers an `Announce` from `peer` and returns the `Feed`. Replies are limited, so call it once
+/// per probe period.
 fn feed<I: Identity>(node: &mut Node<I>, now: Instant, peer: &I) -> Packet<I>
 where
     PostcardCodec: Codec<I>,
@@ -45,7 +46,7 @@ where
     feed
 }
 
-/// Its receiver is not among them.
+/// A `Feed` lists active members other than its recipient.
 /// Rule: JOIN-5
 #[test]
 fn feed_lists_active_members() {
@@ -60,7 +61,8 @@ fn feed_lists_active_members() {
     }
 }
 
-/// Where views are compared only a new member gets a full feed. The others find what they lack by comparing.
+/// With anti-entropy enabled, only a new member gets a full `Feed`. Known members get three
+/// records.
 /// Rule: JOIN-5
 #[test]
 fn known_member_is_fed_three_members() {
@@ -78,7 +80,8 @@ fn known_member_is_fed_three_members() {
     assert_eq!(fed, [40, 3]);
 }
 
-/// Otherwise a member through which a whole cluster joins sends a full datagram to each.
+/// Feeds shrink to three records during a join burst, so that a seed does not send a full datagram
+/// to every node.
 /// Rule: JOIN-5
 #[test]
 fn new_members_are_fed_three_members_while_many_join() {
@@ -151,7 +154,7 @@ fn feed_fills_the_datagram() {
     }
 }
 
-/// Reading it to its end shows that.
+/// A `Feed` never ends in a truncated record, whatever the datagram size.
 /// Rule: JOIN-6
 #[test]
 fn feed_ends_with_whole_member() {
@@ -175,7 +178,8 @@ fn feed_ends_with_whole_member() {
     }
 }
 
-/// It gets at most three times the bytes of its `Announce`: little proves an address on this wire.
+/// A joiner on `Wire::Foca2` gets at most three times the bytes of its `Announce`, because that
+/// format has no tokens.
 /// Rule: ADDR-7
 #[test]
 fn foca2_joiner_gets_triple_bytes() {
@@ -199,7 +203,8 @@ fn foca2_joiner_gets_triple_bytes() {
     }
 }
 
-/// The number of the `Ping` that goes with the short `Feed` is all that can be echoed. A full `Feed` follows.
+/// On `Wire::Foca2`, the probe number of a `Ping` serves as the token: the matching `Ack` earns a
+/// full `Feed`.
 /// Rule: ADDR-12
 #[test]
 fn foca2_ack_proves_address() {
@@ -224,7 +229,8 @@ fn foca2_ack_proves_address() {
     }
 }
 
-/// While migrating: an announce that can prove nothing is answered by a `Ping` alone. The `Feed` follows the `Ack`.
+/// During a migration, a `Wire::Foca2` announce gets only a `Ping`, and the `Feed` follows the
+/// `Ack`.
 /// Rule: ADDR-12
 #[test]
 fn foca2_joiner_is_pinged_first() {

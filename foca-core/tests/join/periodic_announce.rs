@@ -1,4 +1,4 @@
-//! Periodic announces: to active members, to members that are down, and by an isolated node.
+//! Periodic announces to active and down members, and the rejoin attempts of an isolated node.
 
 use crate::support;
 
@@ -27,7 +27,7 @@ fn announcing() -> [Config; 2] {
     on_both_wires(&config.expect("valid"))
 }
 
-/// A node with three active members, two that are down and one that left.
+/// Creates a node with three active members, two down members and one that has left.
 fn stage(config: &Config) -> Stage {
     let mut stage = Stage::new(config, 3);
     let gone = [
@@ -59,7 +59,7 @@ fn active_members_are_announced_to() {
     }
 }
 
-/// The time until the next announce to an active member, to a tenth of a second.
+/// Returns the time until the next `Announce`, at a resolution of 100 ms.
 fn until_announce(stage: &mut Stage) -> std::time::Duration {
     let start = stage.now;
     loop {
@@ -78,7 +78,8 @@ fn new_members_in_feed_shorten_pause() {
         let feed = Message::Feed { echo: 0 };
         let news: Vec<_> = (10..39).map(|n| member(n, 0, State::Alive)).collect();
         assert_eq!(stage.tell_with(1, feed.clone(), &news), Ok(()));
-        // The first pause after joining is a fifth of the probe period, longer by the 29 new ones of 32 known.
+        // The first interval is a fifth of the probe period, extended by the share of new members
+        // (29 of 32).
         let least = config.probe_period / 5;
         let mut pause = least + least * 29 / 32;
         while pause < seconds(30) {
@@ -88,7 +89,7 @@ fn new_members_in_feed_shorten_pause() {
                 waited >= pause / 2 && waited <= most,
                 "{waited:?} {pause:?}"
             );
-            // A feed with half of all members and none that is new makes the pause half as long again.
+            // A feed that lists half of all members, none of them new, extends the interval by 50%.
             let known: Vec<_> = stage.node.members().take(16).copied().collect();
             assert_eq!(stage.node.members().len(), 32);
             assert_eq!(stage.tell_with(1, feed.clone(), &known), Ok(()));
@@ -96,7 +97,7 @@ fn new_members_in_feed_shorten_pause() {
         }
         until_announce(&mut stage);
         assert!(until_announce(&mut stage) >= seconds(30) - millis(100));
-        // After the usual pause, 29 new members shorten it to a thirtieth.
+        // 29 new members cut the base interval to a thirtieth.
         let news: Vec<_> = (50..79).map(|n| member(n, 0, State::Alive)).collect();
         assert_eq!(stage.tell_with(1, feed, &news), Ok(()));
         let waited = until_announce(&mut stage);
@@ -107,12 +108,12 @@ fn new_members_in_feed_shorten_pause() {
     }
 }
 
-/// Members that left are not, where the wire tells them apart.
+/// Periodic announces go to down members, but not to members known to have left.
 /// Rule: TASK-3
 #[test]
 fn down_members_are_announced_to() {
     let [native, foca2] = announcing();
-    // `Wire::Foca2` does not tell `Left` from `Down`.
+    // `Wire::Foca2` does not distinguish `Left` from `Down`.
     for (config, expected) in [(native, vec![4, 5]), (foca2, vec![4, 5, 6])] {
         let mut stage = stage(&config);
         for _ in 0..10 {
@@ -180,7 +181,7 @@ fn isolated_node_runs_no_periodic_tasks() {
     }
 }
 
-/// The pauses between its announces double up to `lonely_retry_max`.
+/// An isolated node announces forever, with exponential backoff up to `lonely_retry_max`.
 /// Rule: TASK-5
 #[test]
 fn isolated_node_never_stops_looking() {
@@ -206,7 +207,8 @@ fn isolated_node_never_stops_looking() {
     }
 }
 
-/// It does so if it knows none that are down. They may be back, or may never have sent that leave.
+/// An isolated node without down members announces to members that left, since they may be back or
+/// the leave may be forged.
 /// Rule: TASK-5
 #[test]
 fn isolated_node_looks_for_left_members() {
@@ -217,7 +219,7 @@ fn isolated_node_looks_for_left_members() {
         let gone = [member(1, 0, State::Left), member(2, 0, second)];
         assert_eq!(stage.tell_with(1, Message::Gossip, &gone), Ok(()));
         assert_eq!(stage.node.status(), Status::Alone);
-        // As long as it has no other member, however old the records are.
+        // The records outlive `forget_after` while the node is isolated.
         stage.pass(seconds(300));
         let mut to = receivers(&stage.pass(seconds(300)), is_announce);
         to.sort_unstable();
@@ -226,7 +228,7 @@ fn isolated_node_looks_for_left_members() {
     }
 }
 
-/// They start at `lonely_retry_min`.
+/// The rejoin backoff restarts at `lonely_retry_min` each time the node becomes isolated.
 /// Rule: TASK-5
 #[test]
 fn retry_pauses_start_short_each_time() {

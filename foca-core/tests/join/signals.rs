@@ -1,4 +1,4 @@
-//! Redirects from address aliases, and the newcomer mark.
+//! Join signals: redirects from address aliases, and the newcomer flag.
 
 use crate::support;
 
@@ -17,7 +17,8 @@ fn signalling(n: u16) -> Node {
     node
 }
 
-/// Delivers everything that `from` has to send, whatever its destination. Returns the bytes.
+/// Delivers all queued datagrams of `from` to `to`, whatever their destination, and returns their
+/// total size.
 fn deliver(from: &mut Node, to: &mut Node) -> usize {
     let mut bytes = 0;
     for (_, datagram) in transmits(from, NOW) {

@@ -1,4 +1,4 @@
-//! A full member table: new members displace those that have been gone for long, and no others.
+//! Eviction of old tombstones from a full member table.
 
 use crate::support;
 
@@ -10,10 +10,10 @@ use support::{Node, addr, at, both_wires, id, knowing, member, seconds, told};
 
 use State::{Alive, Down, Left, Suspect};
 
-/// Ten times `suspicion`: a member that has been gone for so long may be displaced.
+/// The age at which a tombstone becomes evictable: ten times `suspicion`.
 const KEPT_SECONDS: u64 = 40;
 
-/// One member is alive. The others went a second apart, the last at 3 s.
+/// Creates a node whose table is full with one live member and tombstones from 1 s, 2 s and 3 s.
 fn full_of_the_dead(config: &Config) -> Node {
     let config = config.with(|it| {
         it.suspicion = seconds(4).into();
@@ -52,7 +52,8 @@ fn new_member_displaces_longest_gone() {
     }
 }
 
-/// A peer that invents members must not make us forget a death that old updates would undo.
+/// Recent tombstones are not evicted, or a peer could invent members to let stale updates revive a
+/// dead member.
 /// Rule: JOIN-7
 #[test]
 fn recently_gone_member_stays() {
@@ -74,7 +75,8 @@ fn recently_gone_member_stays() {
     }
 }
 
-/// Two full members would otherwise go on telling each other of members that both have forgotten.
+/// A tombstone evicts only a tombstone that expires sooner, or two full nodes would trade evicted
+/// records forever.
 /// Rule: JOIN-7
 #[test]
 fn dead_displaces_only_sooner_forgotten() {
@@ -97,7 +99,8 @@ fn dead_displaces_only_sooner_forgotten() {
     }
 }
 
-/// It has room for living members, and would never hear of them if it stopped comparing.
+/// A table with evictable tombstones does not report `FULL`, because it still has room for live
+/// members.
 /// Rule: REC-14
 #[test]
 fn table_full_of_long_gone_is_not_full() {
@@ -127,7 +130,7 @@ fn endless_memory_displaces_nobody() {
     }
 }
 
-/// With `talks_to_the_down` a member that is down can bring the update that displaces it.
+/// With `talks_to_the_down`, a down member whose own update evicts it gets no response.
 /// Rule: JOIN-7
 #[test]
 fn displaced_sender_gets_no_answer() {

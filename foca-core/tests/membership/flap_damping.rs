@@ -1,4 +1,4 @@
-//! Flap damping: a member that refutes again and again is suppressed for a while.
+//! Flap damping, which temporarily suppresses a member that refutes too often.
 
 use crate::support;
 
@@ -36,7 +36,7 @@ fn hear(stage: &mut Stage, news: Member<support::Id>) {
     stage.said();
 }
 
-/// A member refutes so many times, every two seconds, from this incarnation on.
+/// Delivers `times` refutations by a member, two seconds apart, starting at incarnation `from`.
 fn refute(stage: &mut Stage, name: u16, from: u32, times: u32) {
     for incarnation in from..from + times {
         hear(stage, member(name, incarnation, State::Alive));
@@ -44,7 +44,7 @@ fn refute(stage: &mut Stage, name: u16, from: u32, times: u32) {
     }
 }
 
-/// `id(2)` is suppressed at incarnation 3.
+/// Creates a node that has suppressed `id(2)` at incarnation 3.
 fn put_out() -> Stage {
     let mut stage = stage();
     refute(&mut stage, 2, 1, REFUTATIONS_MAX + 1);
@@ -69,7 +69,7 @@ fn no_preset_damps_members() {
     assert_eq!(stage.state(2), Some(State::Alive));
 }
 
-/// One refutation more than `refutations_max` declares the member down.
+/// A member that refutes more than `refutations_max` times is declared down.
 /// Rule: DAMP-1, DAMP-2
 #[test]
 fn too_many_refutations_suppress_member() {
@@ -89,7 +89,7 @@ fn too_many_refutations_suppress_member() {
     assert_eq!(known, Some(3));
 }
 
-/// A member that counted one refutation less reaches the bound by this one.
+/// Refuting a `Down` counts too, so a node that missed one refutation still suppresses the member.
 /// Rule: DAMP-2
 #[test]
 fn refutation_of_down_counts_too() {
@@ -100,7 +100,7 @@ fn refutation_of_down_counts_too() {
     assert_eq!(stage.state(2), Some(State::Down));
 }
 
-/// Many refutations at once count as one.
+/// Refutations spaced by `forgiven_every` never add up, and a burst of refutations counts as one.
 /// Rule: DAMP-1, DAMP-2
 #[test]
 fn rare_refutations_are_forgiven() {
@@ -109,14 +109,14 @@ fn rare_refutations_are_forgiven() {
         hear(&mut stage, member(2, incarnation, State::Alive));
         stage.pass_in_peace(FORGIVEN_EVERY);
     }
-    // Refutations that were missed may be old, and after a partition many members suspect one at the same incarnation.
+    // Skipped incarnations may be old, and many peers suspect a member at once after a partition.
     for incarnation in [1_000, 1_001, 1_002, 9_000] {
         hear(&mut stage, member(3, incarnation, State::Alive));
     }
     assert_eq!([2, 3].map(|it| stage.state(it)), [Some(State::Alive); 2]);
 }
 
-/// Updates at any incarnation of this generation are ignored until then.
+/// A suppressed member stays down at any incarnation until the suppression expires.
 /// Rule: DAMP-3
 #[test]
 fn suppressed_member_stays_down() {
@@ -129,7 +129,7 @@ fn suppressed_member_stays_down() {
     assert_eq!(stage.node.stats().damped_ignored, 3);
     stage.pass_in_peace(seconds(5));
     assert_eq!(stage.state(2), Some(State::Down));
-    // The member has to exceed the incarnation that it reached meanwhile.
+    // The member has to exceed the incarnation that it reached while suppressed.
     hear(&mut stage, member(2, 10, State::Alive));
     assert_eq!(stage.state(2), Some(State::Down));
     hear(&mut stage, member(2, 11, State::Alive));
@@ -159,7 +159,7 @@ fn suppressed_member_gets_ack_only() {
     }
 }
 
-/// Its updates are ignored, and so is its `TurnUndead`.
+/// Updates and `TurnUndead` messages from a suppressed member are ignored.
 /// Rule: DAMP-4
 #[test]
 fn suppressed_member_is_not_heard() {
@@ -173,7 +173,7 @@ fn suppressed_member_is_not_heard() {
     assert_eq!(stage.node.incarnation(), 0);
 }
 
-/// The datagram with the last refutation is treated like those that follow it.
+/// The datagram that triggers a suppression is itself handled as coming from a suppressed member.
 /// Rule: DAMP-4
 #[test]
 fn suppressing_datagram_gets_ack_only() {
@@ -194,7 +194,7 @@ fn suppressing_datagram_gets_ack_only() {
     assert_eq!(ack.members, []);
 }
 
-/// It is then remembered as long as others that left.
+/// A suppressed member can leave, and its tombstone then has the normal lifetime.
 /// Rule: DAMP-5
 #[test]
 fn suppressed_member_can_leave() {
@@ -206,7 +206,8 @@ fn suppressed_member_can_leave() {
     assert_eq!(stage.state(2), Some(State::Left));
 }
 
-/// Otherwise it would return as a stranger.
+/// A suppressed member's tombstone does not adopt a peer's shorter lifetime, or the member could
+/// rejoin as new.
 /// Rule: DAMP-5
 #[test]
 fn suppressed_member_is_not_forgotten_with_others() {
@@ -238,7 +239,8 @@ fn suppression_ends_without_the_setting() {
     assert_eq!(stage.state(2), Some(State::Alive));
 }
 
-/// The refutation by which it returns does not suppress it again. The next one does.
+/// The refutation by which a suppressed member returns does not suppress it again, but the next
+/// refutation does.
 /// Rule: DAMP-5
 #[test]
 fn return_after_suppression_is_allowed() {
@@ -255,12 +257,12 @@ fn return_after_suppression_is_allowed() {
     assert_eq!(stage.state(2), Some(State::Down));
 }
 
-/// Where many members refute, the network is at fault, and nobody is suppressed.
+/// No member is suppressed while many are refuting, because the network is then the likely cause.
 /// Rule: DAMP-6
 #[test]
 fn many_refuting_members_stay() {
     let mut stage = stage();
-    // A quarter of nine members is two.
+    // The threshold is a quarter of nine members, which rounds down to two.
     for incarnation in 1..20 {
         for name in [2, 3, 4] {
             hear(&mut stage, member(name, incarnation, State::Alive));
@@ -288,7 +290,7 @@ fn watched_max_bounds_counted_members() {
     for name in 2..=6 {
         refute(&mut stage, name, 1, 4);
     }
-    // The first member is suppressed, the second would be one too many, and the others are not even counted.
+    // The first member is suppressed, the second exceeds the limit, and the rest are not tracked.
     assert_eq!(stage.node.stats().members_damped, 1);
     assert_eq!(stage.node.stats().dampings_refused, 2);
     assert_eq!(stage.node.stats().watches_refused, 12);
@@ -305,7 +307,7 @@ fn last_active_member_is_not_suppressed() {
     assert_eq!(stage.state(1), Some(State::Alive));
 }
 
-/// Its own `Down` declarations are void: the same incarnation is accepted again.
+/// A node that becomes isolated lifts its suppressions.
 /// Rule: DAMP-7
 #[test]
 fn isolated_node_lifts_suppression() {
@@ -314,12 +316,13 @@ fn isolated_node_lifts_suppression() {
         hear(&mut stage, member(name, 0, State::Left));
     }
     assert_eq!(stage.node.members().len(), 0);
-    // The `Down` of this node is void: the same incarnation will do.
+    // The node's own `Down` declaration is void, so the same incarnation is accepted.
     stage.node.merge(stage.now, [member(2, 3, State::Alive)]);
     assert_eq!(stage.state(2), Some(State::Alive));
 }
 
-/// For twenty minutes it loses four fifths of what is sent to it. Then its link is good again, and all take it back.
+/// A member with 80% inbound loss for twenty minutes is suppressed by all peers, and readmitted
+/// after its link recovers.
 /// Rule: DAMP-2, DAMP-3, DAMP-5
 #[test]
 fn all_members_suppress_the_same_member() {
@@ -340,7 +343,7 @@ fn all_members_suppress_the_same_member() {
     let out_at = |network: &support::Cluster, name| state(network, name, 5) == Some(State::Down);
     assert!(healthy().all(|name| out_at(&network, name)));
 
-    // The new member has not seen any of it.
+    // A new member has not seen the earlier flapping.
     network.insert(addr(20), node(id(20), config, 99));
     announce(&mut network, 20, 0);
     network.run_for(seconds(300));

@@ -1,4 +1,4 @@
-//! Which of two records of one address stands.
+//! Precedence between conflicting records for the same address.
 
 use crate::support;
 
@@ -18,7 +18,7 @@ fn foca2() -> Config {
     Config::simple().foca2()
 }
 
-/// The record of member 1 after these updates, in their order.
+/// Merges `records` about member 1 in order and returns the resulting incarnation and state.
 fn standing(config: &Config, statements: &[(u32, State)]) -> (u32, State) {
     let mut node = node(id(0), config.clone(), 1);
     for (incarnation, state) in statements {
@@ -28,7 +28,7 @@ fn standing(config: &Config, statements: &[(u32, State)]) -> (u32, State) {
     (stands.incarnation, stands.state)
 }
 
-/// The known record, the update, and whether the update replaces it.
+/// A test case: the stored record, the update, and whether the update wins.
 type Case = ((u32, State), (u32, State), bool);
 
 fn check(config: &Config, cases: &[Case]) {
@@ -54,7 +54,7 @@ fn alive_needs_higher_incarnation() {
     both_wires().iter().for_each(|config| check(config, &cases));
 }
 
-/// This holds at the same and at a higher incarnation.
+/// `Suspect` overrides `Alive` at the same or a higher incarnation.
 /// Rule: PRE-3
 #[test]
 fn suspect_replaces_alive() {
@@ -66,7 +66,7 @@ fn suspect_replaces_alive() {
     both_wires().iter().for_each(|config| check(config, &cases));
 }
 
-/// A new suspicion needs one as well.
+/// `Alive` and `Suspect` override `Suspect` only at a higher incarnation.
 /// Rule: PRE-4
 #[test]
 fn refutation_needs_higher_incarnation() {
@@ -117,7 +117,7 @@ fn foca2_down_is_final() {
         ((1, Down), (9, Down), false),
     ];
     check(&foca2(), &cases);
-    // The rules decide, not the bytes.
+    // Precedence depends on the rule set, not on the wire format.
     let mixed = native().with(|settings| settings.rules = Rules::Foca2);
     check(&mixed.expect("native bytes carry either rules"), &cases);
 }
@@ -136,7 +136,7 @@ fn native_higher_incarnation_revives() {
     check(&native(), &cases);
 }
 
-/// An identity that cannot renew returns at a higher incarnation under either rule set.
+/// An identity that cannot renew returns from `Down` at a higher incarnation, under both rule sets.
 /// Rule: PRE-8
 #[test]
 fn plain_address_can_revive() {
@@ -162,7 +162,7 @@ fn plain_address_can_revive() {
     }
 }
 
-/// Two records of equal generation have one winner, in whichever order they arrive.
+/// Records of the same generation are totally ordered, so the arrival order does not matter.
 /// Rule: PRE-5
 #[test]
 fn native_order_is_total() {
@@ -216,7 +216,7 @@ fn only_active_members_are_counted() {
     }
 }
 
-/// It is gossiped, and is no event.
+/// A `Down` about an unknown member is stored and gossiped, but emits no event.
 /// Rule: PRE-11
 #[test]
 fn unknown_down_member_is_stored() {
@@ -235,7 +235,7 @@ fn unknown_down_member_is_stored() {
     }
 }
 
-/// The states of the two do not matter.
+/// A later generation overrides an earlier generation, whatever their states.
 /// Rule: PRE-1
 #[test]
 fn later_generation_replaces_record() {
@@ -307,7 +307,7 @@ fn later_generation_wins_in_any_order() {
     }
 }
 
-/// What a node knew before a restart is older than what it has heard since.
+/// Restored records never revive a down member, because a snapshot predates anything learned since.
 /// Rule: PRE-16
 #[test]
 fn restored_state_revives_nobody() {
@@ -347,7 +347,7 @@ fn only_dead_members_are_forgotten() {
     }
 }
 
-/// Its time begins again, although the earlier generation was gone as well.
+/// A tombstone for a later generation restarts the expiry timer.
 /// Rule: PRE-12
 #[test]
 fn later_generation_that_is_gone_is_remembered_as_long() {
@@ -367,7 +367,7 @@ fn later_generation_that_is_gone_is_remembered_as_long() {
     }
 }
 
-/// It has no other members to look for.
+/// An isolated node keeps expired tombstones, because they are its only way to rejoin.
 /// Rule: PRE-12
 #[test]
 fn isolated_node_keeps_dead_members() {
@@ -382,7 +382,7 @@ fn isolated_node_keeps_dead_members() {
     }
 }
 
-/// The node kept them while it was isolated.
+/// Tombstones that expired during isolation are removed soon after the node rejoins.
 /// Rule: PRE-12
 #[test]
 fn overdue_dead_are_forgotten_soon() {
@@ -407,7 +407,7 @@ fn overdue_dead_are_forgotten_soon() {
     }
 }
 
-/// Serves deadlines but sends nothing, so that no member is suspected.
+/// Fires timers without sending anything, so that no probe can fail.
 fn run_quietly(node: &mut Node, until: Instant) {
     while let Some(at) = node.poll_timeout().filter(|at| *at <= until) {
         node.handle_timeout(at);

@@ -1,4 +1,4 @@
-//! Selection of members: for probes in turn, for anything else at random.
+//! Peer selection: round-robin for probes and random for everything else.
 
 use crate::support;
 
@@ -12,7 +12,7 @@ use State::{Alive, Down, Left, Suspect};
 
 type Sent = (std::net::SocketAddr, Packet<Id>);
 
-/// The members that the node probes until so many probes have begun. Every `Ping` is answered.
+/// Acks the next `probes` probes and returns their targets.
 fn probed(node: &mut Node, probes: usize) -> Vec<Id> {
     let mut probed = vec![];
     while probed.len() < probes {
@@ -34,7 +34,7 @@ fn set(ids: &[Id]) -> BTreeSet<Id> {
     ids.iter().copied().collect()
 }
 
-/// What the node sends until then, without its probes.
+/// Runs the node until `until` and returns the non-probe packets, grouped by timer.
 fn sent_within(node: &mut Node, until: Instant) -> Vec<(Instant, Vec<Sent>)> {
     let mut rounds = vec![];
     while let Some(now) = node.poll_timeout().filter(|at| *at <= until) {
@@ -53,7 +53,7 @@ fn sent_within(node: &mut Node, until: Instant) -> Vec<(Instant, Vec<Sent>)> {
     rounds
 }
 
-/// Members that come and go do not cost the others their turn.
+/// Members that join or fail during a probe round do not make other members miss their turn.
 /// Rule: PRE-13
 #[test]
 fn churn_keeps_turns_of_others() {
@@ -115,7 +115,7 @@ fn periodic(every: std::time::Duration, members: usize) -> Option<Periodic> {
     Some(Periodic { every, members })
 }
 
-/// A node with these settings, eight active members and four others.
+/// Creates a node with eight active and four inactive members, applying `change` to its settings.
 fn crowd(config: &Config, change: impl FnOnce(&mut Settings)) -> Node {
     let config = config.with(change).expect("valid settings");
     let active = (1..=8).map(|n| member(n, 0, if n % 2 == 0 { Alive } else { Suspect }));
@@ -177,7 +177,7 @@ fn random_down_members_are_down() {
     }
 }
 
-/// The largest number that can be set takes all as well.
+/// A fanout of `usize::MAX` selects all eligible members.
 /// Rule: PRE-15
 #[test]
 fn selection_beyond_size_takes_all() {

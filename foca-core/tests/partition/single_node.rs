@@ -1,4 +1,4 @@
-//! One member was cut off and returns. The others keep their identities and their members.
+//! Recovery after one node was cut off, which must not disturb the rest of the cluster.
 
 use crate::support;
 
@@ -10,13 +10,14 @@ use foca_core::{Codec, Config, Event, Identity, Rules, State, Status};
 use foca_sim_network::cluster::views_complete;
 use support::{Cluster, addr, events, formed, id, on_both_wires, seconds, state};
 
-/// The member that is cut off.
+/// The node that is cut off.
 const LOST: u16 = 3;
 
-/// The most time from the end of the isolation until all members list each other.
+/// The deadline for all member lists to be complete after the partition heals.
 const HEALED_WITHIN: Duration = Duration::from_secs(120);
 
-/// Cuts one member off for so long, and returns the network when all members list each other again.
+/// Cuts off `LOST` for `duration`, and returns the cluster once all member lists are complete
+/// again.
 fn cut_off_for<I>(
     duration: Duration,
     members: u16,
@@ -42,7 +43,8 @@ where
     network
 }
 
-/// Asserts that the other members neither changed their identities nor declared each other down, then or later.
+/// Asserts that no node other than `LOST` changed its identity or was declared down, up to a minute
+/// after healing.
 fn assert_only_one_suffered<I>(mut network: Cluster<I>, members: u16, name: fn(u16) -> I)
 where
     I: Identity<Addr = SocketAddr>,
@@ -62,7 +64,7 @@ where
     }
 }
 
-/// The member that came, went or changed its identity.
+/// Returns the subject of an up, down or rename event.
 fn comings_and_goings<I>(event: &Event<I>) -> Option<&I> {
     if let Event::MemberDown(id) | Event::MemberUp(id) | Event::Renamed { from: id, .. } = event {
         Some(id)
@@ -71,7 +73,8 @@ fn comings_and_goings<I>(event: &Event<I>) -> Option<&I> {
     }
 }
 
-/// The member is back within two minutes, and nobody else is declared down.
+/// A node that was cut off for three minutes rejoins within two, and no other node is declared
+/// down.
 /// Rule: SUS-5
 #[test]
 fn long_isolation_renames_nobody() {
@@ -89,7 +92,8 @@ fn long_isolation_renames_nobody() {
     }
 }
 
-/// The isolation is long enough to declare some members down, and too short to notice that all are gone.
+/// A node that was cut off long enough to declare some peers down, but not all, does not disrupt
+/// them on its return.
 /// Rule: SUS-5
 #[test]
 fn short_isolation_renames_nobody() {
@@ -107,7 +111,7 @@ fn short_isolation_renames_nobody() {
     }
 }
 
-/// This holds for identities that cannot renew.
+/// No node with a non-renewable identity becomes defunct when one node is cut off.
 /// Rule: SUS-5
 #[test]
 fn isolation_makes_nobody_defunct() {
@@ -119,7 +123,8 @@ fn isolation_makes_nobody_defunct() {
     }
 }
 
-/// The member returns by a higher incarnation under `Rules::Native`, and as a later generation under `Rules::Foca2`.
+/// A node that was cut off returns at a higher incarnation under `Rules::Native`, and as a later
+/// generation under `Rules::Foca2`.
 /// Rule: SUS-5
 #[test]
 fn way_of_return_depends_on_rules() {

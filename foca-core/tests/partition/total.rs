@@ -1,4 +1,4 @@
-//! All members lose each other, and find each other again.
+//! Recovery after every node was cut off from every other.
 
 use crate::support;
 
@@ -9,8 +9,8 @@ use foca_core::{Codec, Config, Event, Identity, Status};
 use foca_sim_network::cluster::views_complete;
 use support::{addr, events, formed, id, node, on_both_wires, seconds};
 
-/// All are cut off from each other for two minutes. They must meet again within four of the longest pauses between
-/// announces.
+/// Isolates every node for two minutes, and asserts that the cluster heals within four times
+/// `lonely_retry_max`.
 fn isolated_and_healed<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I)
 where
     I: Identity<Addr = SocketAddr>,
@@ -39,7 +39,7 @@ where
     }
 }
 
-/// Clusters of 2, 3 and 5 members, all isolated from each other for two minutes.
+/// Clusters of 2, 3 and 5 renewable identities heal after two minutes of total isolation.
 /// Rule: TASK-5
 #[test]
 fn renewing_identities_reunite() {
@@ -85,7 +85,7 @@ fn node_that_returns_looks_as_often_as_at_first() {
     assert!(network.stats().datagrams_sent > before);
 }
 
-/// It announces at a bounded rate, and finds a member that returns hours later.
+/// An isolated node keeps announcing at a bounded rate, and finds a peer that returns hours later.
 /// Rule: TASK-5
 #[test]
 fn isolated_node_keeps_looking() {
@@ -96,7 +96,7 @@ fn isolated_node_keeps_looking() {
         let before = network.stats().datagrams_sent;
         network.run_for(seconds(600));
         let attempts = network.stats().datagrams_sent - before;
-        // Each pause lasts between half of the longest and all of it.
+        // With jitter, each delay is between half of `lonely_retry_max` and all of it.
         let least = 600 / config.lonely_retry_max.as_secs();
         let expected = least..=least * 2;
         assert!(expected.contains(&attempts), "{attempts} in ten minutes");

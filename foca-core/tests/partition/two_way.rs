@@ -1,4 +1,4 @@
-//! A cluster is partitioned and heals, even if no member can renew its identity.
+//! Recovery from a two-way partition when identities cannot be renewed.
 
 use crate::support;
 
@@ -8,10 +8,10 @@ use foca_core::{Config, Event, Instant, Member, State, Status};
 use foca_sim_network::cluster::views_complete;
 use support::{Node, addr, both_wires, events, formed, node, on_both_wires, seconds, transmits};
 
-/// Messages that healing may cost beyond those of ten quiet minutes.
+/// The number of datagrams that healing may add to ten minutes of idle traffic.
 const MESSAGES_EXTRA_MAX: u64 = 500;
 
-/// Parts of 2 and 3 members heal with at most 500 messages beyond those of a quiet network.
+/// A partition into groups of 2 and 3 heals with at most 500 extra datagrams.
 /// Rule: PRE-8, RCV-12
 #[test]
 fn plain_addresses_merge_cheaply() {
@@ -47,7 +47,8 @@ fn plain_addresses_merge_cheaply() {
     }
 }
 
-/// Lets both nodes send what waits, and counts the messages. `None` if there is none.
+/// Delivers the queued datagrams of both nodes and returns their number, or `None` if both are
+/// idle.
 fn exchange(nodes: &mut [Node<SocketAddr>; 2], now: Instant) -> Option<u32> {
     let mut messages = 0;
     for from in 0..2 {
@@ -62,7 +63,7 @@ fn exchange(nodes: &mut [Node<SocketAddr>; 2], now: Instant) -> Option<u32> {
     (messages > 0).then_some(messages)
 }
 
-/// The two members must not answer each other for ever.
+/// Two nodes that consider each other down reconcile without an endless exchange.
 /// Rule: RCV-12
 #[test]
 fn mutual_down_is_resolved() {
@@ -77,8 +78,8 @@ fn mutual_down_is_resolved() {
             node.restore(Instant::ZERO, [down, Member::alive(addr(9))]);
         }
         let mut messages = 0;
-        // Each node looks for the other twice, as it would periodically. Time stands still, so the clock does not
-        // bound the exchange.
+        // Each node announces twice, as it would periodically. The clock is frozen during each
+        // exchange, so no timeout can end it.
         for (round, seeker) in [0, 1, 0, 1].into_iter().enumerate() {
             let now = Instant::ZERO + config.probe_period * round as u32;
             let other = addr(1 - seeker as u16);

@@ -1,4 +1,4 @@
-//! What a datagram changes: the record of its sender, then its updates and broadcasts, and the reply.
+//! Effects of an accepted datagram: the sender's record, updates, broadcasts and the reply.
 
 use crate::support;
 
@@ -45,7 +45,8 @@ fn lower_header_incarnation_is_ignored() {
     }
 }
 
-/// It is down, or an earlier generation. Its updates are ignored.
+/// A `Ping` from a down member or an earlier generation gets a `TurnUndead`, and its updates are
+/// ignored.
 /// Rule: RCV-9
 #[test]
 fn outdated_sender_gets_turn_undead() {
@@ -81,7 +82,8 @@ fn outdated_sender_gets_turn_undead() {
     }
 }
 
-/// An identity that cannot renew needs the incarnation to refute.
+/// `TurnUndead` carries the `Down` record, because an identity that cannot renew needs its
+/// incarnation to refute.
 /// Rule: REF-7
 #[test]
 fn turn_undead_tells_incarnation() {
@@ -99,8 +101,8 @@ fn turn_undead_tells_incarnation() {
     }
 }
 
-/// Only questions are answered by `TurnUndead`. A member that gets no answers sends more datagrams, so its next
-/// question comes soon.
+/// An outdated sender gets `TurnUndead` only in response to requests. That suffices, because it
+/// will soon send a probe.
 /// Rule: RCV-9
 #[test]
 fn outdated_sender_gets_no_other_reply() {
@@ -138,7 +140,7 @@ fn tell_the_down_can_be_switched_off() {
     }
 }
 
-/// That proves the sender of the answer.
+/// `TurnUndead` echoes the nonce of an `Announce`, which verifies the responder's address.
 /// Rule: RCV-9
 #[test]
 fn turn_undead_echoes_nonce_of_announce() {
@@ -148,7 +150,8 @@ fn turn_undead_echoes_nonce_of_announce() {
     assert_eq!(sent[0].1.header.message, Message::TurnUndead { echo: 9 });
 }
 
-/// Two members consider each other down. The one that is told returns first, and announces its new record.
+/// If two nodes consider each other down, the recipient of a `TurnUndead` refutes first and
+/// announces its new record.
 /// Rule: RCV-10
 #[test]
 fn turn_undead_of_down_member_counts() {
@@ -207,7 +210,7 @@ fn answer_carries_updates_of_question() {
     }
 }
 
-/// The other broadcasts count, and the datagram is answered.
+/// A malformed broadcast affects neither the other broadcasts in the datagram nor the reply.
 /// Rule: RCV-13
 #[test]
 fn malformed_broadcast_is_skipped() {
@@ -226,7 +229,8 @@ fn malformed_broadcast_is_skipped() {
     }
 }
 
-/// Broadcasts of a stranger are ignored on `Wire::Native` as well.
+/// Broadcasts from down members are ignored, and on `Wire::Native` so are those from unknown
+/// senders.
 /// Rule: RCV-9
 #[test]
 fn outdated_broadcasts_are_ignored() {
@@ -247,7 +251,8 @@ fn outdated_broadcasts_are_ignored() {
     }
 }
 
-/// A member that used up its large replies is still answered by the failure detector.
+/// A quarter of the reply budget is reserved for small replies, so a peer that used up its feeds
+/// still gets acks.
 /// Rule: RCV-12
 #[test]
 fn quarter_of_replies_is_for_small_ones() {
@@ -302,7 +307,7 @@ fn replies_are_bounded_per_probe_period() {
             (Message::Announce { nonce: 0, proof: 0 }, big),
         ] {
             let mut node = knowing(config.clone(), [member(1, 0, Alive), member(2, 0, Alive)]);
-            // A `Feed` may come with a `Ping`: together they are one reply.
+            // A `Feed` and its accompanying `Ping` count as one reply.
             let mut replies = |from, now| -> usize {
                 let question = packet(from, id(0), question.clone());
                 (0..200)
@@ -320,7 +325,8 @@ fn replies_are_bounded_per_probe_period() {
     }
 }
 
-/// The bound holds for a member that declares us down as well.
+/// Replies to down and suspect senders are rate limited, even if they keep declaring the local node
+/// down.
 /// Rule: REF-10, RCV-12
 #[test]
 fn outdated_sender_replies_are_bounded() {

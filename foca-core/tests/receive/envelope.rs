@@ -1,4 +1,4 @@
-//! What an envelope can ask of a node: to distrust old datagrams, and to refuse the wire that has no envelope.
+//! Envelope hooks: flagging stale datagrams and forbidding the unsealed `Wire::Foca2` format.
 
 use crate::support;
 
@@ -12,13 +12,13 @@ use support::{Id, Node, Policy, at, id, member, node, transmits};
 
 const NOW: Instant = Instant::ZERO;
 
-/// As `CheckedEnvelope`, with more room and other answers.
+/// A `CheckedEnvelope` with extra padding and configurable hooks.
 #[derive(Default)]
 struct Unusual {
     more_bytes: usize,
     everything_is_old: bool,
     sealed_only: bool,
-    /// Accepts everything, and seals what it sends.
+    /// Accepts both wire formats but sends only sealed datagrams.
     seals: bool,
 }
 
@@ -101,7 +101,7 @@ fn old_datagram_is_answered_and_not_believed() {
         (Message::Feed { echo: 7 }, None),
         (Message::TurnUndead { echo: 7 }, None),
     ] {
-        // From a known member and from a stranger.
+        // From a known member and from an unknown sender.
         for sender in [1, 2] {
             let mut node = with_envelope(Config::lan(), old()).expect("a node");
             node.restore(
@@ -124,7 +124,7 @@ fn old_datagram_is_answered_and_not_believed() {
             assert_eq!(node.stats().datagrams_old, 1);
         }
     }
-    // Even a proof of the address does not let anybody in.
+    // A stale datagram cannot add a member even with a valid token.
     let mut node = with_envelope(Config::lan(), old()).expect("a node");
     let announce = |proof| packet(id(1), id(0), Message::Announce { nonce: 7, proof });
     let mut proof = 0;

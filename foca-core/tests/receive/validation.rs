@@ -1,4 +1,4 @@
-//! Checks of received datagrams: which ones are rejected, and why.
+//! Validation of incoming datagrams, and the reasons for rejecting them.
 
 use crate::support;
 
@@ -17,7 +17,8 @@ fn datagram(wire: Wire, payload: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Sends a payload to a node that knows member 1. Asserts that a rejection changes nothing else.
+/// Delivers `payload` to a new node with one peer, asserting that a rejection changes only its
+/// counter.
 fn judge(config: &Config, payload: &[u8]) -> Result<(), Reject> {
     let mut node = node_with(id(0), config.clone(), Policy::everything(), 1);
     node.restore(NOW, [member(1, 0, Alive)]);
@@ -55,7 +56,7 @@ fn datagram_bytes_max_is_the_longest() {
     }
 }
 
-/// It is accepted only if it ends where one of its parts ends.
+/// A truncated datagram is accepted only if it ends on a section boundary.
 /// Rule: RCV-2, RCV-6
 #[test]
 fn truncated_datagram_is_rejected() {
@@ -155,7 +156,7 @@ fn trailing_bytes_are_rejected() {
     }
 }
 
-/// Values have one encoding, and reserved bits are zero.
+/// Overlong varints and nonzero reserved bits are rejected.
 /// Rule: 2.2, RCV-2
 #[test]
 fn non_canonical_values_are_rejected() {
@@ -165,7 +166,8 @@ fn non_canonical_values_are_rejected() {
         .members([member(2, 1, Alive)])
         .payload(Wire::Native);
     assert_eq!(judge(&config, &good), Ok(()));
-    // One byte of variant, four of address, two of port, one of generation.
+    // One byte for the address family, four for the IP, two for the port and one for the
+    // generation.
     let identity_bytes = 8;
     let incarnation_at = 1 + identity_bytes;
     let state_at = incarnation_at + 1 + identity_bytes + 2;
@@ -196,7 +198,7 @@ fn non_canonical_values_are_rejected() {
     assert_eq!(replaced(incarnation_at, &too_large), refused);
 }
 
-/// The first fault is the reason.
+/// A datagram with several defects is rejected for the first in the documented order.
 /// Rule: RCV-3, RCV-4
 #[test]
 fn checks_have_documented_order() {
@@ -222,7 +224,8 @@ fn checks_have_documented_order() {
     }
 }
 
-/// This holds for all messages with a third party and for any generation. The updates in the datagram are ignored.
+/// A relayed message that names any generation of the local node as its third party is rejected,
+/// updates included.
 /// Rule: RCV-5
 #[test]
 fn third_party_must_not_be_us() {
@@ -277,7 +280,7 @@ fn envelope_is_checked_before_decoding() {
     assert_eq!(all, Err(Reject::UnknownVersion), "the first wrong thing");
 }
 
-/// A datagram that is judged as one wire is never tried as the other.
+/// The magic bytes select the wire format, with no fallback to the other format.
 /// Rule: 4, RCV-1
 #[test]
 fn magic_decides_the_wire() {
@@ -313,7 +316,7 @@ fn magic_decides_the_wire() {
     assert_eq!(result, Err(Reject::ForeignCluster), "not tried as Foca2");
 }
 
-/// The wire of the question does not matter.
+/// Responses use the node's own wire format, whatever the format of the request.
 /// Rule: 4
 #[test]
 fn answers_use_own_wire() {

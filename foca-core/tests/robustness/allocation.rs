@@ -1,4 +1,4 @@
-//! Memory under hostile input: rejected datagrams allocate nothing, and what is kept has a bound.
+//! Memory usage under hostile input.
 
 use crate::support;
 
@@ -10,7 +10,7 @@ use support::{
     Id, Node, addr, both_wires, id, life, millis, node, on_both_wires, seconds, transmits,
 };
 
-/// Our own generator, so that the same bytes are tried on every machine.
+/// A local PRNG, so that the inputs are the same on every machine.
 struct SplitMix64(u64);
 
 impl SplitMix64 {
@@ -40,7 +40,7 @@ fn in_wire(wire: Wire, payload: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Gossip of a known member with random updates, then that many damaged bytes.
+/// Returns a `Gossip` from a known member with random updates and `changes` corrupted bytes.
 fn damaged(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
     let states = [State::Alive, State::Suspect, State::Down, State::Left];
     let news = (0..random.below(40)).map(|_| Member {
@@ -60,7 +60,7 @@ fn damaged(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
     in_wire(wire, &payload)
 }
 
-/// A comparison of a known member with as many questions or statements as fit, then that many damaged bytes.
+/// Returns a nearly full anti-entropy message from a known member with `changes` corrupted bytes.
 fn damaged_comparison(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
     let (echo, nonce) = (1, 2);
     let asks = random.below(2) == 0;
@@ -102,7 +102,7 @@ fn rejected_datagram_allocates_nothing() {
             .map(|round| {
                 let mut bytes = vec![0; random.below(1_300)];
                 bytes.fill_with(|| random.next() as u8);
-                // Some get past the envelope, some past the header as well.
+                // Some inputs pass the envelope check, and some the header check too.
                 match round % 4 {
                     0 => bytes,
                     3 if config.wire == Wire::Native => {
@@ -121,8 +121,7 @@ fn rejected_datagram_allocates_nothing() {
                 }
             })
             .collect();
-        // Datagrams that are accepted by chance do not count here. The room for the members of one datagram is made
-        // once.
+        // Drop inputs that happen to be valid. This pass also allocates the reusable decode buffer.
         junk.retain(|datagram| node.handle_datagram(Instant::ZERO, datagram).is_err());
         assert!(junk.len() > 1_900);
         let (_, heap) = measure(|| {
@@ -139,7 +138,7 @@ fn rejected_datagram_allocates_nothing() {
     }
 }
 
-/// A datagram allocates at most a small multiple of its length.
+/// Handling a datagram allocates at most a small multiple of its length.
 /// Rule: BOUND-3
 #[test]
 fn datagram_allocation_is_bounded() {
@@ -150,8 +149,8 @@ fn datagram_allocation_is_bounded() {
                 let datagram = damaged(&mut random, config.wire, changes);
                 let mut node = victim(&config);
                 let (_, heap) = measure(|| node.handle_datagram(Instant::ZERO, &datagram));
-                // A member takes 12 bytes on the wire and some 200 in table, index, queue and events, each of which
-                // may double when it grows.
+                // A member takes 12 bytes on the wire and about 200 across the table, index, queue
+                // and events, each of which may double when it grows.
                 let most = 40 * datagram.len() as isize + 4_096;
                 assert!(heap.peak_bytes <= most, "{heap:?} for {}", datagram.len());
             }
@@ -167,7 +166,7 @@ fn invented_members_fill_tables_to_bound() {
             it.members_max = 500;
             it.outbox_max = 100;
             it.events_max = 100;
-            // The three senders are not probed meanwhile: they would not answer.
+            // Keep the three senders from being probed, because they would not ack.
             it.probe_period = seconds(3_600);
         });
         let config = config.expect("valid");
@@ -200,7 +199,7 @@ fn invented_members_fill_tables_to_bound() {
     }
 }
 
-/// Reading, taking in and answering a comparison allocate at most a small multiple of its length.
+/// Handling and answering an anti-entropy message allocates at most a small multiple of its length.
 /// Rule: BOUND-3
 #[test]
 fn comparison_allocation_is_bounded() {
@@ -216,15 +215,15 @@ fn comparison_allocation_is_bounded() {
                 let _ = node.handle_datagram(Instant::ZERO, &datagram);
                 while node.poll_transmit(Instant::ZERO, &mut out).is_some() {}
             });
-            // A statement takes 10 bytes, as in the test above. An entry without any takes one. Its value takes some
-            // 30 bytes, and twice that while the list grows.
+            // A record takes 10 bytes on the wire. An empty entry takes one byte there, but about
+            // 30 in memory and twice that while the list grows.
             let most = 60 * datagram.len() as isize + 4_096;
             assert!(heap.peak_bytes <= most, "{heap:?} for {}", datagram.len());
         }
     }
 }
 
-/// A relay remembers each `PingReq` until it is answered. A `Nack` that nobody asked for takes no memory.
+/// A relay tracks at most `relays_max` pending `PingReq`s, and unsolicited nacks take no memory.
 /// Rule: PROBE-11, BOUND-1
 #[test]
 fn relay_memory_is_bounded() {
@@ -251,7 +250,7 @@ fn relay_memory_is_bounded() {
     assert_eq!(node.stats().relays_forgotten, 1_992);
 }
 
-/// This is the quiet path: a `Ping` and its `Ack` without updates.
+/// The steady-state path, a `Ping` and its `Ack` without updates, does not allocate.
 /// Rule: BOUND-3
 #[test]
 fn ping_answer_allocates_nothing() {

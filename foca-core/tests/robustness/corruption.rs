@@ -1,4 +1,4 @@
-//! Damaged and random datagrams reach a member of a running cluster on `Wire::Native`.
+//! Corrupted and random datagrams injected into a running `Wire::Native` cluster.
 
 use crate::support;
 
@@ -14,11 +14,11 @@ use support::{Cluster, addr, events, formed, id, millis, node, seconds};
 const MEMBERS: u16 = 5;
 const DAMAGED: usize = 20_000;
 const RANDOM: usize = 200_000;
-/// The member that gets them.
+/// The node that receives the injected datagrams.
 const VICTIM: u16 = 2;
 const PREFIX_BYTES: usize = 7;
 const SUFFIX_BYTES: usize = 4;
-/// The version of datagrams of a cluster with a secret.
+/// The envelope version of encrypted datagrams.
 const SEALED_VERSION: u8 = 2;
 
 struct SplitMix64(u64);
@@ -37,7 +37,8 @@ impl SplitMix64 {
     }
 }
 
-/// What five members send on a lossy network: many suspicions, `Down`s and refutations.
+/// Captures the traffic of five nodes on a lossy network, rich in suspicions, failures and
+/// refutations.
 fn genuine(config: &Config) -> Vec<Vec<u8>> {
     let captured = Rc::new(RefCell::new(Vec::new()));
     let log = captured.clone();
@@ -70,7 +71,7 @@ fn genuine(config: &Config) -> Vec<Vec<u8>> {
     captured
 }
 
-/// Changes one to four bytes.
+/// Returns a copy of `datagram` with one to four bytes changed.
 fn damage(random: &mut SplitMix64, datagram: &[u8]) -> Vec<u8> {
     let mut damaged = datagram.to_vec();
     while damaged == datagram {
@@ -82,7 +83,7 @@ fn damage(random: &mut SplitMix64, datagram: &[u8]) -> Vec<u8> {
     damaged
 }
 
-/// Random bytes of any length. Some begin like a real datagram.
+/// Returns random bytes of random length, sometimes with a valid envelope prefix.
 fn noise(random: &mut SplitMix64) -> Vec<u8> {
     let mut bytes = vec![0; random.below(1_400)];
     bytes.fill_with(|| random.next() as u8);
@@ -92,7 +93,7 @@ fn noise(random: &mut SplitMix64) -> Vec<u8> {
     bytes
 }
 
-/// The reason that `docs/PROTOCOL.md` has for a datagram with a wrong checksum.
+/// Returns the rejection that `docs/PROTOCOL.md` specifies for `bytes`, assuming a bad checksum.
 fn expected_reject(bytes: &[u8], datagram_bytes_max: usize) -> Reject {
     if bytes.len() > datagram_bytes_max {
         Reject::TooLong
@@ -117,7 +118,7 @@ fn stats_sum(network: &Cluster, of: impl Fn(&foca_core::Stats) -> u64) -> u64 {
     network.machines().map(|(_, node)| of(&node.stats())).sum()
 }
 
-/// Each is counted by its reason. Genuine traffic goes on, and memory does not grow.
+/// Corrupted datagrams are counted by reason, and affect neither valid traffic nor memory usage.
 /// Rule: BOUND-2
 #[test]
 fn damaged_datagrams_change_nothing() {
@@ -146,7 +147,7 @@ fn damaged_datagrams_change_nothing() {
     let ((), heap) = measure(|| shoot(&mut network, DAMAGED / 2..DAMAGED));
     assert!(heap.kept_bytes.abs() < 4_096, "memory is flat: {heap:?}");
 
-    // Each datagram is counted by its reason at its receiver.
+    // Only the victim counts rejections, each under the expected reason.
     for (at, node) in network.machines() {
         let rejects = node.stats().datagrams_rejected;
         for reject in Reject::all().iter().copied() {
@@ -160,7 +161,7 @@ fn damaged_datagrams_change_nothing() {
     }
     assert_eq!(expected.iter().sum::<u64>(), (DAMAGED + RANDOM) as u64);
 
-    // All genuine datagrams were accepted and answered meanwhile.
+    // All valid datagrams were accepted and answered in the meantime.
     let accepted = stats_sum(&network, |it| it.datagrams_accepted);
     let in_flight = network.in_flight() as u64;
     assert_eq!(accepted + in_flight, network.stats().datagrams_sent);
@@ -168,7 +169,7 @@ fn damaged_datagrams_change_nothing() {
     assert!(stats_sum(&network, |it| it.probes_started) - probes_before > 1_400);
     assert_eq!(stats_sum(&network, |it| it.probes_failed), 0);
 
-    // No invented member, nobody down, no update.
+    // No member was added, suspected or declared down.
     assert!(views_complete(&network));
     for n in 0..MEMBERS {
         assert_eq!(events(&mut network, n), []);

@@ -1,4 +1,4 @@
-//! Hostile input: nothing panics, every bound holds, and no node can be used as an amplifier.
+//! Hostile input, which must not cause panics, exceed limits or amplify traffic.
 
 use crate::support;
 
@@ -18,7 +18,7 @@ const MEMBERS_MAX: usize = 30;
 const OUTBOX_MAX: usize = 20;
 const EVENTS_MAX: usize = 10;
 
-/// Low bounds, which are easy to reach.
+/// Returns configs with limits low enough for the tests to reach.
 fn configs() -> [Config; 2] {
     let config = Config::local().with(|it| {
         it.members_max = MEMBERS_MAX;
@@ -49,7 +49,8 @@ fn state() -> impl Strategy<Value = State> {
     prop::sample::select(&[State::Alive, State::Suspect, State::Down, State::Left])
 }
 
-/// One shape for all kinds: the compiler needs seconds for a choice among strategies of different types.
+/// Generates any message. All variants share one strategy type, because a union of many types takes
+/// seconds to compile.
 fn message() -> impl Strategy<Value = Message<Id>> {
     let parts = (0..15, identity(), number(), number());
     parts.prop_map(|(kind, other, number, second)| match kind {
@@ -120,7 +121,7 @@ fn told() -> BoxedStrategy<Told<Id>> {
     told.boxed()
 }
 
-/// Entries of `Compare` or of `Differences`.
+/// Generates the encoded body of a `Compare` or a `Differences`.
 fn comparison(asks: bool) -> BoxedStrategy<Vec<u8>> {
     let members = (span(), prop::collection::vec(told(), 0..12));
     let entry = match asks {
@@ -155,7 +156,7 @@ fn member_of_any_state() -> impl Strategy<Value = Member<Id>> {
     })
 }
 
-/// Well-formed datagrams with any content.
+/// Generates well-formed packets with arbitrary content.
 fn lies() -> BoxedStrategy<Packet<Id>> {
     let member = member_of_any_state();
     let items = prop::collection::vec(prop::collection::vec(any::<u8>(), 1..40), 0..4);
@@ -194,7 +195,7 @@ fn lies() -> BoxedStrategy<Packet<Id>> {
     lies.boxed()
 }
 
-/// A datagram, its damage, and the time until it arrives.
+/// A packet, the corruption to apply to it, and the delay before its delivery.
 #[derive(Clone, Debug)]
 struct Blow {
     packet: Packet<Id>,
@@ -219,7 +220,7 @@ fn blow() -> impl Strategy<Value = Blow> {
 }
 
 impl Blow {
-    /// The datagram with a damaged payload and the right checksum.
+    /// Encodes the packet with a corrupted payload and a valid checksum.
     fn datagram(&self, wire: Wire) -> Vec<u8> {
         let native_only = matches!(
             self.packet.header.message,
@@ -252,7 +253,7 @@ fn victim(config: &Config) -> Node {
     node
 }
 
-/// Asserts all bounds of a node, and empties its queues.
+/// Asserts that the node is within all its limits. Drains its queues if `poll` is set.
 fn assert_bounds<I>(node: &mut Node<I>, now: Instant, poll: bool)
 where
     I: Identity<Addr = SocketAddr>,
@@ -268,7 +269,7 @@ where
         return;
     }
     let sent = transmits(node, now);
-    // The `Ping` of a probe is sent whatever else waits.
+    // A probe's `Ping` is sent even if the outbox is full.
     assert!(sent.len() <= OUTBOX_MAX + 1, "{}", sent.len());
     let bytes_max = node.config().datagram_bytes_max;
     assert!(sent.iter().all(|(_, datagram)| datagram.len() <= bytes_max));
@@ -297,7 +298,7 @@ proptest! {
         }
     }
 
-    /// The checksum is right. The payload is false, damaged or cut off.
+    /// Limits hold for forged, corrupted and truncated payloads that have a valid checksum.
     /// Rule: BOUND-2
     #[test]
     fn damaged_payloads_keep_bounds(
@@ -316,7 +317,7 @@ proptest! {
         }
     }
 
-    /// It gets at most three times the bytes that came in its name.
+    /// An unverified address gets at most three times the bytes received from it.
     /// Rule: ADDR-2, REC-10
     #[test]
     fn unproven_address_gets_triple_bytes(
@@ -349,7 +350,7 @@ fn claimed_source(datagram: &[u8]) -> Option<SocketAddr> {
     Some(claimed.addr)
 }
 
-/// Datagrams full of suspicions, outdated or each at a higher incarnation, cause at most four rounds of gossip per
+/// A flood of suspicions, stale or at rising incarnations, causes at most four gossip rounds per
 /// probe period.
 /// Rule: REF-5
 #[test]
@@ -369,7 +370,7 @@ fn refutation_datagrams_are_bounded() {
     }
 }
 
-/// The bound is `replies_max` per probe period.
+/// A peer gets at most `replies_max` replies per probe period.
 /// Rule: RCV-12
 #[test]
 fn replies_to_one_peer_are_bounded() {
@@ -402,7 +403,7 @@ fn replies_to_one_peer_are_bounded() {
     }
 }
 
-/// A peer that always asks for everything is told to wait.
+/// Peers that keep requesting the full range get `BUSY` once the rate limit is reached.
 /// Rule: REC-11
 #[test]
 fn comparison_flood_keeps_byte_budget() {

@@ -1,4 +1,5 @@
-//! A rejected datagram or command leaves no trace but its counter: the node behaves like a twin that never got it.
+//! Rejected datagrams and commands, which must leave a node indistinguishable from a twin that
+//! never saw them.
 
 use crate::support;
 
@@ -10,7 +11,8 @@ use support::fixture::Stage;
 use support::wire::{Packet, packet, sealed};
 use support::{Id, addr, both_wires, id, life, member, transmits};
 
-/// Two equal nodes in the middle of their work: a probe under way, a suspect, updates, replies due.
+/// Creates two identical nodes, each with a running probe, a suspect, and queued updates and
+/// replies.
 fn twins(config: &Config) -> [Stage; 2] {
     [(); 2].map(|()| {
         let mut stage = Stage::new(config, 9);
@@ -23,7 +25,8 @@ fn twins(config: &Config) -> [Stage; 2] {
     })
 }
 
-/// Everything that the node sends and reports from here on, with bytes and moments.
+/// Fires 30 timers and returns all observable behaviour: timed datagrams, members, events and
+/// status.
 fn future(mut stage: Stage) -> impl PartialEq + std::fmt::Debug {
     let mut said = vec![(stage.now, transmits(&mut stage.node, stage.now))];
     for _ in 0..30 {
@@ -35,15 +38,15 @@ fn future(mut stage: Stage) -> impl PartialEq + std::fmt::Debug {
     (said, members, stage.events(), identity, stage.node.status())
 }
 
-/// The counters without those of rejected datagrams.
+/// Returns the node's counters with the rejection counts cleared.
 fn stats_without_rejects(stage: &Stage) -> Stats {
     let mut stats = stage.node.stats();
     stats.datagrams_rejected = Default::default();
     stats
 }
 
-/// One datagram for each way to be rejected, to `id(0)`, from a known and active sender. Its updates would show if
-/// they were applied.
+/// Returns invalid datagrams for `id(0)` with their expected rejections. Their updates would be
+/// visible if applied.
 fn hostile(wire: Wire) -> Vec<(Reject, Vec<u8>)> {
     let me = id(0);
     let news = [member(2, 9, State::Down), member(0, 0, State::Suspect)];
@@ -115,7 +118,7 @@ fn hostile(wire: Wire) -> Vec<(Reject, Vec<u8>)> {
     all
 }
 
-/// Only the counter of its reason changes.
+/// A rejected datagram changes only the counter for its rejection reason.
 /// Rule: RCV-6
 #[test]
 fn rejected_datagram_changes_nothing() {

@@ -1,4 +1,4 @@
-//! Each decoder alone: it accepts any bytes, and encodes its result to the same bytes again.
+//! Round-trip fuzz targets for the codecs and envelopes.
 
 use foca_codec::bincode::config::standard;
 use foca_codec::{
@@ -12,10 +12,10 @@ use serde::de::DeserializeOwned;
 
 use crate::identities::Named;
 
-/// A check of a codec with any bytes, for one type of identities.
+/// A property that a codec must satisfy for arbitrary bytes.
 type Check<I> = fn(&dyn Codec<I>, &[u8]);
 
-/// The first byte selects the codec and the type of identities.
+/// Runs the check for the codec and identity type selected by the first input byte.
 fn with_codec(input: &[u8], numbers: Check<Id>, sockets: Check<NodeId>, names: Check<Named>) {
     let [choice, bytes @ ..] = input else {
         return;
@@ -38,7 +38,7 @@ where
     }
 }
 
-/// Decodes from the front of `input`. Returns the value and the bytes that it took.
+/// Decodes a prefix of `input`, and returns the value and the bytes consumed.
 fn take<'a, T>(
     input: &'a [u8],
     decode: impl FnOnce(&mut &'a [u8]) -> Option<T>,
@@ -49,7 +49,7 @@ fn take<'a, T>(
     Some((value?, &input[..input.len() - rest.len()]))
 }
 
-/// Encodes what was decoded from `taken`, which needs no more room.
+/// Re-encodes a value decoded from `consumed`, asserting that it needs no more space.
 fn written(taken: &[u8], encode: impl FnOnce(&mut [u8]) -> Option<usize>) -> Vec<u8> {
     let mut out = vec![0; taken.len()];
     let len = encode(&mut out).expect("what was read has room where it stood");
@@ -57,7 +57,7 @@ fn written(taken: &[u8], encode: impl FnOnce(&mut [u8]) -> Option<usize>) -> Vec
     out
 }
 
-/// Identities and addresses have one encoding: decoded bytes are those that would be written.
+/// Checks that identities and addresses re-encode to exactly the bytes they were decoded from.
 pub(crate) fn identity(input: &[u8]) {
     with_codec(input, one_encoding, one_encoding, one_encoding);
 }
@@ -71,7 +71,7 @@ fn one_encoding<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
     }
 }
 
-/// Headers of `Wire::Foca2` may be overlong, but keep their meaning when they are encoded again.
+/// Checks that `Wire::Foca2` headers, which may be overlong, keep their value when re-encoded.
 pub(crate) fn foca2_header(input: &[u8]) {
     with_codec(input, same_header, same_header, same_header);
 }
@@ -91,7 +91,7 @@ fn same_header<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
     assert_eq!(again, Some((header, &bytes[..])));
 }
 
-/// The same for members.
+/// Checks that `Wire::Foca2` members, which may be overlong, keep their value when re-encoded.
 pub(crate) fn foca2_member(input: &[u8]) {
     with_codec(input, same_member, same_member, same_member);
 }
@@ -105,7 +105,7 @@ fn same_member<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
     assert_eq!(again, Some((member, &bytes[..])));
 }
 
-/// An opened datagram is sealed to the same bytes again, and a sealed one opens.
+/// Checks that sealing and opening a checksummed envelope are inverses.
 pub(crate) fn envelope(input: &[u8]) {
     let [datagram @ .., tag] = input else {
         return;
@@ -127,8 +127,7 @@ pub(crate) fn envelope(input: &[u8]) {
     }
 }
 
-/// Nobody without the key makes a datagram that opens. One that was sealed opens once, and not after a
-/// change.
+/// Checks that the encrypted envelope rejects forged, modified and replayed datagrams.
 pub(crate) fn sealed(input: &[u8]) {
     let [payload @ .., position, change] = input else {
         return;

@@ -1,4 +1,4 @@
-//! Metadata and events: a member receives any content from another one.
+//! Fuzz target for `foca-meta` payloads received from a peer.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ use crate::input::Input;
 
 type Node = Foca<NodeId, PostcardCodec>;
 
-/// Datagrams that one may cause: what it asks for has a limit, and so has what we ask.
+/// Upper bound on the datagrams sent in response to one payload, including the node's own requests.
 const ANSWERS_MAX: usize = 2_000;
 
 fn id(n: u8) -> NodeId {
@@ -34,8 +34,8 @@ fn node(n: u8) -> Node {
     node
 }
 
-/// Each datagram has the length of the next byte. Whatever it says, the member keeps its own metadata, shows only that of
-/// members, and answers within bounds.
+/// Delivers length-prefixed payloads to a node, and checks that its own metadata survives and that
+/// stored values and responses stay bounded.
 pub(crate) fn extension(bytes: &[u8]) {
     let mut input = Input::new(bytes);
     let (mut other, mut foca) = (node(1), node(0));

@@ -1,11 +1,11 @@
-//! Identities whose encoding reaches every part of a codec.
+//! Identity types that exercise every part of a serde codec.
 
 use std::collections::BTreeMap;
 
 use foca_core::Identity;
 use serde::{Deserialize, Serialize};
 
-/// A member with a name, and with every serde type that has a claimed length or a variant.
+/// An identity that contains every length-prefixed and tagged serde type.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Named {
     name: String,
@@ -14,7 +14,7 @@ pub(crate) struct Named {
     labels: BTreeMap<String, Option<char>>,
 }
 
-/// The generation, in each shape that a variant can have.
+/// A generation number, in every shape of enum variant.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 enum Generation {
     First,

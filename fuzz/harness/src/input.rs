@@ -1,4 +1,4 @@
-//! Reads an input as a series of choices. After its end everything is zero.
+//! A cursor over fuzzer input, which yields zeros once the input is exhausted.
 
 pub(crate) struct Input<'a>(&'a [u8]);
 
@@ -27,7 +27,7 @@ impl<'a> Input<'a> {
         u32::from(self.number()) | u32::from(self.number()) << 16
     }
 
-    /// As many bytes as the next byte says, or what is left.
+    /// Reads a slice with a one-byte length prefix, truncated to the remaining input.
     pub(crate) fn short(&mut self) -> &'a [u8] {
         let len = usize::from(self.byte());
         let (taken, rest) = self.0.split_at(len.min(self.0.len()));
@@ -35,7 +35,7 @@ impl<'a> Input<'a> {
         taken
     }
 
-    /// Everything that is left.
+    /// Reads all remaining input.
     pub(crate) const fn rest(&mut self) -> &'a [u8] {
         let rest = self.0;
         self.0 = &[];

@@ -1,7 +1,7 @@
-//! The functions behind the fuzz targets in `fuzz/fuzz_targets/`: one per target, from bytes to assertions.
+//! Implementations of the fuzz targets in `fuzz/fuzz_targets/`.
 //!
-//! They are separate from the targets so that an ordinary test can replay the corpus
-//! (`tests/corpus.rs`) without a nightly toolchain.
+//! They live in a library so that `tests/corpus.rs` can replay the corpus without a nightly
+//! toolchain.
 
 #![forbid(unsafe_code)]
 
@@ -15,10 +15,10 @@ mod subject;
 
 use foca_core::Stats;
 
-/// A fuzz target: the name that it shares with its corpus, and its function.
+/// A fuzz target: its name, which is also its corpus directory, and its entry point.
 pub type Target = (&'static str, fn(&[u8]));
 
-/// All targets.
+/// All fuzz targets.
 pub const TARGETS: &[Target] = &[
     ("identity", decoders::identity),
     ("foca2_header", decoders::foca2_header),
@@ -31,23 +31,23 @@ pub const TARGETS: &[Target] = &[
     ("schedule", schedule::schedule),
 ];
 
-/// Runs the target `name` with `input`.
+/// Runs the fuzz target `name` on `input`.
 ///
 /// # Panics
 ///
-/// If an assertion fails, or if there is no such target.
+/// Panics if an invariant is violated or the target does not exist.
 pub fn drive(name: &str, input: &[u8]) {
     let target = TARGETS.iter().find(|(known, _)| *known == name);
     let (_, target) = target.unwrap_or_else(|| panic!("no target is called {name}"));
     target(input);
 }
 
-/// Runs the target `schedule` with `input`. Returns the counters of each member, which show how far
-/// the input gets.
+/// Runs the `schedule` target on `input` and returns each node's counters, which show what the
+/// input covers.
 ///
 /// # Panics
 ///
-/// If an assertion fails.
+/// Panics if an invariant is violated.
 #[must_use]
 pub fn counted(input: &[u8]) -> Vec<Stats> {
     schedule::play(input)

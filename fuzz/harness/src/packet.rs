@@ -1,4 +1,4 @@
-//! Datagrams that pass the first checks: a valid header for the receiver, followed by anything.
+//! Generators for datagrams with a valid envelope and header but an arbitrary body.
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Codec, Envelope as _};
@@ -6,10 +6,10 @@ use foca_sim::check::Id;
 
 use crate::input::Input;
 
-/// Kinds of `Wire::Native`, and one that does not exist.
+/// The number of `Wire::Native` message types to generate.
 const KINDS: u8 = 15;
 
-/// Puts a checked envelope around a payload.
+/// Wraps `payload` in a checksummed envelope.
 pub(crate) fn sealed(payload: &[u8]) -> Vec<u8> {
     let mut envelope = CheckedEnvelope::default();
     let mut datagram = vec![0; envelope.prefix_bytes()];
@@ -19,8 +19,8 @@ pub(crate) fn sealed(payload: &[u8]) -> Vec<u8> {
     datagram
 }
 
-/// A datagram of `Wire::Native` for `to`. The input selects kind, sender and numbers, and is all
-/// that follows them.
+/// Builds a `Wire::Native` datagram for `to`, taking the message type, sender, header fields and
+/// body from `input`.
 pub(crate) fn native(
     input: &mut Input<'_>,
     to: Id,
@@ -50,7 +50,7 @@ pub(crate) fn native(
     sealed(&payload)
 }
 
-/// One of a few addresses and generations, so that records refer to the same members.
+/// Reads an identity from a small set, so that records often refer to the same member.
 pub(crate) fn identity(input: &mut Input<'_>) -> Id {
     let choice = input.byte();
     Id {
@@ -63,7 +63,7 @@ pub(crate) fn identity(input: &mut Input<'_>) -> Id {
     }
 }
 
-/// Small values, and those at the ends of the range.
+/// Reads an incarnation, biased towards small and maximum values.
 pub(crate) fn incarnation(input: &mut Input<'_>) -> u32 {
     match input.byte() {
         small @ 0..200 => (small % 5).into(),

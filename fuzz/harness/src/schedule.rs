@@ -1,6 +1,7 @@
-//! Members whose network, clock and application are controlled by the input. It loses, delays,
-//! repeats and changes datagrams, adds some of its own, and lets the members run by themselves for
-//! a while.
+//! Fuzz target for a small cluster whose network, clock and API calls are driven by the input.
+//!
+//! The input can drop, delay, duplicate, corrupt and forge datagrams, or let the cluster run
+//! freely.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,18 +14,18 @@ use crate::input::Input;
 use crate::packet;
 use crate::subject::{Subject, config};
 
-/// The fewest members among which confirmations shorten a suspicion: the suspect, the first to
-/// suspect it, and three that can agree.
+/// The smallest cluster in which confirmations shorten a suspicion: the suspect, the first node to
+/// suspect it, and three to confirm.
 const MEMBERS: u16 = 5;
 
-/// Maximum number of datagrams on their way.
+/// Maximum number of datagrams in flight.
 const WAITING_MAX: usize = 64;
 
-/// Maximum number of deadlines at which the members run by themselves, so that no input takes long.
+/// Maximum number of timers fired while the cluster runs freely, which bounds the run time of an
+/// input.
 const ROUNDS_MAX: usize = 1_000;
 
-/// Exchanges of datagrams at one deadline. An indirect probe needs this many until its answer is
-/// back.
+/// Delivery passes per timer. An indirect probe needs four hops to return its ack.
 const HOPS: usize = 4;
 
 struct Play {
@@ -38,7 +39,7 @@ pub(crate) fn schedule(bytes: &[u8]) {
     play(bytes);
 }
 
-/// Runs the input. Returns the counters of each member.
+/// Runs the schedule encoded in `bytes` and returns each node's counters.
 pub(crate) fn play(bytes: &[u8]) -> Vec<Stats> {
     let mut input = Input::new(bytes);
     let choice = input.byte();
@@ -46,7 +47,7 @@ pub(crate) fn play(bytes: &[u8]) -> Vec<Stats> {
         let member = Subject::new(Id::first(addr), config(choice), PostcardCodec);
         match choice / 64 % 2 {
             0 => member.with_members(0..MEMBERS),
-            // These have to find the others.
+            // These nodes start alone and have to join.
             _ => member,
         }
     };
@@ -94,12 +95,12 @@ impl Play {
         }
     }
 
-    /// A command of the application.
+    /// Calls the API method selected by `step` on node `index`.
     fn command(&mut self, who: usize, step: u8, input: &mut Input<'_>) {
         let now = self.now;
         let member = &mut self.members[who];
         if (36..39).contains(&step) {
-            // Events from before the restart are checked against the state before it.
+            // Check pending events before the node leaves or changes its identity.
             member.drain_events();
         }
         let foca = &mut member.foca;
@@ -112,7 +113,7 @@ impl Play {
                 member.restart_account();
             }
             37..39 => {
-                // A new address would be that of another member, which no network allows.
+                // Keep the address, because any other already belongs to a peer.
                 let life = packet::identity(input).life;
                 let next = Id {
                     life,
@@ -147,8 +148,8 @@ impl Play {
         self.pass(Duration::ZERO);
     }
 
-    /// Lets the members run by themselves for some deadlines. Their datagrams arrive at once,
-    /// unless the input cuts off the sender or the receiver.
+    /// Lets the cluster run freely for a number of timers, with instant delivery except on links
+    /// that the input blocks.
     fn work(&mut self, input: &mut Input<'_>) {
         let [deaf, mute] = [input.byte(), input.byte()];
         let rounds = usize::from(input.byte()).min(self.rounds_left);
@@ -166,7 +167,8 @@ impl Play {
         }
     }
 
-    /// Delivers what the members have to send, except from and to those whose bit is set.
+    /// Delivers all pending datagrams, except to nodes in the bitmask `drop_to` and from nodes in
+    /// `drop_from`.
     fn exchange(&mut self, deaf: u8, mute: u8) {
         for who in 0..self.members.len() {
             let datagrams = self.members[who].drain(self.now);
@@ -187,7 +189,7 @@ impl Play {
         let _ = self.members[who].foca.handle_datagram(self.now, datagram);
     }
 
-    /// Takes all datagrams of a member. Those for other members wait.
+    /// Moves all outgoing datagrams of a node onto the network.
     fn collect(&mut self, who: usize) {
         for (to, datagram) in self.members[who].drain(self.now) {
             self.wait(to, datagram);
@@ -200,7 +202,7 @@ impl Play {
         }
     }
 
-    /// Takes one datagram, perhaps with too little room or for a socket that refuses it.
+    /// Polls one datagram from a node, possibly with a short buffer or a send error.
     fn send_one(&mut self, who: usize, input: &mut Input<'_>) {
         let how = input.byte();
         let room = if how < 16 { usize::from(how) * 16 } else { 300 };
@@ -220,8 +222,7 @@ impl Play {
         }
     }
 
-    /// Handles the oldest waiting datagram: delivers it unchanged, twice or with a changed byte,
-    /// delays it, or drops it.
+    /// Delivers, duplicates, corrupts, delays or drops the oldest datagram in flight.
     fn deliver(&mut self, input: &mut Input<'_>) {
         let Some((to, mut datagram)) = self.waiting.pop_front() else {
             return;
@@ -246,7 +247,7 @@ impl Play {
         self.hand_in(usize::from(to), &datagram);
     }
 
-    /// Lets everything come to rest: empty queues, and deadlines in the future.
+    /// Fires overdue timers, drains all queues and checks the invariants one last time.
     fn finish(&mut self) {
         for who in 0..self.members.len() {
             self.members[who].serve(self.now);

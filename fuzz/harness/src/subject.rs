@@ -1,4 +1,4 @@
-//! A member that receives anything, and the assertions that must always hold.
+//! The node under test, its invariants, and the single-datagram fuzz targets.
 
 use std::ops::Range;
 
@@ -10,15 +10,15 @@ use foca_sim::check::{EventAccount, Id, Numbered};
 use crate::input::Input;
 use crate::packet;
 
-/// Bounds that are easy to reach.
+/// Limits are low so that the fuzzer can reach them.
 const MEMBERS_MAX: usize = 12;
 const OUTBOX_MAX: usize = 20;
 const EVENTS_MAX: usize = 16;
 
-/// Maximum number of time-outs at one moment before a member counts as spinning.
+/// Maximum number of timeouts at one instant before the node is considered to be spinning.
 const TIMEOUTS_MAX: usize = 100;
 
-/// The configurations of members, by number. The first four use `Wire::Native`.
+/// Returns the config selected by the bits of `choice`. Bit 2 selects `Wire::Foca2`.
 pub(crate) fn config(choice: u8) -> Config {
     let preset = match choice % 4 {
         0 => Config::local(),
@@ -49,7 +49,7 @@ pub(crate) fn config(choice: u8) -> Config {
     config.expect("these settings are valid")
 }
 
-/// A member, and what its events have reported.
+/// A node together with the state needed to check its invariants.
 pub(crate) struct Subject<C: Codec<Id>> {
     pub(crate) foca: Foca<Id, C, Numbered>,
     account: EventAccount,
@@ -74,7 +74,7 @@ impl<C: Codec<Id>> Subject<C> {
         }
     }
 
-    /// Adds known members, so that there are receivers of updates.
+    /// Adds live members, so that the node has peers to gossip to.
     pub(crate) fn with_members(mut self, addresses: Range<u16>) -> Self {
         let own = self.foca.identity().addr;
         let others = addresses.filter(|addr| *addr != own);
@@ -84,7 +84,7 @@ impl<C: Codec<Id>> Subject<C> {
         self
     }
 
-    /// Handles deadlines until the next one is in the future.
+    /// Fires timers until the next deadline is in the future.
     pub(crate) fn serve(&mut self, now: Instant) {
         for _ in 0..TIMEOUTS_MAX {
             if self.foca.poll_timeout().is_none_or(|at| at > now) {
@@ -98,7 +98,7 @@ impl<C: Codec<Id>> Subject<C> {
         );
     }
 
-    /// Takes the next datagram, with its receiver.
+    /// Polls one datagram into a buffer of `capacity` bytes, and returns it with its destination.
     pub(crate) fn next_datagram(&mut self, now: Instant, room: usize) -> Option<(u16, Vec<u8>)> {
         let longest = self.foca.config().datagram_bytes_max;
         let mut out = vec![0; room];
@@ -110,11 +110,11 @@ impl<C: Codec<Id>> Subject<C> {
         Some((to, out))
     }
 
-    /// Takes all datagrams.
+    /// Drains all outgoing datagrams.
     pub(crate) fn drain(&mut self, now: Instant) -> Vec<(u16, Vec<u8>)> {
         let room = self.foca.config().datagram_bytes_max;
         let datagrams = std::iter::from_fn(|| self.next_datagram(now, room));
-        // The `Ping` of a probe is sent even if the outbox is full.
+        // A probe's `Ping` is sent even if the outbox is full.
         let datagrams: Vec<_> = datagrams.take(OUTBOX_MAX + 2).collect();
         assert!(
             datagrams.len() <= OUTBOX_MAX + 1,
@@ -123,7 +123,7 @@ impl<C: Codec<Id>> Subject<C> {
         datagrams
     }
 
-    /// Takes all events. Checks their order, and that they add up to the member list.
+    /// Drains all events, checking their order and their consistency with the member list.
     pub(crate) fn drain_events(&mut self) {
         let mut events = 0;
         while let Some(event) = self.foca.poll_event() {
@@ -139,13 +139,12 @@ impl<C: Codec<Id>> Subject<C> {
         }
     }
 
-    /// Restarts the event checks after a command that makes the member report again whether it has
-    /// joined.
+    /// Resets the event checks after a call that makes the node report its join status again.
     pub(crate) fn restart_account(&mut self) {
         self.account.begin_anew();
     }
 
-    /// Asserts what holds at any moment.
+    /// Asserts the invariants that must hold at all times.
     pub(crate) fn assert_bounds(&mut self) {
         let own = *self.foca.identity();
         assert!(self.foca.all_members().count() <= MEMBERS_MAX);
@@ -163,20 +162,20 @@ impl<C: Codec<Id>> Subject<C> {
     }
 }
 
-/// Any datagram behind a valid header, for a member on `Wire::Native`.
+/// Delivers an arbitrary body, usually with a valid header, to a `Wire::Native` node.
 pub(crate) fn native_datagram(bytes: &[u8]) {
     let mut input = Input::new(bytes);
     let choice = input.byte() & !4;
     let mut subject = Subject::new(Id::first(0), config(choice), PostcardCodec).with_members(1..4);
     let datagram = match choice {
-        // No valid header either.
+        // The header is arbitrary too.
         0xf0.. => packet::sealed(input.rest()),
         _ => packet::native(&mut input, Id::first(0), |input| input.rest().to_vec()),
     };
     handle(&mut subject, &datagram);
 }
 
-/// Any bytes for a member on `Wire::Foca2`, with either codec.
+/// Delivers arbitrary bytes to a `Wire::Foca2` node that uses either codec.
 pub(crate) fn foca2_datagram(bytes: &[u8]) {
     let mut input = Input::new(bytes);
     let choice = input.byte();

@@ -1,11 +1,11 @@
-//! Replays the fuzzing corpus in an ordinary test.
+//! Replay of the fuzz corpus on the stable toolchain.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use foca_core::Stats;
 
-/// The inputs of a target with their names, in the same order on every machine.
+/// Returns the path and content of each input of a target, sorted by path.
 fn corpus(name: &str) -> Vec<(PathBuf, Vec<u8>)> {
     let corpora = Path::new(env!("CARGO_MANIFEST_DIR")).join("../corpus");
     let entries = fs::read_dir(corpora.join(name)).expect("every target has a corpus");
@@ -31,7 +31,8 @@ fn targets_pass_their_corpus() {
     }
 }
 
-/// Replaying a corpus tests only what it reaches.
+/// The `schedule` corpus exercises every part of the failure detector, so replaying it is
+/// meaningful.
 #[test]
 fn schedules_reach_all_parts_of_the_detector() {
     let inputs = corpus("schedule").into_iter();

@@ -1,6 +1,6 @@
-//! The bytes behind the header of `Compare` and `Differences`, written from `docs/PROTOCOL.md`.
+//! Reference codec for the bodies of `Compare` and `Differences`, written from `docs/PROTOCOL.md`.
 
-// Any other variant fails the test.
+// An unexpected variant fails the test.
 #![allow(clippy::wildcard_enum_match_arm)]
 
 use foca_codec::PostcardCodec;
@@ -8,7 +8,7 @@ use foca_core::{Codec, Identity, Member, Message, State};
 
 use crate::wire::{Packet, identity_bytes, packet, read_identity, read_varint, take, varint};
 
-/// Positions from the first to the last, both included.
+/// An inclusive range of positions in the hashed address space.
 pub type Span = (u32, u32);
 
 pub const EVERYWHERE: Span = (0, u32::MAX);
@@ -16,10 +16,10 @@ pub const EVERYWHERE: Span = (0, u32::MAX);
 pub const FULL: u8 = 1;
 pub const BUSY: u8 = 2;
 
-/// The value for "never forgotten" in place of seconds.
+/// The `forget_seconds` value of a tombstone that never expires.
 pub const NEVER: u32 = u32::MAX;
 
-/// A record of a member, and after how many seconds it is forgotten if it is gone.
+/// A member record in an anti-entropy message. Tombstones also carry their remaining lifetime.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Told<I> {
     pub member: Member<I>,
@@ -35,7 +35,7 @@ pub enum Entry<I> {
     Sums(Span, Vec<u32>),
 }
 
-/// The body of either message. Only `Differences` has `taken_in`.
+/// The body of a `Compare` or `Differences` message. Only `Differences` has `applied`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Body<I> {
     pub flags: u8,
@@ -66,7 +66,7 @@ pub fn gone<I>(id: I, incarnation: u32, state: State, forget_seconds: u32) -> To
     }
 }
 
-/// Part number `index` of `parts` equal ones.
+/// Splits `span` into `parts` equal subranges and returns the subrange at `index`.
 pub fn part(span: Span, index: usize, parts: usize) -> Span {
     let width = u64::from(span.1) - u64::from(span.0) + 1;
     let begin = |index: usize| u64::from(span.0) + index as u64 * width / parts as u64;
@@ -77,7 +77,7 @@ pub fn parts(span: Span, parts: usize) -> Vec<Span> {
     (0..parts).map(|index| part(span, index, parts)).collect()
 }
 
-/// A `Compare` of `src`.
+/// Builds a `Compare` request. `words` holds the echo and the nonce of its header.
 pub fn compare<I>(src: I, dst: I, words: (u32, u32), entries: &[Entry<I>]) -> Packet<I>
 where
     I: Identity,
@@ -89,7 +89,7 @@ where
     packet
 }
 
-/// A `Differences` of `src`.
+/// Builds a `Differences` response. `words` holds the echo and the nonce of its header.
 pub fn differences<I>(src: I, dst: I, words: (u32, u32), entries: &[Entry<I>]) -> Packet<I>
 where
     I: Identity,
@@ -149,7 +149,7 @@ where
     bytes
 }
 
-/// A range that is a prefix is written as its bits.
+/// Encodes a range, using the short form if it is a bit prefix.
 fn span_bytes((first, last): Span) -> Vec<u8> {
     let width = u64::from(last) - u64::from(first) + 1;
     if width.is_power_of_two() && u64::from(first) % width == 0 {
@@ -181,9 +181,11 @@ impl<I: Identity> Packet<I>
 where
     PostcardCodec: Codec<I>,
 {
+    /// Decodes the anti-entropy body of this packet.
+    ///
     /// # Panics
     ///
-    /// If it is no comparison, or not in its canonical encoding.
+    /// Panics if this is not a canonically encoded `Compare` or `Differences`.
     pub fn body(&self) -> Body<I> {
         let mut input = &self.comparison[..];
         let [flags] = take(&mut input);

@@ -1,4 +1,4 @@
-//! An allocator that counts the allocations of the current thread.
+//! A global allocator that tracks heap usage per thread.
 #![allow(
     unsafe_code,
     reason = "an allocator cannot be written without; this one only counts and passes on"
@@ -10,24 +10,24 @@ use std::cell::Cell;
 pub struct Counting;
 
 thread_local! {
-    /// Whether a measurement runs. Otherwise the allocator costs next to nothing.
+    /// Whether a measurement is running. Allocations outside of one are not tracked.
     static COUNTS: Cell<bool> = const { Cell::new(false) };
     static LIVE_BYTES: Cell<isize> = const { Cell::new(0) };
     static PEAK_BYTES: Cell<isize> = const { Cell::new(0) };
     static ALLOCATIONS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// The heap use of the current thread between two moments.
+/// Heap usage of the current thread during a call to [`measure`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Heap {
-    /// Bytes that it holds beyond those at the beginning.
+    /// Net growth of the heap, in bytes.
     pub kept_bytes: isize,
-    /// The most that it held at any time beyond those at the beginning.
+    /// Peak growth of the heap, in bytes.
     pub peak_bytes: isize,
     pub allocations: u64,
 }
 
-/// Runs `work` and measures its heap use.
+/// Runs `work` and returns its result and its heap usage.
 pub fn measure<R>(work: impl FnOnce() -> R) -> (R, Heap) {
     let (live, allocations) = (LIVE_BYTES.get(), ALLOCATIONS.get());
     PEAK_BYTES.set(live);
@@ -43,7 +43,7 @@ pub fn measure<R>(work: impl FnOnce() -> R) -> (R, Heap) {
 }
 
 fn count(bytes: isize) {
-    // Threads free memory while they end, after their variables are gone.
+    // An exiting thread frees memory after its thread-locals have been destroyed.
     if !COUNTS.try_with(Cell::get).unwrap_or(false) {
         return;
     }
@@ -54,24 +54,24 @@ fn count(bytes: isize) {
     }
 }
 
-// SAFETY: every call is passed on unchanged to the allocator of the system.
+// SAFETY: every call is forwarded unchanged to the system allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size() as isize);
-        // SAFETY: the caller's obligations are those of this function.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::alloc`.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         count(-(layout.size() as isize));
-        // SAFETY: as above.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::dealloc`.
         unsafe { System.dealloc(pointer, layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         count(new_size as isize);
         count(-(layout.size() as isize));
-        // SAFETY: as above.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::realloc`.
         unsafe { System.realloc(pointer, layout, new_size) }
     }
 }

@@ -1,4 +1,4 @@
-//! One real node. The test plays all other members.
+//! A single-node test fixture with scripted peers.
 
 use std::time::Duration;
 
@@ -7,24 +7,25 @@ use foca_core::{Config, Event, Instant, Member, Message, Reject, State, Wire};
 use crate::wire::{Packet, packet, receive, sent};
 use crate::{Id, Node, Policy, addr, id, node_with, told};
 
-/// The node is `id(0)`. The other members exist only as senders of datagrams.
+/// The node under test, `id(0)`, and a virtual clock. The test sends datagrams on behalf of its
+/// peers.
 pub struct Stage {
     pub node: Node,
     pub now: Instant,
 }
 
 impl Stage {
-    /// The node knows `id(1)` to `id(others)` as alive, and has no updates.
+    /// Creates a node with the live peers `id(1)` to `id(others)` and no pending updates.
     pub fn new(config: &Config, others: u16) -> Self {
         Self::with_broadcasts(config, Policy::default(), others)
     }
 }
 
 impl Stage {
-    /// Lets all members answer a `Ping`: only a proven address gets answers of full length.
+    /// Verifies every peer's address by acking a probe, which lifts the anti-amplification limit.
     #[must_use]
     pub fn acquainted(mut self) -> Self {
-        // Every second probe goes to a neighbour.
+        // Two rounds, because every second probe goes to a ring neighbour.
         let rounds = 2 * (self.node.members().len() as u32 + 1);
         self.pass_in_peace(self.node.config().probe_period * rounds);
         self
@@ -38,12 +39,12 @@ impl Stage {
         Self { node, now }
     }
 
-    /// Sends the node a message of `id(from)`.
+    /// Delivers `message` from `id(from)` to the node.
     pub fn tell(&mut self, from: u16, message: Message<Id>) -> Result<(), Reject> {
         self.tell_with(from, message, &[])
     }
 
-    /// The same, with updates.
+    /// Delivers `message` from `id(from)` to the node, with piggybacked updates.
     pub fn tell_with(
         &mut self,
         from: u16,
@@ -58,11 +59,11 @@ impl Stage {
         receive(&mut self.node, self.now, packet)
     }
 
-    /// Sends the node a message and returns what it sends then.
+    /// Delivers `message` from `id(from)` and returns the packets that the node sends in response.
     ///
     /// # Panics
     ///
-    /// If it is rejected.
+    /// Panics if the node rejects the message.
     pub fn ask(&mut self, from: u16, message: Message<Id>) -> Vec<Packet<Id>> {
         assert_eq!(self.tell(from, message), Ok(()));
         self.said()
@@ -79,20 +80,20 @@ impl Stage {
         said.into_iter().map(|(_, packet)| packet).collect()
     }
 
-    /// Moves to the next timer and serves it, but sends nothing.
+    /// Advances the clock to the next timer and fires it, leaving outgoing datagrams queued.
     pub fn serve(&mut self) {
         self.now = self.node.poll_timeout().expect("a timer");
         self.node.handle_timeout(self.now);
     }
 
-    /// Moves to the next timer, serves it, and returns what the node sends then.
+    /// Advances the clock to the next timer, fires it and returns the packets sent.
     #[expect(clippy::should_implement_trait, reason = "it never ends")]
     pub fn next(&mut self) -> Vec<Packet<Id>> {
         self.serve();
         self.said()
     }
 
-    /// Lets this time pass, serves every timer in time, and returns what was sent.
+    /// Advances the clock by `duration`, firing each timer when due, and returns the packets sent.
     pub fn pass(&mut self, duration: Duration) -> Vec<Packet<Id>> {
         let (end, mut all) = (self.now + duration, Vec::new());
         while self.node.poll_timeout().is_some_and(|at| at <= end) {
@@ -102,7 +103,7 @@ impl Stage {
         all
     }
 
-    /// The same while all members answer each `Ping` at once.
+    /// Advances the clock by `duration` while peers ack every `Ping`, and returns the packets sent.
     pub fn pass_in_peace(&mut self, duration: Duration) -> Vec<Packet<Id>> {
         let (end, mut all) = (self.now + duration, Vec::new());
         while self.node.poll_timeout().is_some_and(|at| at <= end) {
@@ -117,7 +118,7 @@ impl Stage {
         all
     }
 
-    /// Lets the receiver of a `Ping` answer it. Ignores other messages.
+    /// Delivers the `Ack` for `ping`. Does nothing if the packet is not a `Ping`.
     pub fn answer(&mut self, ping: &Packet<Id>) {
         if let Message::Ping { number } = ping.header.message {
             let ack = packet(ping.header.dst, ping.header.src, Message::Ack { number });
@@ -125,7 +126,7 @@ impl Stage {
         }
     }
 
-    /// Serves timers until a probe has begun, and returns the receiver and the number of its `Ping`.
+    /// Fires timers until the node sends a `Ping`, and returns its target and probe number.
     pub fn next_probe(&mut self) -> (u16, u32) {
         loop {
             for said in self.next() {
@@ -155,7 +156,7 @@ impl Stage {
     }
 }
 
-/// The `n` of an `id(n)` below 256.
+/// Returns the `n` of `id(n)`, for `n` below 256.
 pub fn name(id: &Id) -> u16 {
     match id.addr {
         std::net::SocketAddr::V4(addr) => addr.ip().octets()[3].into(),
@@ -163,7 +164,7 @@ pub fn name(id: &Id) -> u16 {
     }
 }
 
-/// The receivers of packets of one kind.
+/// Returns the destination index of each packet whose message matches the predicate.
 pub fn receivers(packets: &[Packet<Id>], is: impl Fn(&Message<Id>) -> bool) -> Vec<u16> {
     packets
         .iter()

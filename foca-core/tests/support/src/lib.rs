@@ -1,7 +1,8 @@
-//! Shared by the scenarios of `foca-core` and by `benches`: identities, nodes with a policy, datagrams, counted
-//! allocations, and clusters in virtual time.
+//! Test utilities for `foca-core` and the crates built on it: identities, nodes, a reference codec,
+//! a counting allocator and simulated clusters.
 //!
-//! This is a package so that the protocol is compiled once for its identities, and not in each test program.
+//! This is a separate package so that the generic protocol code is instantiated once, rather than
+//! in every test binary.
 #![allow(
     missing_docs,
     reason = "names say it, and only tests and benchmarks use it"
@@ -20,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 pub use policy::Policy;
 
-/// An address and a number that renewing raises.
+/// A test identity: a socket address and a generation that `renew` increments.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct Id {
     pub addr: SocketAddr,
@@ -53,13 +54,14 @@ impl Identity for Id {
     }
 }
 
-/// All scenarios share the policy: the compiler builds the whole protocol for each identity and each policy.
+/// The node type of all tests. They share one policy type because each additional type instantiates
+/// the whole protocol again.
 pub type Node<I = Id> = Foca<I, PostcardCodec, Policy<I>>;
 pub type Cluster<I = Id> = Network<Node<I>>;
 
 pub const SECOND: Duration = Duration::from_secs(1);
 
-/// How many random cases a test tries: all of them in the gate, a quarter in the daily loop.
+/// Returns the number of cases for a property test: `all` in CI, and a quarter of that locally.
 pub fn cases(all: u32) -> u32 {
     let thorough = std::env::var_os("CI").is_some();
     if thorough { all } else { all / 4 }
@@ -80,13 +82,14 @@ pub const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// The same configuration without local health: failed probes do not slow the next ones.
+/// Returns `config` with local health disabled, so that failed probes do not slow down later
+/// probes.
 pub fn confident(config: &Config) -> Config {
     let confident = config.with(|it| it.detector.local_health = None);
     confident.expect("valid")
 }
 
-/// The same configuration where a `Down` that others report counts at once.
+/// Returns `config` changed to apply a gossiped `Down` immediately, without a grace period.
 pub fn credulous(config: &Config) -> Config {
     let credulous = config.with(|it| it.detector.doubts_early_verdicts = false);
     credulous.expect("valid")
@@ -125,7 +128,7 @@ where
     node_with(identity, config, Policy::default(), seed)
 }
 
-/// A network of so many members that all announce to the first. No time has passed.
+/// Creates a cluster at time zero in which every node has just announced itself to node 0.
 pub fn starting<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I) -> Cluster<I>
 where
     I: Identity<Addr = SocketAddr>,
@@ -142,7 +145,7 @@ where
     network
 }
 
-/// The same after all members have found each other.
+/// Creates a cluster, runs it until all member lists are complete, and discards the events so far.
 pub fn formed<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I) -> Cluster<I>
 where
     I: Identity<Addr = SocketAddr>,
@@ -169,7 +172,7 @@ where
     assert_eq!(result, Some(Ok(())));
 }
 
-/// Takes all events that wait at a node.
+/// Drains the pending events of node `n`.
 pub fn events<I>(network: &mut Cluster<I>, n: u16) -> Vec<Event<I>>
 where
     I: Identity<Addr = SocketAddr>,
@@ -181,7 +184,7 @@ where
         .expect("a node at this address")
 }
 
-/// The state of `subject` in the table of `observer`.
+/// Returns the state of `subject` in the member table of `observer`.
 pub fn state<I>(network: &Cluster<I>, observer: u16, subject: u16) -> Option<State>
 where
     I: Identity<Addr = SocketAddr>,
@@ -195,7 +198,7 @@ where
     )
 }
 
-/// All datagrams that wait at a node outside a network: receiver and bytes.
+/// Drains the outgoing datagrams of a standalone node as (destination, bytes) pairs.
 pub fn transmits<I>(node: &mut Node<I>, now: Instant) -> Vec<(I::Addr, Vec<u8>)>
 where
     I: Identity,
@@ -224,22 +227,22 @@ pub mod policy;
 pub mod view;
 pub mod wire;
 
-/// The settings of `Config::simple` once per wire.
+/// Returns `Config::simple` for each wire format.
 pub fn both_wires() -> [Config; 2] {
     on_both_wires(&Config::simple())
 }
 
-/// The same settings once per wire: `Native`, then `Foca2`, each with its own rules.
+/// Returns `config` for `Wire::Native` and for `Wire::Foca2`, each with its matching rules.
 pub fn on_both_wires(config: &Config) -> [Config; 2] {
     [config.clone(), config.foca2()]
 }
 
-/// A generation of the address of `id(n)`.
+/// Returns the identity at the address of `id(n)` with the given generation.
 pub fn life(n: u16, life: u16) -> Id {
     Id { life, ..id(n) }
 }
 
-/// Node 0 with these members, and without updates or events.
+/// Creates node 0 with the given members and no pending updates or events.
 pub fn knowing(config: Config, members: impl IntoIterator<Item = Member<Id>>) -> Node {
     let mut node = node(id(0), config, 1);
     node.restore(Instant::ZERO, members);
@@ -247,7 +250,7 @@ pub fn knowing(config: Config, members: impl IntoIterator<Item = Member<Id>>) ->
     node
 }
 
-/// Takes all events that wait at a node outside a network.
+/// Drains the pending events of a standalone node.
 pub fn told<I>(node: &mut Node<I>) -> Vec<Event<I>>
 where
     I: Identity,
@@ -256,7 +259,7 @@ where
     std::iter::from_fn(|| node.poll_event()).collect()
 }
 
-/// An identity as long as its name. Its renewal is never a later generation of its address.
+/// An identity whose encoded size depends on its name. `renew` never returns a valid successor.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Wide {
     pub addr: SocketAddr,
@@ -265,9 +268,9 @@ pub struct Wide {
 }
 
 impl Wide {
-    /// The name of one whose renewal has another address.
+    /// The name that makes `renew` return a different address.
     pub const MOVES: &str = "moves";
-    /// The name of one whose renewal is the same generation.
+    /// The name that makes `renew` return the same generation.
     pub const STAYS: &str = "stays";
 }
 
@@ -303,7 +306,7 @@ impl Identity for Wide {
     }
 }
 
-/// An identity whose address is on the heap.
+/// An identity with a heap-allocated address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Named(pub String);
 

@@ -1,6 +1,7 @@
-//! What a node does with broadcasts.
+//! The custom broadcast policy of all tests.
 //!
-//! All scenarios share this type: the compiler builds the whole protocol for each policy.
+//! The behaviour is selected at run time because each additional policy type instantiates the whole
+//! protocol again.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -9,15 +10,15 @@ use foca_core::{Broadcasts, NoBroadcasts, Verdict};
 
 use crate::Id;
 
-/// By default it is `NoBroadcasts`.
+/// A configurable broadcast policy. The default behaves like `NoBroadcasts`.
 #[derive(Debug)]
 pub struct Policy<I = Id> {
     rule: Rule,
-    /// What [`Policy::versions`] was asked about, and who sent it.
+    /// Every broadcast passed to a [`Policy::versions`] policy, with its sender.
     pub received: Vec<(Vec<u8>, Option<I>)>,
-    /// The latest version of each subject.
+    /// The latest version seen for each subject.
     pub latest: BTreeMap<u8, u8>,
-    /// Members that want no broadcasts.
+    /// Peers to which no broadcasts are sent.
     pub refusing: Vec<I>,
 }
 
@@ -38,12 +39,13 @@ impl<I> Policy<I> {
         }
     }
 
-    /// Spreads every broadcast. None replaces another one.
+    /// Creates a policy that spreads every broadcast and never replaces a queued broadcast.
     pub const fn everything() -> Self {
         Self::new(Rule::Everything)
     }
 
-    /// A broadcast is a subject, a version and padding. Later versions replace earlier ones. Version 0 is malformed.
+    /// Creates a policy for broadcasts of the form `[subject, version, padding..]`. A later version
+    /// replaces an earlier version, and version 0 is malformed.
     pub const fn versions() -> Self {
         Self::new(Rule::Versions)
     }
@@ -55,7 +57,7 @@ impl<I> Default for Policy<I> {
     }
 }
 
-/// A subject and a version. Without a subject it has no order.
+/// A broadcast key: subject and version. Only keys with the same subject are ordered.
 #[derive(Debug, PartialEq)]
 pub struct Version(Option<u8>, u8);
 

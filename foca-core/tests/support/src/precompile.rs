@@ -1,4 +1,4 @@
-//! Compiles the protocol for the identities of the scenarios into this package.
+//! Instantiations of the protocol for the test identities, shared by all test binaries.
 
 use std::net::SocketAddr;
 
@@ -9,13 +9,14 @@ use crate::{Cluster, Id, Named, Node, Wide, formed, node};
 
 type Form<I> = fn(u16, &Config, u64, fn(u16) -> I) -> Cluster<I>;
 
-/// Nothing calls them from here.
+/// Forces code generation for simulated clusters. Never called.
 #[used]
 static CLUSTERS: (Form<Id>, Form<Wide>, Form<SocketAddr>) = (formed, formed, formed);
 
 type Create<I> = fn(I, Config, u64) -> Node<I>;
 type Exchange<I> = fn(&mut Node<I>, Instant, &Packet<I>) -> Vec<(String, Packet<I>)>;
 
-/// Its address is none of a simulated network.
+/// Forces code generation for a standalone `NamedId` node, since the simulated network has no
+/// string addresses.
 #[used]
 static NODE: (Create<Named>, Exchange<Named>) = (node, exchange);

@@ -1,4 +1,4 @@
-//! The views that two members compare, computed slowly from their members as `docs/PROTOCOL.md` says.
+//! Reference implementation of anti-entropy digests, written from `docs/PROTOCOL.md`.
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Identity, Member, State};
@@ -6,7 +6,7 @@ use foca_core::{Codec, Identity, Member, State};
 use crate::Node;
 use crate::anti_entropy::{EVERYWHERE, Span, Told};
 
-/// The position of an address and the digest of a record.
+/// Returns a record's position in the hashed address space, and its digest.
 pub fn summary<I: Identity>(key: u64, member: &Member<I>) -> (u32, u64)
 where
     PostcardCodec: Codec<I>,
@@ -22,7 +22,7 @@ where
     ((address >> 32) as u32, siphash([key, 1], &statement))
 }
 
-/// Records in the order of their positions.
+/// A node's member records with their digests, sorted by position.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct View<I> {
     key: u64,
@@ -43,7 +43,7 @@ where
         Self { key, statements }
     }
 
-    /// All members of a node, and the node itself.
+    /// Builds the view of `node`, which includes the node's own record.
     pub fn of(node: &Node<I>) -> Self {
         let ourselves = Member {
             id: node.identity().clone(),
@@ -68,12 +68,12 @@ where
         self.sum(EVERYWHERE)
     }
 
-    /// The sums as they are sent.
+    /// Returns the digest of each range, truncated to 32 bits as on the wire.
     pub fn sums(&self, spans: &[Span]) -> Vec<u32> {
         spans.iter().map(|span| self.sum(*span) as u32).collect()
     }
 
-    /// The members of a range that are not in `told`.
+    /// Returns the members in `span` for which `known_records` has no equal record.
     pub fn lacking(&self, span: Span, told: &[Told<I>]) -> Vec<Member<I>> {
         let known: Vec<_> = told
             .iter()

@@ -1,4 +1,4 @@
-//! Datagrams as any peer could write and read them, written from `docs/PROTOCOL.md`.
+//! Reference datagram codec, written from `docs/PROTOCOL.md` independently of the core.
 
 use std::fmt::Debug;
 
@@ -9,15 +9,16 @@ use foca_core::{
 
 use crate::{Node, transmits};
 
-/// A datagram in its parts.
+/// A decoded datagram.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Packet<I> {
     pub header: Header<I>,
     pub members: Vec<Member<I>>,
-    /// The tag of the suspecting member for each of them, from 1 to 63. Empty if there is none. `Wire::Native` only.
+    /// For each entry of `members`, the tag (1 to 63) of the peer that suspects it. Empty if no
+    /// entry is tagged. `Wire::Native` only.
     pub tags: Vec<u8>,
     pub items: Vec<Vec<u8>>,
-    /// The body of `Compare` or `Differences`.
+    /// The encoded body of a `Compare` or `Differences` message.
     pub comparison: Vec<u8>,
 }
 
@@ -53,7 +54,7 @@ where
         self
     }
 
-    /// A suspect with the tag of the suspecting member.
+    /// Appends a suspicion, tagged with the peer that raised it.
     #[must_use]
     pub fn suspect(mut self, suspect: Member<I>, tag: u8) -> Self {
         self.members.push(suspect);
@@ -68,7 +69,7 @@ where
         self
     }
 
-    /// The payload inside the envelope, or the whole datagram where there is none.
+    /// Encodes the packet without an envelope.
     pub fn payload(&self, wire: Wire) -> Vec<u8> {
         let mut out = header_bytes(wire, &self.header);
         if !self.members.is_empty() {
@@ -97,9 +98,11 @@ where
         }
     }
 
+    /// Decodes a datagram.
+    ///
     /// # Panics
     ///
-    /// If it is no datagram of this wire to its last byte.
+    /// Panics if `datagram` is not valid in the given wire format.
     pub fn read(wire: Wire, datagram: &[u8]) -> Self {
         let mut envelope = CheckedEnvelope::default();
         let mut input = match wire {
@@ -141,7 +144,7 @@ where
     }
 }
 
-/// A payload in the default envelope.
+/// Wraps `payload` in the default checksummed envelope.
 pub fn sealed(payload: &[u8]) -> Vec<u8> {
     let mut datagram = vec![0; 7];
     datagram.extend(payload);
@@ -150,11 +153,11 @@ pub fn sealed(payload: &[u8]) -> Vec<u8> {
     datagram
 }
 
-/// All datagrams that wait at a node, read on its own wire.
+/// Drains and decodes the outgoing datagrams of `node`.
 ///
 /// # Panics
 ///
-/// If one of `Wire::Native` is not in its canonical encoding.
+/// Panics if a `Wire::Native` datagram is not canonically encoded.
 pub fn sent<I>(node: &mut Node<I>, now: Instant) -> Vec<(I::Addr, Packet<I>)>
 where
     I: Identity,
@@ -171,7 +174,7 @@ where
     transmits(node, now).into_iter().map(read).collect()
 }
 
-/// Sends a packet to a node on its own wire.
+/// Encodes `packet` in the node's wire format and delivers it.
 pub fn receive<I>(node: &mut Node<I>, now: Instant, packet: &Packet<I>) -> Result<(), Reject>
 where
     I: Identity,
@@ -181,11 +184,11 @@ where
     node.handle_datagram(now, &bytes)
 }
 
-/// Sends a packet to a node and returns what the node sends then.
+/// Delivers `packet` and returns the packets that the node sends in response.
 ///
 /// # Panics
 ///
-/// If the node rejects it.
+/// Panics if the node rejects the packet.
 pub fn exchange<I>(
     node: &mut Node<I>,
     now: Instant,
@@ -199,7 +202,7 @@ where
     sent(node, now)
 }
 
-/// Lets time pass until a node probes. Returns the moment, the target and the number of the probe.
+/// Fires timers until the node sends a `Ping`, and returns the time, target and probe number.
 pub fn next_ping<I>(node: &mut Node<I>) -> (Instant, I, u32)
 where
     I: Identity,
