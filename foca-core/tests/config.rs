@@ -10,11 +10,13 @@ use foca_core::{
     Config, ConfigError, Decay, Foca, Instant, Member, Message, Periodic, Rules, Settings, Setup,
     State, Timer, Wire,
 };
-use support::fixture::{Stage, receivers};
-use support::{Id, Policy, addr, confident, id, member, millis, on_both_wires, seconds, transmits};
+use support::fixture::{Fixture, receivers};
+use support::{
+    Id, Policy, addr, id, member, millis, on_both_wires, seconds, transmits, without_local_health,
+};
 
 fn configs() -> [Config; 2] {
-    on_both_wires(&confident(&Config::simple()))
+    on_both_wires(&without_local_health(&Config::simple()))
 }
 
 const fn is_ping(message: &Message<Id>) -> bool {
@@ -25,31 +27,34 @@ const fn is_ping(message: &Message<Id>) -> bool {
 #[test]
 fn every_period_can_change_at_run_time() {
     for config in configs() {
-        let mut stage = Stage::new(&config, 3);
-        stage.pass_in_peace(seconds(10));
+        let mut fixture = Fixture::new(&config, 3);
+        fixture.advance_acking(seconds(10));
         let changed = config
-            .with(|it| {
-                it.probe_period = millis(300);
-                it.probe_rtt = millis(100);
-                it.suspicion = millis(700).into();
-                it.periodic_gossip = Some(Periodic {
+            .with(|settings| {
+                settings.probe_period = millis(300);
+                settings.probe_rtt = millis(100);
+                settings.suspicion = millis(700).into();
+                settings.periodic_gossip = Some(Periodic {
                     every: millis(50),
                     members: 1,
                 });
             })
-            .expect("valid");
-        assert_eq!(stage.node.set_config(stage.now, changed.clone()), Ok(()));
-        assert_eq!(*stage.node.config(), changed);
-        stage.pass_in_peace(config.probe_period);
-        let said = stage.pass_in_peace(seconds(3));
-        assert_eq!(receivers(&said, is_ping).len(), 10);
-        let (silent, _) = stage.next_probe();
-        let began = stage.now;
-        stage.pass(millis(300));
-        assert_eq!(stage.state(silent), Some(State::Suspect));
-        let due = began + millis(1_000);
-        stage.pass(due.duration_since(stage.now));
-        assert_eq!(stage.state(silent), Some(State::Down));
+            .expect("valid config");
+        assert_eq!(
+            fixture.node.set_config(fixture.now, changed.clone()),
+            Ok(())
+        );
+        assert_eq!(*fixture.node.config(), changed);
+        fixture.advance_acking(config.probe_period);
+        let sent = fixture.advance_acking(seconds(3));
+        assert_eq!(receivers(&sent, is_ping).len(), 10);
+        let (silent, _) = fixture.next_probe();
+        let start = fixture.now;
+        fixture.advance(millis(300));
+        assert_eq!(fixture.state(silent), Some(State::Suspect));
+        let due = start + millis(1_000);
+        fixture.advance(due.duration_since(fixture.now));
+        assert_eq!(fixture.state(silent), Some(State::Down));
     }
 }
 
@@ -57,76 +62,82 @@ fn every_period_can_change_at_run_time() {
 /// it is suspect.
 fn down_after(change: impl FnOnce(&mut Settings)) -> Instant {
     const SILENT: u16 = 5;
-    let config = confident(&Config::lan()).with(|it| it.detector.check = None);
-    let mut stage = Stage::new(&config.expect("valid"), 9);
-    let wait_for = |stage: &mut Stage, state| {
-        while stage.state(SILENT) != Some(state) {
-            stage.serve();
-            let said = stage.said();
-            let heard = said.iter().filter(|it| it.header.dst != id(SILENT));
-            heard.for_each(|ping| stage.answer(ping));
+    let config =
+        without_local_health(&Config::lan()).with(|settings| settings.detector.check = None);
+    let mut fixture = Fixture::new(&config.expect("valid config"), 9);
+    let wait_for = |fixture: &mut Fixture, state| {
+        while fixture.state(SILENT) != Some(state) {
+            fixture.fire_timer();
+            let sent = fixture.drain_sent();
+            let reachable = sent.iter().filter(|packet| packet.header.dst != id(SILENT));
+            reachable.for_each(|ping| fixture.ack_ping(ping));
         }
     };
-    wait_for(&mut stage, State::Suspect);
-    let changed = stage.node.config().with(change).expect("valid");
-    assert_eq!(stage.node.set_config(stage.now, changed), Ok(()));
-    wait_for(&mut stage, State::Down);
-    stage.now
+    wait_for(&mut fixture, State::Suspect);
+    let changed = fixture.node.config().with(change).expect("valid config");
+    assert_eq!(fixture.node.set_config(fixture.now, changed), Ok(()));
+    wait_for(&mut fixture, State::Down);
+    fixture.now
 }
 
 /// Rule: TIME-3
 #[test]
-fn running_suspicion_keeps_its_end() {
+fn running_suspicion_keeps_deadline() {
     let unchanged = down_after(|_| {});
-    let without_decay = down_after(|it| it.detector.decay = None);
+    let without_decay = down_after(|settings| settings.detector.decay = None);
     assert_eq!(without_decay, unchanged);
     // Longer than the gap between two acks, because a node that receives nothing for a whole
     // suspicion timeout defers its `Down` declarations.
-    let shorter = down_after(|it| it.suspicion = seconds(3).into());
+    let shorter = down_after(|settings| settings.suspicion = seconds(3).into());
     assert_eq!(shorter, unchanged);
-    let flat = down_after(|it| {
-        it.detector.decay = it.detector.decay.map(|decay| Decay { factor: 1, ..decay });
+    let flat = down_after(|settings| {
+        settings.detector.decay = settings
+            .detector
+            .decay
+            .map(|decay| Decay { factor: 1, ..decay });
     });
     assert_eq!(flat, unchanged);
 }
 
 /// Rule: TIME-3
 #[test]
-fn shorter_probe_period_holds_at_once() {
+fn shorter_probe_period_applies_immediately() {
     for config in configs() {
-        let long = config.with(|it| it.probe_period = seconds(3_600));
-        let mut stage = Stage::new(&long.expect("valid"), 3);
-        stage.next_probe();
-        stage.pass_in_peace(seconds(60));
-        assert_eq!(stage.node.set_config(stage.now, config.clone()), Ok(()));
-        let said = stage.pass_in_peace(config.probe_period * 3);
-        assert!(receivers(&said, is_ping).len() >= 2, "{said:?}");
+        let long = config.with(|settings| settings.probe_period = seconds(3_600));
+        let mut fixture = Fixture::new(&long.expect("valid config"), 3);
+        fixture.next_probe();
+        fixture.advance_acking(seconds(60));
+        assert_eq!(fixture.node.set_config(fixture.now, config.clone()), Ok(()));
+        let sent = fixture.advance_acking(config.probe_period * 3);
+        assert!(receivers(&sent, is_ping).len() >= 2, "{sent:?}");
     }
 }
 
 /// A datagram size too small for the local identity is rejected and leaves the node unchanged.
 /// Rule: TIME-3
 #[test]
-fn datagrams_must_fit_our_identity() {
-    let me: SocketAddr = "[2001:db8::1]:60000".parse().expect("an address");
+fn datagram_size_must_fit_identity() {
+    let local: SocketAddr = "[2001:db8::1]:60000".parse().expect("valid address");
     for config in configs() {
         let setup = |config: Config| Setup {
-            identity: me,
+            identity: local,
             config,
             codec: PostcardCodec,
             broadcasts: Policy::default(),
             envelope: Box::new(CheckedEnvelope::default()),
             seed: 1,
         };
-        let tiny = config.with(|it| it.datagram_bytes_max = 64).expect("valid");
-        let refused = Foca::new(setup(tiny.clone()), Instant::ZERO).err();
-        assert_eq!(refused, Some(ConfigError::DatagramTooSmallForIdentity));
+        let tiny = config
+            .with(|settings| settings.datagram_bytes_max = 64)
+            .expect("valid config");
+        let rejected = Foca::new(setup(tiny.clone()), Instant::ZERO).err();
+        assert_eq!(rejected, Some(ConfigError::DatagramTooSmallForIdentity));
 
-        let mut node = Foca::new(setup(config.clone()), Instant::ZERO).expect("room");
+        let mut node = Foca::new(setup(config.clone()), Instant::ZERO).expect("fits a datagram");
         node.restore(Instant::ZERO, [Member::alive(addr(1))]);
         let before = (node.poll_timeout(), node.stats());
-        let refused = node.set_config(Instant::ZERO, tiny);
-        assert_eq!(refused, Err(ConfigError::DatagramTooSmallForIdentity));
+        let rejected = node.set_config(Instant::ZERO, tiny);
+        assert_eq!(rejected, Err(ConfigError::DatagramTooSmallForIdentity));
         assert_eq!(*node.config(), config);
         assert_eq!((node.poll_timeout(), node.stats()), before);
     }
@@ -141,9 +152,9 @@ fn accepted_size_fits_every_message() {
         .collect();
     for config in configs() {
         let accepted = (64..200).find_map(|bytes_max| {
-            let config = config.with(|it| {
-                it.datagram_bytes_max = bytes_max;
-                it.transmissions = 255.into();
+            let config = config.with(|settings| {
+                settings.datagram_bytes_max = bytes_max;
+                settings.transmissions = 255.into();
             });
             let setup = Setup {
                 identity: ids[0],
@@ -155,10 +166,10 @@ fn accepted_size_fits_every_message() {
             };
             Foca::new(setup, Instant::ZERO).ok()
         });
-        let mut node = accepted.expect("room at last");
+        let mut node = accepted.expect("some size is accepted");
         node.merge(Instant::ZERO, ids[1..].iter().copied().map(Member::alive));
         for _ in 0..40 {
-            let now = node.poll_timeout().expect("a timer");
+            let now = node.poll_timeout().expect("timer is armed");
             node.handle_timeout(now);
             for (_, bytes) in transmits(&mut node, now) {
                 assert!(bytes.len() <= node.config().datagram_bytes_max);
@@ -176,23 +187,25 @@ fn accepted_size_fits_every_message() {
 #[test]
 fn datagram_size_can_change() {
     for config in configs() {
-        let mut stage = Stage::new(&config, 9);
-        stage
+        let mut fixture = Fixture::new(&config, 9);
+        fixture
             .node
-            .merge(stage.now, (20..250).map(|n| Member::alive(id(n))));
+            .merge(fixture.now, (20..250).map(|n| Member::alive(id(n))));
         for n in 1..=9 {
-            assert_eq!(stage.tell(n, Message::Ping { number: 1 }), Ok(()));
+            assert_eq!(fixture.deliver(n, Message::Ping { number: 1 }), Ok(()));
         }
         for bytes_max in [1_400, 80, 65_507, 100, 1_232] {
-            let changed = config.with(|it| it.datagram_bytes_max = bytes_max);
-            let result = stage.node.set_config(stage.now, changed.expect("valid"));
+            let changed = config.with(|settings| settings.datagram_bytes_max = bytes_max);
+            let result = fixture
+                .node
+                .set_config(fixture.now, changed.expect("valid config"));
             assert_eq!(result, Ok(()));
             let mut out = vec![0; 65_507];
-            let transmit = stage.node.poll_transmit(stage.now, &mut out);
-            let len = transmit.map(|it| it.len).expect("an Ack");
+            let transmit = fixture.node.poll_transmit(fixture.now, &mut out);
+            let len = transmit.map(|transmit| transmit.len).expect("an Ack");
             assert!(len <= bytes_max);
         }
-        assert_eq!(stage.said().len(), 4);
+        assert_eq!(fixture.drain_sent().len(), 4);
     }
 }
 
@@ -200,22 +213,22 @@ fn datagram_size_can_change() {
 #[test]
 fn wire_can_change_at_run_time() {
     let [native, foca2] = configs();
-    let mut stage = Stage::new(&foca2, 3);
-    assert_eq!(stage.ask(1, Message::Ping { number: 1 }).len(), 1);
-    assert_eq!(stage.node.set_config(stage.now, native), Ok(()));
-    assert_eq!(stage.wire(), Wire::Native);
-    assert_eq!(stage.ask(1, Message::Ping { number: 1 }).len(), 1);
-    assert_eq!(stage.node.config().rules, Rules::Native);
+    let mut fixture = Fixture::new(&foca2, 3);
+    assert_eq!(fixture.exchange(1, Message::Ping { number: 1 }).len(), 1);
+    assert_eq!(fixture.node.set_config(fixture.now, native), Ok(()));
+    assert_eq!(fixture.wire(), Wire::Native);
+    assert_eq!(fixture.exchange(1, Message::Ping { number: 1 }).len(), 1);
+    assert_eq!(fixture.node.config().rules, Rules::Native);
 }
 
 /// `Rules::Native` requires `Wire::Native`, whereas `Rules::Foca2` works with either wire format.
 /// Rule: TIME-3
 #[test]
 fn native_rules_need_native_wire() {
-    let foca2_rules = Config::simple().with(|it| it.rules = Rules::Foca2);
+    let foca2_rules = Config::simple().with(|settings| settings.rules = Rules::Foca2);
     assert!(foca2_rules.is_ok());
-    let refused = Config::simple().with(|it| it.wire = Wire::Foca2);
-    assert_eq!(refused, Err(ConfigError::Rules));
+    let rejected = Config::simple().with(|settings| settings.wire = Wire::Foca2);
+    assert_eq!(rejected, Err(ConfigError::Rules));
 }
 
 /// The presets use memberlist's formula for `transmissions` and the `foca` crate's for `suspicion`.
@@ -258,16 +271,19 @@ fn simultaneous_timers_have_fixed_order() {
     assert!(order.is_sorted());
     // A probe ends at the same instant as the suspicion of another member.
     for config in configs() {
-        let mut stage = Stage::new(&config, 2);
-        let (silent, _) = stage.next_probe();
-        stage.next();
-        let end = stage.node.poll_timeout().expect("the end of the probe");
-        stage.now = end;
-        let early = config.with(|it| it.suspicion = Duration::from_micros(1).into());
-        assert_eq!(stage.node.set_config(end, early.expect("valid")), Ok(()));
+        let mut fixture = Fixture::new(&config, 2);
+        let (silent, _) = fixture.next_probe();
+        fixture.step();
+        let end = fixture.node.poll_timeout().expect("probe deadline");
+        fixture.now = end;
+        let early = config.with(|settings| settings.suspicion = Duration::from_micros(1).into());
+        assert_eq!(
+            fixture.node.set_config(end, early.expect("valid config")),
+            Ok(())
+        );
         let suspected = [member(3 - silent, 0, State::Suspect)];
-        stage.node.merge(Instant::ZERO, suspected);
-        assert_eq!(stage.node.next_timer(), Some((end, Timer::Probe)));
+        fixture.node.merge(Instant::ZERO, suspected);
+        assert_eq!(fixture.node.next_timer(), Some((end, Timer::Probe)));
     }
 }
 
@@ -277,17 +293,19 @@ fn simultaneous_timers_have_fixed_order() {
 fn extreme_settings_are_harmless() {
     type Change = fn(&mut Settings, Duration);
     let durations: [Change; 11] = [
-        |it, extreme| it.probe_period = extreme,
-        |it, extreme| it.probe_rtt = extreme,
-        |it, extreme| it.suspicion = extreme.into(),
-        |it, extreme| it.suspicion.per_decade = extreme,
-        |it, extreme| it.reconciliation = Some(extreme.into()),
-        |it, extreme| it.forget_after = Some(extreme),
-        |it, extreme| it.lonely_retry_max = extreme,
-        |it, extreme| (it.lonely_retry_min, it.lonely_retry_max) = (extreme, extreme),
-        |it, extreme| it.periodic_gossip = Some(task(extreme)),
-        |it, extreme| it.periodic_announce = Some(task(extreme)),
-        |it, extreme| it.periodic_announce_to_down = Some(task(extreme)),
+        |settings, extreme| settings.probe_period = extreme,
+        |settings, extreme| settings.probe_rtt = extreme,
+        |settings, extreme| settings.suspicion = extreme.into(),
+        |settings, extreme| settings.suspicion.per_decade = extreme,
+        |settings, extreme| settings.reconciliation = Some(extreme.into()),
+        |settings, extreme| settings.forget_after = Some(extreme),
+        |settings, extreme| settings.lonely_retry_max = extreme,
+        |settings, extreme| {
+            (settings.lonely_retry_min, settings.lonely_retry_max) = (extreme, extreme)
+        },
+        |settings, extreme| settings.periodic_gossip = Some(task(extreme)),
+        |settings, extreme| settings.periodic_announce = Some(task(extreme)),
+        |settings, extreme| settings.periodic_announce_to_down = Some(task(extreme)),
     ];
     let extremes = [
         Duration::ZERO,
@@ -300,19 +318,19 @@ fn extreme_settings_are_harmless() {
     for config in on_both_wires(&Config::lan()) {
         for change in durations {
             for extreme in extremes {
-                if let Ok(config) = config.with(|it| change(it, extreme)) {
-                    finishes(config);
+                if let Ok(config) = config.with(|settings| change(settings, extreme)) {
+                    assert_terminates(config);
                 }
             }
         }
-        let greedy = config.with(|it| {
-            it.periodic_announce_to_down = Some(Periodic {
+        let greedy = config.with(|settings| {
+            settings.periodic_announce_to_down = Some(Periodic {
                 every: millis(10),
                 members: usize::MAX,
             });
-            it.periodic_gossip = it.periodic_announce_to_down;
+            settings.periodic_gossip = settings.periodic_announce_to_down;
         });
-        finishes(greedy.expect("valid"));
+        assert_terminates(greedy.expect("valid config"));
     }
 }
 
@@ -321,37 +339,37 @@ const fn task(every: Duration) -> Periodic {
 }
 
 /// Asserts that a node gets through probing, suspicion, isolation and rejoining without hanging.
-fn finishes(config: Config) {
+fn assert_terminates(config: Config) {
     let (done, wait) = std::sync::mpsc::channel();
     let settings = config.clone();
-    let life = std::thread::spawn(move || {
-        let mut stage = Stage::new(&config, 3);
+    let worker = std::thread::spawn(move || {
+        let mut fixture = Fixture::new(&config, 3);
         for round in 0..4 {
             let state = [State::Down, State::Suspect, State::Alive, State::Down][round];
-            let news = (1..=3).map(|n| member(n, round as u32, state));
-            stage.node.merge(stage.now, news);
+            let updates = (1..=3).map(|n| member(n, round as u32, state));
+            fixture.node.merge(fixture.now, updates);
             for _ in 0..15 {
-                if stage.node.poll_timeout().is_some() {
-                    stage.next();
+                if fixture.node.poll_timeout().is_some() {
+                    fixture.step();
                 }
             }
         }
-        done.send(()).expect("somebody waits");
+        done.send(()).expect("receiver is alive");
     });
-    let spins = wait.recv_timeout(Duration::from_secs(20));
-    assert_eq!(spins, Ok(()), "{settings:?}");
-    life.join().expect("a life without panic");
+    let result = wait.recv_timeout(Duration::from_secs(20));
+    assert_eq!(result, Ok(()), "{settings:?}");
+    worker.join().expect("node thread panicked");
 }
 
 /// Rule: TIME-1
 #[test]
-fn timeout_at_end_of_time_returns() {
+fn timeout_at_max_instant_returns() {
     for config in on_both_wires(&Config::lan()) {
         let (done, wait) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
-            let mut stage = Stage::new(&config, 3);
-            stage.node.handle_timeout(Instant::MAX);
-            done.send(()).expect("somebody waits");
+            let mut fixture = Fixture::new(&config, 3);
+            fixture.node.handle_timeout(Instant::MAX);
+            done.send(()).expect("receiver is alive");
         });
         assert_eq!(wait.recv_timeout(Duration::from_secs(20)), Ok(()));
     }

@@ -5,24 +5,25 @@ use crate::support;
 use std::collections::{BTreeMap, BTreeSet};
 
 use foca_core::{Config, Event, Member, Message, State, Status};
-use support::fixture::Stage;
+use support::fixture::Fixture;
 use support::wire::packet;
 use support::{
-    Id, both_wires, credulous, events, formed, id, life, member, millis, on_both_wires, seconds,
+    Id, both_wires, events, form_cluster, id, id_gen, member, millis, on_both_wires, seconds,
+    without_down_grace,
 };
 
 use State::{Alive, Down, Left, Suspect};
 
 /// Returns the events caused by `update` on a node that already holds the record `known`.
-fn told_of(config: &Config, known: Option<Member<Id>>, news: Member<Id>) -> Vec<Event<Id>> {
-    let mut stage = Stage::new(config, 2);
-    stage.node.merge(stage.now, known);
-    stage.events();
-    assert_eq!(stage.tell_with(1, Message::Gossip, &[news]), Ok(()));
-    stage.events()
+fn events_for(config: &Config, known: Option<Member<Id>>, update: Member<Id>) -> Vec<Event<Id>> {
+    let mut fixture = Fixture::new(config, 2);
+    fixture.node.merge(fixture.now, known);
+    fixture.events();
+    assert_eq!(fixture.deliver_with(1, Message::Gossip, &[update]), Ok(()));
+    fixture.events()
 }
 
-fn of(known: Id, incarnation: u32, state: State) -> Member<Id> {
+fn record(known: Id, incarnation: u32, state: State) -> Member<Id> {
     Member {
         id: known,
         incarnation,
@@ -34,10 +35,10 @@ fn of(known: Id, incarnation: u32, state: State) -> Member<Id> {
 #[test]
 fn first_update_about_member() {
     for config in both_wires() {
-        let first = |state| told_of(&config, None, member(4, 0, state));
+        let first = |state| events_for(&config, None, member(4, 0, state));
         assert_eq!(first(Alive), [Event::MemberUp(id(4))]);
         let suspect = [Event::MemberUp(id(4)), Event::MemberSuspect(id(4))];
-        assert_eq!(first(Suspect), suspect, "it counts as active");
+        assert_eq!(first(Suspect), suspect, "suspect should count as active");
         assert_eq!(first(Down), []);
         assert_eq!(first(Left), []);
     }
@@ -47,10 +48,10 @@ fn first_update_about_member() {
 #[test]
 fn changes_of_known_member() {
     for config in both_wires() {
-        let config = credulous(&config);
+        let config = without_down_grace(&config);
         let change = |before, after| {
-            let news = member(4, 1, after);
-            told_of(&config, Some(member(4, 0, before)), news)
+            let updates = member(4, 1, after);
+            events_for(&config, Some(member(4, 0, before)), updates)
         };
         assert_eq!(change(Alive, Alive), []);
         assert_eq!(change(Alive, Suspect), [Event::MemberSuspect(id(4))]);
@@ -68,8 +69,8 @@ fn changes_of_known_member() {
 fn leave_and_return_depend_on_rules() {
     let [native, foca2] = both_wires();
     let change = |config: &Config, before, after| {
-        let news = member(4, 1, after);
-        told_of(config, Some(member(4, 0, before)), news)
+        let updates = member(4, 1, after);
+        events_for(config, Some(member(4, 0, before)), updates)
     };
     assert_eq!(change(&native, Alive, Left), [Event::MemberLeft(id(4))]);
     assert_eq!(change(&native, Down, Left), []);
@@ -86,14 +87,15 @@ fn leave_and_return_depend_on_rules() {
 #[test]
 fn later_generation_is_renamed() {
     for config in both_wires() {
-        let (early, late) = (life(4, 1), life(4, 2));
+        let early = id_gen(4, 1);
+        let late = id_gen(4, 2);
         let renamed = Event::Renamed {
             from: early,
             to: late,
         };
         let change = |before, after| {
-            let news = of(late, 0, after);
-            told_of(&config, Some(of(early, 9, before)), news)
+            let updates = record(late, 0, after);
+            events_for(&config, Some(record(early, 9, before)), updates)
         };
         let just_renamed = std::slice::from_ref(&renamed);
         assert_eq!(change(Alive, Alive), just_renamed);
@@ -102,18 +104,22 @@ fn later_generation_is_renamed() {
         let up = [renamed.clone(), Event::MemberUp(late)];
         assert_eq!(change(Down, Alive), up);
         let down = [renamed.clone(), Event::MemberDown(late)];
-        assert_eq!(change(Alive, Down), down, "of the later life");
+        assert_eq!(
+            change(Alive, Down),
+            down,
+            "event should name the later generation"
+        );
     }
 }
 
 /// Rule: EVT-3
 #[test]
-fn old_generation_is_no_event() {
+fn old_generation_emits_no_event() {
     for config in both_wires() {
         for state in [Alive, Suspect, Down, Left] {
-            let known = of(life(4, 2), 0, Alive);
-            let old = of(life(4, 1), 99, state);
-            assert_eq!(told_of(&config, Some(known), old), []);
+            let known = record(id_gen(4, 2), 0, Alive);
+            let old = record(id_gen(4, 1), 99, state);
+            assert_eq!(events_for(&config, Some(known), old), []);
         }
     }
 }
@@ -123,20 +129,20 @@ fn old_generation_is_no_event() {
 #[test]
 fn members_lists_active_members_only() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 3);
-        let news = [
+        let mut fixture = Fixture::new(&config, 3);
+        let updates = [
             member(3, 0, Suspect),
             member(4, 0, Down),
             member(5, 0, Down),
         ];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &news), Ok(()));
-        let active = stage.node.members();
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &updates), Ok(()));
+        let active = fixture.node.members();
         assert_eq!(active.len(), 3);
         let active: BTreeSet<_> = active.map(|member| member.id).collect();
         assert_eq!(active, [id(1), id(2), id(3)].into());
-        let all: BTreeSet<_> = stage.node.all_members().map(|it| it.id).collect();
+        let all: BTreeSet<_> = fixture.node.all_members().map(|member| member.id).collect();
         assert_eq!(all, (1..=5).map(id).collect());
-        assert_eq!(stage.node.all_members().count(), 5);
+        assert_eq!(fixture.node.all_members().count(), 5);
     }
 }
 
@@ -144,44 +150,47 @@ fn members_lists_active_members_only() {
 #[test]
 fn joined_and_alone_are_reported_once() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 0);
-        stage.node.merge(stage.now, [Member::alive(id(1))]);
-        stage.node.merge(stage.now, [Member::alive(id(2))]);
+        let mut fixture = Fixture::new(&config, 0);
+        fixture.node.merge(fixture.now, [Member::alive(id(1))]);
+        fixture.node.merge(fixture.now, [Member::alive(id(2))]);
         let up = [
             Event::MemberUp(id(1)),
             Event::Joined,
             Event::MemberUp(id(2)),
         ];
-        assert_eq!(stage.events(), up);
-        stage.node.merge(stage.now, [member(1, 0, Down)]);
-        stage.node.merge(stage.now, [member(2, 0, Down)]);
+        assert_eq!(fixture.events(), up);
+        fixture.node.merge(fixture.now, [member(1, 0, Down)]);
+        fixture.node.merge(fixture.now, [member(2, 0, Down)]);
         let down = [
             Event::MemberDown(id(1)),
             Event::MemberDown(id(2)),
             Event::Alone,
         ];
-        assert_eq!(stage.events(), down);
-        assert_eq!(stage.node.status(), Status::Alone);
+        assert_eq!(fixture.events(), down);
+        assert_eq!(fixture.node.status(), Status::Alone);
     }
 }
 
 /// Rule: ID-16
 #[test]
-fn own_identity_is_no_member_event() {
+fn own_identity_emits_no_member_event() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 2);
-        for news in [
+        let mut fixture = Fixture::new(&config, 2);
+        for update in [
             member(0, 0, Suspect),
-            of(life(0, 3), 0, Alive),
-            of(life(0, 1), 0, Down),
+            record(id_gen(0, 3), 0, Alive),
+            record(id_gen(0, 1), 0, Down),
         ] {
-            let gossip = packet(id(1), *stage.node.identity(), Message::Gossip);
-            assert_eq!(stage.tell_packet(&gossip.members([news])), Ok(()));
+            let gossip = packet(id(1), *fixture.node.identity(), Message::Gossip);
+            assert_eq!(fixture.deliver_packet(&gossip.members([update])), Ok(()));
         }
-        let told = stage.events();
-        let expected = [Event::Renewed(life(0, 4))];
-        assert_eq!(told, expected, "only the outranking of a later life");
-        assert_eq!(stage.node.all_members().count(), 2);
+        let events = fixture.events();
+        let expected = [Event::Renewed(id_gen(0, 4))];
+        assert_eq!(
+            events, expected,
+            "only the later generation should cause an event"
+        );
+        assert_eq!(fixture.node.all_members().count(), 2);
     }
 }
 
@@ -189,23 +198,29 @@ fn own_identity_is_no_member_event() {
 #[test]
 fn lost_events_are_reported_in_place() {
     for config in both_wires() {
-        let config = config.with(|it| it.events_max = 2).expect("valid");
-        let mut stage = Stage::new(&config, 1);
-        let news: Vec<_> = (2..9).map(|n| Member::alive(id(n))).collect();
-        assert_eq!(stage.tell_with(1, Message::Gossip, &news), Ok(()));
+        let config = config
+            .with(|settings| settings.events_max = 2)
+            .expect("valid config");
+        let mut fixture = Fixture::new(&config, 1);
+        let updates: Vec<_> = (2..9).map(|n| Member::alive(id(n))).collect();
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &updates), Ok(()));
         let expected = [
             Event::MemberUp(id(2)),
             Event::MemberUp(id(3)),
             Event::Lost(5),
         ];
-        assert_eq!(stage.events(), expected);
-        assert_eq!(stage.node.stats().events_lost, 5);
-        assert_eq!(stage.node.members().len(), 8, "members() has them all");
+        assert_eq!(fixture.events(), expected);
+        assert_eq!(fixture.node.stats().events_lost, 5);
+        assert_eq!(
+            fixture.node.members().len(),
+            8,
+            "member list should be complete"
+        );
     }
 }
 
 /// Applies `event` to a set of active members, asserting that the transition is valid.
-fn follow(view: &mut BTreeSet<Id>, event: Event<Id>) {
+fn apply_event(view: &mut BTreeSet<Id>, event: Event<Id>) {
     if let Event::MemberUp(id) = event {
         assert!(view.insert(id));
     } else if let Event::MemberDown(id) | Event::MemberLeft(id) = event {
@@ -223,11 +238,11 @@ fn follow(view: &mut BTreeSet<Id>, event: Event<Id>) {
 /// A member list maintained from events alone matches `members()`.
 /// Rule: EVT-6
 #[test]
-fn events_add_up_to_members() {
+fn events_match_member_list() {
     // Confirmations would prevent nearly all suspicions, leaving few events to check.
-    let unchecked = Config::lan().with(|it| it.detector.check = None);
-    for config in on_both_wires(&unchecked.expect("valid")) {
-        let mut network = formed(8, &config, 5, id);
+    let unchecked = Config::lan().with(|settings| settings.detector.check = None);
+    for config in on_both_wires(&unchecked.expect("valid config")) {
+        let mut network = form_cluster(8, &config, 5, id);
         let mut views: BTreeMap<u16, BTreeSet<Id>> = (0..8)
             .map(|n| (n, (0..8).filter(|other| *other != n).map(id).collect()))
             .collect();
@@ -241,13 +256,16 @@ fn events_add_up_to_members() {
         for (n, view) in &mut views {
             for event in events(&mut network, *n) {
                 changes += 1;
-                follow(view, event);
+                apply_event(view, event);
             }
-            let machine = network.machine(&support::addr(*n)).expect("a node");
+            let machine = network.machine(&support::addr(*n)).expect("node exists");
             let listed: BTreeSet<_> = machine.members().map(|member| member.id).collect();
             assert_eq!(*view, listed, "{n} under {:?}", config.rules);
         }
-        assert!(changes > 200, "{changes} say little");
+        assert!(
+            changes > 200,
+            "too few events for a meaningful test: {changes}"
+        );
     }
 }
 
@@ -255,18 +273,18 @@ fn events_add_up_to_members() {
 #[test]
 fn probes_and_traffic_are_counted() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 3);
-        stage.next_probe();
-        stage.next();
-        stage.next();
-        let stats = stage.node.stats();
+        let mut fixture = Fixture::new(&config, 3);
+        fixture.next_probe();
+        fixture.step();
+        fixture.step();
+        let stats = fixture.node.stats();
         assert_eq!((stats.probes_started, stats.probes_failed), (2, 1));
         assert_eq!(
             stats.datagrams_sent, 4,
-            "two Pings and two requests for help"
+            "expected two Pings and two PingReqs"
         );
-        assert_eq!(stage.tell(1, Message::Gossip), Ok(()));
-        let stats = stage.node.stats();
+        assert_eq!(fixture.deliver(1, Message::Gossip), Ok(()));
+        let stats = fixture.node.stats();
         assert_eq!(stats.datagrams_accepted, 1);
         assert!(stats.bytes_accepted > 0 && stats.bytes_sent > stats.bytes_accepted);
     }

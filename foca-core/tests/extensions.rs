@@ -6,13 +6,15 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use foca_core::{Config, ConfigError, Extension, Instant, Member, Reject, State, Wire};
-use support::{Cluster, Id, Node, addr, at, id, member, millis, node, seconds, starting};
+use support::{Cluster, Id, Node, addr, at, id, member, millis, node, seconds, start_cluster};
 
 /// The offset of the payload, after the magic, version and cluster tag.
 const PAYLOAD: usize = 7;
 
 fn extended(config: &Config) -> Config {
-    config.with(|it| it.extensions = true).expect("valid")
+    config
+        .with(|settings| settings.extensions = true)
+        .expect("valid config")
 }
 
 fn pair(own: &Config, other: &Config) -> [Node; 2] {
@@ -24,30 +26,32 @@ fn pair(own: &Config, other: &Config) -> [Node; 2] {
 }
 
 /// Encodes an extension datagram from `from` to `id(to)`.
-fn written(from: &mut Node, to: u16, echo: u32, content: &[u8]) -> Vec<u8> {
+fn encode_extension(from: &mut Node, to: u16, echo: u32, content: &[u8]) -> Vec<u8> {
     let mut out = [0; 1_232];
-    let sent = from.send_extension(Instant::ZERO, &id(to), echo, &mut out, |_, out| {
-        out[..content.len()].copy_from_slice(content);
-        content.len()
-    });
-    let sent = sent.map(|it| (*it.to, it.len)).expect("there is room");
+    let sent = from
+        .send_extension(Instant::ZERO, &id(to), echo, &mut out, |_, out| {
+            out[..content.len()].copy_from_slice(content);
+            content.len()
+        })
+        .map(|transmit| (*transmit.to, transmit.len))
+        .expect("fits a datagram");
     assert_eq!(sent.0, addr(to));
     out[..sent.1].to_vec()
 }
 
-fn taken(node: &mut Node, datagram: &[u8]) -> Extension<Id> {
+fn receive_extension(node: &mut Node, datagram: &[u8]) -> Extension<Id> {
     assert_eq!(node.handle_datagram(Instant::ZERO, datagram), Ok(()));
-    node.take_extension().expect("the sender is believed")
+    node.take_extension().expect("extension is accepted")
 }
 
 /// Rule: EXT-1
 #[test]
-fn content_arrives_from_members_and_is_taken_once() {
+fn payload_is_delivered_once() {
     let on = extended(&Config::lan());
     let [mut one, mut other] = pair(&on, &on);
-    let datagram = written(&mut one, 1, 0, b"hello");
+    let datagram = encode_extension(&mut one, 1, 0, b"hello");
     assert_eq!(datagram[PAYLOAD], 15);
-    let extension = taken(&mut other, &datagram);
+    let extension = receive_extension(&mut other, &datagram);
     assert_eq!(
         (extension.from, &*extension.content),
         (id(0), &b"hello"[..])
@@ -55,44 +59,44 @@ fn content_arrives_from_members_and_is_taken_once() {
     assert_eq!(other.take_extension(), None);
     // The next datagram discards an extension that the caller has not taken.
     assert_eq!(other.handle_datagram(Instant::ZERO, &datagram), Ok(()));
-    let gossip = gossip_of(&mut one, &mut other);
+    let gossip = leave_notice(&mut one, &mut other);
     assert_eq!(other.handle_datagram(Instant::ZERO, &gossip), Ok(()));
     assert_eq!(other.take_extension(), None);
 }
 
 /// Makes `one` leave and returns its leave notice, as an example of a non-extension datagram.
-fn gossip_of(one: &mut Node, other: &mut Node) -> Vec<u8> {
+fn leave_notice(one: &mut Node, other: &mut Node) -> Vec<u8> {
     let mut out = [0; 1_232];
     while other.poll_transmit(Instant::ZERO, &mut out).is_some() {}
     one.leave(Instant::ZERO);
     let sent = one.poll_transmit(Instant::ZERO, &mut out);
-    let len = sent.expect("a goodbye").len;
+    let len = sent.expect("leave notice").len;
     out[..len].to_vec()
 }
 
 /// Rule: EXT-1
 #[test]
-fn without_the_setting_nothing_is_sent_or_read() {
+fn extensions_can_be_disabled() {
     let on = extended(&Config::lan());
     let [mut one, mut other] = pair(&on, &Config::lan());
-    let datagram = written(&mut one, 1, 0, b"hello");
-    let refused = other.handle_datagram(Instant::ZERO, &datagram);
-    assert_eq!(refused, Err(Reject::Undecodable));
+    let datagram = encode_extension(&mut one, 1, 0, b"hello");
+    let rejected = other.handle_datagram(Instant::ZERO, &datagram);
+    assert_eq!(rejected, Err(Reject::Undecodable));
     let mut out = [0; 1_232];
     let sent = other.send_extension(Instant::ZERO, &id(0), 0, &mut out, |_, _| 1);
     assert_eq!(sent, None);
     let foca2 = Config::lan().foca2();
-    let refused = foca2.with(|it| it.extensions = true);
-    assert_eq!(refused, Err(ConfigError::Extensions));
+    let rejected = foca2.with(|settings| settings.extensions = true);
+    assert_eq!(rejected, Err(ConfigError::Extensions));
     assert_eq!(on.foca2().wire, Wire::Foca2);
 }
 
 /// Rule: EXT-2
 #[test]
-fn strangers_and_the_dead_are_not_heard() {
+fn unknown_and_down_senders_are_ignored() {
     let on = extended(&Config::lan());
     let [mut one, mut other] = pair(&on, &on);
-    let datagram = written(&mut one, 1, 0, b"hello");
+    let datagram = encode_extension(&mut one, 1, 0, b"hello");
     for record in [None, Some(State::Down)] {
         let mut receiver = node(id(1), on.clone(), 3);
         receiver.restore(Instant::ZERO, record.map(|state| member(0, 0, state)));
@@ -100,39 +104,43 @@ fn strangers_and_the_dead_are_not_heard() {
         assert_eq!(receiver.take_extension(), None, "{record:?}");
     }
     // A datagram from an unknown sender also discards the pending extension.
-    let mut stranger = node(id(9), on, 4);
-    stranger.restore(Instant::ZERO, [Member::alive(id(1))]);
-    let of_stranger = written(&mut stranger, 1, 0, b"junk");
+    let mut unverified = node(id(9), on, 4);
+    unverified.restore(Instant::ZERO, [Member::alive(id(1))]);
+    let from_unknown = encode_extension(&mut unverified, 1, 0, b"junk");
     assert_eq!(other.handle_datagram(Instant::ZERO, &datagram), Ok(()));
-    assert_eq!(other.handle_datagram(Instant::ZERO, &of_stranger), Ok(()));
+    assert_eq!(other.handle_datagram(Instant::ZERO, &from_unknown), Ok(()));
     assert_eq!(other.take_extension(), None);
 }
 
 /// Rule: EXT-3
 #[test]
-fn answers_are_limited_until_the_nonce_comes_back() {
+fn responses_are_limited_until_nonce_is_echoed() {
     let on = extended(&Config::lan());
     let [mut one, mut other] = pair(&on, &on);
-    let question = written(&mut one, 1, 0, b"who are you?");
-    let first = taken(&mut other, &question);
-    assert_eq!(first.room, question.len() * 3);
-    let answer = written(&mut other, 0, first.nonce, b"and you?");
-    let answer = taken(&mut one, &answer);
-    assert_eq!(answer.room, usize::MAX, "we echoed its nonce");
-    let question = written(&mut one, 1, answer.nonce, b"ha");
-    assert_eq!(taken(&mut other, &question).room, usize::MAX);
+    let request = encode_extension(&mut one, 1, 0, b"who are you?");
+    let first = receive_extension(&mut other, &request);
+    assert_eq!(first.room, request.len() * 3);
+    let response = encode_extension(&mut other, 0, first.nonce, b"and you?");
+    let response = receive_extension(&mut one, &response);
+    assert_eq!(
+        response.room,
+        usize::MAX,
+        "echoed nonce should lift the limit"
+    );
+    let request = encode_extension(&mut one, 1, response.nonce, b"ha");
+    assert_eq!(receive_extension(&mut other, &request).room, usize::MAX);
 }
 
 /// Rule: EXT-4
 #[test]
-fn extensions_stay_within_the_limit_on_bytes() {
+fn extensions_are_rate_limited() {
     let on = extended(&Config::lan());
-    let limited = on.with(|it| it.bytes_per_second_max = 2_000.try_into().ok());
-    let [mut one, _] = pair(&limited.expect("valid"), &on);
+    let limited = on.with(|settings| settings.bytes_per_second_max = 2_000.try_into().ok());
+    let [mut one, _] = pair(&limited.expect("valid config"), &on);
     let mut out = [0; 1_232];
     let mut send = || {
         let sent = one.send_extension(Instant::ZERO, &id(1), 0, &mut out, |_, out| out.len());
-        sent.map(|it| it.len)
+        sent.map(|transmit| transmit.len)
     };
     assert_eq!([send(), send()], [Some(1_232), None]);
     assert_eq!(one.stats().datagrams_withheld, 1);
@@ -154,9 +162,9 @@ fn record(network: &mut Cluster, kinds: [u8; 2]) -> Rc<RefCell<Vec<Vec<u8>>>> {
 
 /// Rule: EXT-5
 #[test]
-fn pings_and_acks_without_cargo_end_with_the_mark() {
+fn empty_pings_and_acks_carry_mark() {
     let on = extended(&Config::lan());
-    let mut network = starting(5, &on, 1, id);
+    let mut network = start_cluster(5, &on, 1, id);
     network.run_for(seconds(60));
     let marked = record(&mut network, [0, 1]);
     network.run_for(seconds(60));
@@ -164,7 +172,7 @@ fn pings_and_acks_without_cargo_end_with_the_mark() {
     assert!(marked.len() > 500);
     assert!(marked.iter().all(|payload| payload.ends_with(&[0, 0])));
 
-    let mut network = starting(5, &Config::lan(), 1, id);
+    let mut network = start_cluster(5, &Config::lan(), 1, id);
     network.run_for(seconds(60));
     let unmarked = record(&mut network, [0, 1]);
     network.run_for(seconds(60));
@@ -175,50 +183,61 @@ fn pings_and_acks_without_cargo_end_with_the_mark() {
     );
 }
 
-fn knows(network: &mut Cluster, n: u16, other: u16) -> bool {
-    let drawn = network.with(&addr(n), |node, _| {
-        // Enough draws to hit every member of a small cluster.
-        let drawn = (0..100).filter_map(|_| node.draw_extended());
-        drawn.collect::<Vec<_>>().contains(&id(other))
-    });
-    drawn.expect("a member")
+fn knows_support(network: &mut Cluster, n: u16, other: u16) -> bool {
+    network
+        .with(&addr(n), |node, _| {
+            // Enough draws to hit every member of a small cluster.
+            let drawn = (0..100).filter_map(|_| node.draw_extended());
+            drawn.collect::<Vec<_>>().contains(&id(other))
+        })
+        .expect("node exists")
 }
 
 /// Rule: EXT-5
 #[test]
-fn members_learn_who_understands_and_who_does_not_any_more() {
-    let (on, off) = (extended(&Config::lan()), Config::lan());
-    let mut network = starting(4, &on, 2, id);
+fn support_is_tracked_across_changes() {
+    let on = extended(&Config::lan());
+    let off = Config::lan();
+    let mut network = start_cluster(4, &on, 2, id);
     network.with(&addr(3), |node, now| node.set_config(now, off.clone()));
     network.run_for(seconds(60));
     for (n, other) in [(0, 1), (1, 0), (1, 2), (2, 1)] {
-        assert!(knows(&mut network, n, other), "{n} {other}");
-        assert!(!knows(&mut network, n, 3), "{n}");
+        assert!(knows_support(&mut network, n, other), "{n} {other}");
+        assert!(!knows_support(&mut network, n, 3), "{n}");
     }
     // One node is downgraded to a version without extensions.
     network.with(&addr(2), |node, now| node.set_config(now, off));
     network.run_for(seconds(60));
-    assert!(knows(&mut network, 0, 1) && !knows(&mut network, 0, 2));
+    assert!(knows_support(&mut network, 0, 1) && !knows_support(&mut network, 0, 2));
     // Another starts a new generation, whose support for extensions is unknown.
     network.with(&addr(1), |node, now| {
-        node.set_identity(now, Id { life: 1, ..id(1) })
+        node.set_identity(
+            now,
+            Id {
+                generation: 1,
+                ..id(1)
+            },
+        )
     });
     network.run_for(millis(500));
     let known = network.with(&addr(0), |node, _| node.draw_extended());
-    assert!(known != Some(Some(id(1))), "its former identity is gone");
+    assert!(
+        known != Some(Some(id(1))),
+        "old generation should be forgotten"
+    );
 }
 
 /// Rule: EXT-6
 #[test]
-fn mark_is_learnt_while_there_is_always_news() {
+fn mark_is_sent_under_constant_updates() {
     let on = extended(&Config::lan());
-    let mut network = starting(6, &on, 3, id);
+    let mut network = start_cluster(6, &on, 3, id);
     network.run_for(seconds(5));
     let mut bare = 0;
     let pings = record(&mut network, [0, 0]);
     for round in 0..2_000_u32 {
         network.with(&addr((round % 6) as u16), |node, now| {
-            let news = Member::alive(id(1_000 + (round % 50) as u16));
+            let update = Member::alive(id(1_000 + (round % 50) as u16));
             let state = [State::Alive, State::Down][(round / 50 % 2) as usize];
             let incarnation = round / 50;
             node.merge(
@@ -226,57 +245,64 @@ fn mark_is_learnt_while_there_is_always_news() {
                 [Member {
                     incarnation,
                     state,
-                    ..news
+                    ..update
                 }],
             );
         });
         network.run_for(millis(50));
     }
     let pings = pings.take();
-    bare += pings.iter().filter(|it| it.ends_with(&[0, 0])).count();
+    bare += pings
+        .iter()
+        .filter(|datagram| datagram.ends_with(&[0, 0]))
+        .count();
     assert!(bare * 16 > pings.len(), "{bare} of {}", pings.len());
 }
 
 /// Rule: EXT-7
 #[test]
-fn newcomer_knows_the_member_that_let_it_in_at_once() {
+fn join_reveals_support_immediately() {
     let on = extended(&Config::lan());
-    let mut network = starting(5, &on, 4, id);
+    let mut network = start_cluster(5, &on, 4, id);
     network.run_for(seconds(60));
     network.insert(addr(9), node(id(9), on, 9));
     network.with(&addr(9), |node, now| node.announce(now, &addr(0)));
     network.run_for(millis(20));
-    assert!(knows(&mut network, 9, 0) && knows(&mut network, 0, 9));
+    assert!(knows_support(&mut network, 9, 0) && knows_support(&mut network, 0, 9));
     assert_eq!(network.now(), at(60) + millis(20));
 }
 
 /// Rule: EXT-7
 #[test]
-fn greeted_member_shows_whether_it_understands() {
-    let (on, off) = (extended(&Config::lan()), Config::lan());
-    for (other, understands) in [(&on, true), (&off, false)] {
+fn greet_reveals_support() {
+    let on = extended(&Config::lan());
+    let off = Config::lan();
+    for (other, supported) in [(&on, true), (&off, false)] {
         let mut network = Cluster::new(5);
         for (n, node) in (0..).zip(pair(&on, other)) {
             network.insert(addr(n), node);
         }
-        let ask = |network: &mut Cluster, act: fn(&mut Node, Instant) -> Option<bool>| {
-            network.with(&addr(0), act).expect("a member")
+        let with_node = |network: &mut Cluster, act: fn(&mut Node, Instant) -> Option<bool>| {
+            network.with(&addr(0), act).expect("node exists")
         };
-        let known = ask(&mut network, |node, now| {
+        let known = with_node(&mut network, |node, now| {
             node.greet(now, &id(1));
             node.is_extended(&id(1))
         });
         assert_eq!(known, None);
         network.run_for(millis(5));
-        let known = ask(&mut network, |node, _| node.is_extended(&id(1)));
-        assert_eq!(known, Some(understands));
-        assert_eq!(ask(&mut network, |node, _| node.is_extended(&id(2))), None);
+        let known = with_node(&mut network, |node, _| node.is_extended(&id(1)));
+        assert_eq!(known, Some(supported));
+        assert_eq!(
+            with_node(&mut network, |node, _| node.is_extended(&id(2))),
+            None
+        );
     }
 }
 
 /// Rule: EXT-5
 #[test]
-fn only_member_with_extensions_is_found_among_many() {
+fn draw_finds_only_supporting_member() {
     let mut node = node(id(0), extended(&Config::lan()), 1);
     node.merge(at(0), (1..1_000).map(|n| Member::alive(id(n))));
     assert_eq!(node.draw_extended(), None);

@@ -8,17 +8,20 @@ use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Identity, Instant, Member, Message, State};
 use support::counting::{Heap, measure};
 use support::wire::packet;
-use support::{Id, Named, Node, node, on_both_wires, seconds};
+use support::{Id, NamedId, Node, node, on_both_wires, seconds};
 
 /// Cluster sizes at which the hash index has just doubled, so spare capacity is at its peak.
 const JUST_GROWN: [u32; 9] = [15, 29, 57, 113, 225, 449, 897, 1_793, 7_169];
 
 fn id(n: u32) -> Id {
     let addr = SocketAddr::from((Ipv4Addr::from(0x0A00_0000 + n), 7_000));
-    Id { addr, life: 0 }
+    Id {
+        addr,
+        generation: 0,
+    }
 }
 
-fn everybody(members: u32, incarnation: u32, state: State) -> impl Iterator<Item = Member<Id>> {
+fn all_members(members: u32, incarnation: u32, state: State) -> impl Iterator<Item = Member<Id>> {
     (1..=members).map(move |n| Member {
         id: id(n),
         incarnation,
@@ -27,13 +30,14 @@ fn everybody(members: u32, incarnation: u32, state: State) -> impl Iterator<Item
 }
 
 /// Returns a config in which gossip is the only periodic task that runs.
-fn calm(members: u32) -> Config {
-    let config = Config::lan().with(|it| {
-        it.members_max = it.members_max.max(members as usize);
-        it.probe_period = seconds(1_000_000);
-        it.datagram_bytes_max = 1_400;
-    });
-    config.expect("valid")
+fn gossip_only(members: u32) -> Config {
+    Config::lan()
+        .with(|settings| {
+            settings.members_max = settings.members_max.max(members as usize);
+            settings.probe_period = seconds(1_000_000);
+            settings.datagram_bytes_max = 1_400;
+        })
+        .expect("valid config")
 }
 
 /// Drains all datagrams and events, and returns the number of datagrams.
@@ -42,7 +46,8 @@ where
     I: Identity,
     PostcardCodec: Codec<I>,
 {
-    let (mut out, mut sent) = ([0; 2_000], 0);
+    let mut out = [0; 2_000];
+    let mut sent = 0;
     while node.poll_transmit(now, &mut out).is_some() {
         sent += 1;
     }
@@ -51,22 +56,26 @@ where
 }
 
 /// Runs gossip rounds until the update queue is empty.
-fn fall_silent(node: &mut Node) {
-    let mut silent = 0;
-    while silent < 30 {
-        let now = node.poll_timeout().expect("gossip goes on");
+fn drain_updates(node: &mut Node) {
+    let mut idle_rounds = 0;
+    while idle_rounds < 30 {
+        let now = node.poll_timeout().expect("gossip timer is armed");
         node.handle_timeout(now);
-        silent = if drain(node, now) == 0 { silent + 1 } else { 0 };
+        idle_rounds = if drain(node, now) == 0 {
+            idle_rounds + 1
+        } else {
+            0
+        };
     }
 }
 
 /// Returns the heap bytes per member after `scenario`, relative to a node with a single member.
-fn bytes_per_member(members: u32, life: impl Fn(&mut Node, u32)) -> f64 {
+fn bytes_per_member(members: u32, scenario: impl Fn(&mut Node, u32)) -> f64 {
     let kept_bytes = |known: u32| {
-        let config = calm(members);
+        let config = gossip_only(members);
         let live = || {
             let mut node = node(id(0), config, 3);
-            life(&mut node, known);
+            scenario(&mut node, known);
             assert_eq!(node.members().len(), known as usize);
             node
         };
@@ -76,47 +85,47 @@ fn bytes_per_member(members: u32, life: impl Fn(&mut Node, u32)) -> f64 {
 }
 
 fn restored(node: &mut Node, members: u32) {
-    node.restore(Instant::ZERO, everybody(members, 0, State::Alive));
+    node.restore(Instant::ZERO, all_members(members, 0, State::Alive));
     drain(node, Instant::ZERO);
 }
 
 fn queued(node: &mut Node, members: u32) {
-    node.merge(Instant::ZERO, everybody(members, 0, State::Alive));
+    node.merge(Instant::ZERO, all_members(members, 0, State::Alive));
     drain(node, Instant::ZERO);
 }
 
-fn queued_and_told(node: &mut Node, members: u32) {
+fn queued_and_sent(node: &mut Node, members: u32) {
     queued(node, members);
-    fall_silent(node);
+    drain_updates(node);
 }
 
 fn all_suspected(node: &mut Node, members: u32) {
     queued(node, members);
-    node.merge(Instant::ZERO, everybody(members, 0, State::Suspect));
+    node.merge(Instant::ZERO, all_members(members, 0, State::Suspect));
     drain(node, Instant::ZERO);
 }
 
 fn all_suspected_and_refuted(node: &mut Node, members: u32) {
     all_suspected(node, members);
-    node.merge(Instant::ZERO, everybody(members, 1, State::Alive));
-    fall_silent(node);
+    node.merge(Instant::ZERO, all_members(members, 1, State::Alive));
+    drain_updates(node);
 }
 
-fn at_most(bytes: f64, members: u32, name: &str, life: fn(&mut Node, u32)) {
-    let measured = bytes_per_member(members, life);
+fn assert_bytes_per_member(bytes: f64, members: u32, name: &str, scenario: fn(&mut Node, u32)) {
+    let measured = bytes_per_member(members, scenario);
     println!("{members} members, {name}: {measured:.1} bytes each");
     assert!(measured <= bytes, "{members} {name}: {measured:.1}");
 }
 
 /// In a large cluster, a member without a pending update costs at most 96 bytes.
 #[test]
-fn quiet_member_costs_96_bytes() {
+fn idle_member_costs_96_bytes() {
     for members in [10_000, 65_537] {
-        at_most(96.0, members, "restored", restored);
+        assert_bytes_per_member(96.0, members, "restored", restored);
     }
     for members in [10_000, 40_000] {
-        at_most(96.0, members, "told", queued_and_told);
-        at_most(96.0, members, "refuted", all_suspected_and_refuted);
+        assert_bytes_per_member(96.0, members, "told", queued_and_sent);
+        assert_bytes_per_member(96.0, members, "refuted", all_suspected_and_refuted);
     }
 }
 
@@ -124,11 +133,11 @@ fn quiet_member_costs_96_bytes() {
 #[test]
 fn small_tables_cost_140_bytes_a_member() {
     for members in (10..40).chain(JUST_GROWN).chain([100, 1_000]) {
-        at_most(140.0, members, "restored", restored);
+        assert_bytes_per_member(140.0, members, "restored", restored);
     }
     for members in [10, 15, 29, 113, 897, 1_793] {
-        at_most(140.0, members, "told", queued_and_told);
-        at_most(140.0, members, "refuted", all_suspected_and_refuted);
+        assert_bytes_per_member(140.0, members, "told", queued_and_sent);
+        assert_bytes_per_member(140.0, members, "refuted", all_suspected_and_refuted);
     }
 }
 
@@ -136,14 +145,14 @@ fn small_tables_cost_140_bytes_a_member() {
 #[test]
 fn suspect_costs_280_bytes() {
     for members in (10..40).chain(JUST_GROWN).chain([1_000, 10_000]) {
-        at_most(180.0, members, "queued", queued);
+        assert_bytes_per_member(180.0, members, "queued", queued);
         // This includes the suspicion tag and the flag for whether the suspect was probed.
-        at_most(280.0, members, "suspected", all_suspected);
+        assert_bytes_per_member(280.0, members, "suspected", all_suspected);
     }
 }
 
 /// Encodes one `Ping` per round, each carrying the same members at the next incarnation.
-fn pings<I: Identity>(config: &Config, us: I, from: I, told: &[I], rounds: u32) -> Vec<Vec<u8>>
+fn pings<I: Identity>(config: &Config, local: I, from: I, ids: &[I], rounds: u32) -> Vec<Vec<u8>>
 where
     PostcardCodec: Codec<I>,
 {
@@ -152,8 +161,8 @@ where
             incarnation: round,
             ..Member::alive(id.clone())
         };
-        packet(from.clone(), us.clone(), Message::Ping { number: 7 })
-            .members(told.iter().map(alive))
+        packet(from.clone(), local.clone(), Message::Ping { number: 7 })
+            .members(ids.iter().map(alive))
             .bytes(config.wire)
     };
     (0..rounds).map(ping).collect()
@@ -161,33 +170,33 @@ where
 
 /// Measures heap usage while the node handles and acks `datagrams`, one per second to stay below
 /// the limit of 32 replies per peer.
-fn answering<I: Identity>(node: &mut Node<I>, from: u64, datagrams: &[Vec<u8>]) -> Heap
+fn measure_acks<I: Identity>(node: &mut Node<I>, from: u64, datagrams: &[Vec<u8>]) -> Heap
 where
     PostcardCodec: Codec<I>,
 {
-    let answer = || {
+    let response = || {
         for (second, datagram) in (from..).zip(datagrams) {
             let now = support::at(second);
             assert_eq!(node.handle_datagram(now, datagram), Ok(()));
             assert!(drain(node, now) > 0);
         }
     };
-    measure(answer).1
+    measure(response).1
 }
 
 /// Applying a hundred updates that each change a record does not allocate.
 #[test]
 fn changes_allocate_nothing() {
     for members in [1_000, 10_000] {
-        for config in on_both_wires(&calm(members)) {
+        for config in on_both_wires(&gossip_only(members)) {
             let mut node = node(id(0), config.clone(), 3);
             queued(&mut node, members);
-            let told: Vec<Id> = (0..100).map(|n| id(1 + n * 7 % members)).collect();
-            let datagrams = pings(&config, id(0), id(5), &told, 30);
+            let ids: Vec<Id> = (0..100).map(|n| id(1 + n * 7 % members)).collect();
+            let datagrams = pings(&config, id(0), id(5), &ids, 30);
             let (first, rest) = datagrams.split_at(10);
-            answering(&mut node, 1, first);
+            measure_acks(&mut node, 1, first);
             let before = node.stats().updates_applied;
-            let heap = answering(&mut node, 20, rest);
+            let heap = measure_acks(&mut node, 20, rest);
             assert_eq!(node.stats().updates_applied - before, 100 * 20);
             assert_eq!((heap.allocations, heap.kept_bytes), (0, 0), "{members}");
         }
@@ -197,13 +206,13 @@ fn changes_allocate_nothing() {
 /// Applying a hundred redundant updates does not allocate.
 #[test]
 fn known_members_allocate_nothing() {
-    for config in on_both_wires(&calm(1_000)) {
+    for config in on_both_wires(&gossip_only(1_000)) {
         let mut node = node(id(0), config.clone(), 3);
         restored(&mut node, 1_000);
-        let told: Vec<Id> = (1..=100).map(id).collect();
-        let known = vec![pings(&config, id(0), id(5), &told, 1).remove(0); 20];
-        answering(&mut node, 1, &known[..2]);
-        let heap = answering(&mut node, 10, &known);
+        let ids: Vec<Id> = (1..=100).map(id).collect();
+        let known = vec![pings(&config, id(0), id(5), &ids, 1).remove(0); 20];
+        measure_acks(&mut node, 1, &known[..2]);
+        let heap = measure_acks(&mut node, 10, &known);
         assert_eq!((heap.allocations, heap.kept_bytes), (0, 0));
     }
 }
@@ -211,20 +220,20 @@ fn known_members_allocate_nothing() {
 /// With heap-allocated identities, a datagram costs at most one allocation per identity.
 #[test]
 fn heap_names_are_allocated_once() {
-    let named = |n: usize| Named(format!("member-{n}.example"));
-    let told: Vec<Named> = (1..=20).map(named).collect();
-    for config in on_both_wires(&calm(1_000)) {
+    let named = |n: usize| NamedId(format!("member-{n}.example"));
+    let ids: Vec<NamedId> = (1..=20).map(named).collect();
+    for config in on_both_wires(&gossip_only(1_000)) {
         let mut node = node(named(0), config.clone(), 3);
         let others = (1..=1_000).map(|n| Member::alive(named(n)));
         node.restore(Instant::ZERO, others);
         drain(&mut node, Instant::ZERO);
-        let datagrams = pings(&config, named(0), named(5), &told, 30);
+        let datagrams = pings(&config, named(0), named(5), &ids, 30);
         let (first, rest) = datagrams.split_at(10);
-        answering(&mut node, 1, first);
-        let heap = answering(&mut node, 20, rest);
+        measure_acks(&mut node, 1, first);
+        let heap = measure_acks(&mut node, 20, rest);
         // The source, the destination, the updates, and the peers that urgent gossip goes to.
-        let names = 2 + told.len() + config.indirect_probes;
-        let most = (rest.len() * names) as u64;
-        assert!(heap.allocations <= most, "{heap:?}, at most {most}");
+        let names = 2 + ids.len() + config.indirect_probes;
+        let max = (rest.len() * names) as u64;
+        assert!(heap.allocations <= max, "{heap:?}, at most {max}");
     }
 }

@@ -5,26 +5,27 @@ use crate::support;
 use foca_core::{Config, Event, State, Status};
 use foca_sim_network::cluster::views_complete;
 use support::{
-    addr, announce, at, events, formed, id, node, on_both_wires, seconds, starting, state,
+    addr, announce, at, events, form_cluster, id, node, on_both_wires, seconds, start_cluster,
+    state,
 };
 
 #[test]
-fn members_find_each_other_through_one() {
+fn cluster_forms_through_one_seed() {
     for config in on_both_wires(&Config::lan()) {
         for seed in 0..10 {
-            let mut network = starting(8, &config, seed, id);
+            let mut network = start_cluster(8, &config, seed, id);
             assert!(!views_complete(&network));
             assert!(
                 network.run_until_condition(at(60), views_complete),
                 "seed {seed}"
             );
-            let told = events(&mut network, 3);
-            let ups = told
+            let reported = events(&mut network, 3);
+            let ups = reported
                 .iter()
                 .filter(|event| matches!(event, Event::MemberUp(_)))
                 .count();
-            assert_eq!((ups, told.len()), (7, 8), "{told:?}");
-            assert!(told.contains(&Event::Joined));
+            assert_eq!((ups, reported.len()), (7, 8), "{reported:?}");
+            assert!(reported.contains(&Event::Joined));
         }
     }
 }
@@ -32,20 +33,20 @@ fn members_find_each_other_through_one() {
 #[test]
 fn crashed_member_is_declared_down() {
     for config in on_both_wires(&Config::lan()) {
-        let mut network = formed(8, &config, 1, id);
+        let mut network = form_cluster(8, &config, 1, id);
         network.remove(&addr(5));
         network.run_for(seconds(40));
         for n in (0..8).filter(|n| *n != 5) {
             assert_eq!(state(&network, n, 5), Some(State::Down));
-            let told = events(&mut network, n);
+            let reported = events(&mut network, n);
             // The `Down` may arrive before the suspicion.
-            let [suspicion @ .., down] = &told[..] else {
-                panic!("{n} was told nothing");
+            let [suspicion @ .., down] = &reported[..] else {
+                panic!("no events on node {n}");
             };
             assert_eq!(*down, Event::MemberDown(id(5)));
             assert!(
                 matches!(suspicion, [] | [Event::MemberSuspect(_)]),
-                "{told:?}"
+                "{reported:?}"
             );
         }
     }
@@ -55,12 +56,12 @@ fn crashed_member_is_declared_down() {
 /// `Wire::Foca2`.
 /// Rule: ID-14
 #[test]
-fn leave_is_no_failure_on_native() {
-    for (config, farewell) in on_both_wires(&Config::lan())
+fn leave_is_reported_as_left_on_native() {
+    for (config, leave_state) in on_both_wires(&Config::lan())
         .into_iter()
         .zip([Event::MemberLeft(id(2)), Event::MemberDown(id(2))])
     {
-        let mut network = formed(8, &config, 2, id);
+        let mut network = form_cluster(8, &config, 2, id);
         network.with(&addr(2), |node, now| node.leave(now));
         network.run_for(seconds(4));
         assert_eq!(events(&mut network, 2), [Event::Left]);
@@ -69,7 +70,7 @@ fn leave_is_no_failure_on_native() {
         for n in (0..8).filter(|n| *n != 2) {
             assert_eq!(
                 events(&mut network, n),
-                std::slice::from_ref(&farewell),
+                std::slice::from_ref(&leave_state),
                 "{n}"
             );
         }
@@ -79,9 +80,12 @@ fn leave_is_no_failure_on_native() {
 #[test]
 fn restart_replaces_earlier_generation() {
     for config in on_both_wires(&Config::lan()) {
-        let mut network = formed(5, &config, 3, id);
+        let mut network = form_cluster(5, &config, 3, id);
         network.remove(&addr(4));
-        let later = support::Id { life: 7, ..id(4) };
+        let later = support::Id {
+            generation: 7,
+            ..id(4)
+        };
         network.insert(addr(4), node(later, config.clone(), 99));
         announce(&mut network, 4, 1);
         assert!(network.run_until_condition(at(400), views_complete));
@@ -105,14 +109,14 @@ fn restart_replaces_earlier_generation() {
 fn restarted_plain_address_returns() {
     for config in on_both_wires(&Config::lan()) {
         for leaves in [false, true] {
-            let mut network = formed(4, &config, 4, addr);
+            let mut network = form_cluster(4, &config, 4, addr);
             if leaves {
                 network.with(&addr(3), |node, now| node.leave(now));
                 network.run_for(seconds(5));
             }
             network.remove(&addr(3));
             network.run_for(seconds(60));
-            assert!((0..3).all(|n| state(&network, n, 3).is_some_and(|it| !it.is_active())));
+            assert!((0..3).all(|n| state(&network, n, 3).is_some_and(|state| !state.is_active())));
             network.insert(addr(3), node(addr(3), config.clone(), 99));
             announce(&mut network, 3, 0);
             let deadline = network.now() + seconds(60);
@@ -123,7 +127,7 @@ fn restarted_plain_address_returns() {
             network.run_for(seconds(60));
             assert!(views_complete(&network));
             assert_eq!(
-                network.machine(&addr(3)).map(|it| it.status()),
+                network.machine(&addr(3)).map(|node| node.status()),
                 Some(Status::Joined)
             );
         }

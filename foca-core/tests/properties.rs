@@ -8,7 +8,7 @@ use foca_core::{Config, Instant, Member, Periodic, Reject, Rules, State};
 use foca_sim_network::{Link, Network};
 use proptest::prelude::*;
 use support::{
-    Cluster, Id, Policy, addr, announce, both_wires, id, life, millis, node, node_with,
+    Cluster, Id, Policy, addr, announce, both_wires, id, id_gen, millis, node, node_with,
     on_both_wires,
 };
 
@@ -16,34 +16,35 @@ const STATES: [State; 4] = [State::Alive, State::Suspect, State::Down, State::Le
 
 /// Generates records from few addresses, generations and incarnations, so that they often conflict.
 /// Includes the maximum values.
-fn statement() -> impl Strategy<Value = Member<Id>> {
-    let lives = prop_oneof![4 => 0..3_u16, 1 => Just(u16::MAX)];
+fn record() -> impl Strategy<Value = Member<Id>> {
+    let generations = prop_oneof![4 => 0..3_u16, 1 => Just(u16::MAX)];
     let incarnations = prop_oneof![
         6 => 0..3_u32,
         1 => Just(u32::from(u16::MAX)),
         1 => Just(u32::MAX)
     ];
-    (1..5_u16, lives, incarnations, prop::sample::select(&STATES)).prop_map(
-        |(n, lived, incarnation, state)| Member {
-            id: life(n, lived),
+    (
+        1..5_u16,
+        generations,
+        incarnations,
+        prop::sample::select(&STATES),
+    )
+        .prop_map(|(n, nth, incarnation, state)| Member {
+            id: id_gen(n, nth),
             incarnation,
             state,
-        },
-    )
+        })
 }
 
-fn statements() -> impl Strategy<Value = Vec<Member<Id>>> {
-    prop::collection::vec(statement(), 0..12)
+fn records() -> impl Strategy<Value = Vec<Member<Id>>> {
+    prop::collection::vec(record(), 0..12)
 }
 
 /// Merges `records` into a new node in order and returns its sorted member table.
-fn view<'a>(
-    config: &Config,
-    statements: impl IntoIterator<Item = &'a Member<Id>>,
-) -> Vec<Member<Id>> {
+fn view<'a>(config: &Config, records: impl IntoIterator<Item = &'a Member<Id>>) -> Vec<Member<Id>> {
     let mut node = node(id(0), config.clone(), 1);
-    for statement in statements {
-        node.merge(Instant::ZERO, [*statement]);
+    for record in records {
+        node.merge(Instant::ZERO, [*record]);
     }
     let mut view: Vec<_> = node.all_members().copied().collect();
     view.sort_by_key(|member| member.id);
@@ -62,15 +63,16 @@ fn settled(rules: Rules, view: &[Member<Id>]) -> Vec<(Id, u32, u8)> {
 
 /// Returns whether `after` is at least as new as `before` under `rules`.
 fn is_not_older(rules: Rules, before: &Member<Id>, after: &Member<Id>) -> bool {
-    let place = |member: &Member<Id>| (member.id.life, member.incarnation, member.state);
+    let rank = |member: &Member<Id>| (member.id.generation, member.incarnation, member.state);
     match rules {
-        Rules::Native => place(after) >= place(before),
+        Rules::Native => rank(after) >= rank(before),
         Rules::Foca2 => {
-            let same_life = after.id == before.id;
+            let same_generation = after.id == before.id;
             let stays_down = before.state.is_active() || !after.state.is_active();
             // The highest generation cannot renew, so it returns at a higher incarnation.
-            let returns = before.id.life == u16::MAX && place(after) > place(before);
-            after.id.life > before.id.life || (same_life && (stays_down || returns))
+            let returns = before.id.generation == u16::MAX && rank(after) > rank(before);
+            after.id.generation > before.id.generation
+                || (same_generation && (stays_down || returns))
         }
     }
 }
@@ -83,20 +85,22 @@ proptest! {
     /// Rule: PRE-5
     #[test]
     fn merging_is_commutative(
-        (ordered, shuffled) in statements()
+        (ordered, shuffled) in records()
             .prop_flat_map(|all| (Just(all.clone()), Just(all).prop_shuffle())),
     ) {
         for config in both_wires() {
-            let (one, other) = (view(&config, &ordered), view(&config, &shuffled));
+            let one = view(&config, &ordered);
+let other = view(&config, &shuffled);
             prop_assert_eq!(settled(config.rules, &one), settled(config.rules, &other));
         }
     }
 
     /// Rule: PRE-5
     #[test]
-    fn merging_is_associative(a in statements(), b in statements(), c in statements()) {
+    fn merging_is_associative(a in records(), b in records(), c in records()) {
         for config in both_wires() {
-            let (ab, bc) = (view(&config, a.iter().chain(&b)), view(&config, b.iter().chain(&c)));
+            let ab = view(&config, a.iter().chain(&b));
+let bc = view(&config, b.iter().chain(&c));
             let left = view(&config, ab.iter().chain(&c));
             let right = view(&config, a.iter().chain(&bc));
             prop_assert_eq!(settled(config.rules, &left), settled(config.rules, &right));
@@ -105,7 +109,7 @@ proptest! {
 
     /// Rule: PRE-5
     #[test]
-    fn merging_is_idempotent(all in statements()) {
+    fn merging_is_idempotent(all in records()) {
         for config in both_wires() {
             let once = view(&config, &all);
             let twice = view(&config, all.iter().chain(&all));
@@ -121,13 +125,12 @@ proptest! {
 
     /// Rule: PRE-5
     #[test]
-    fn merging_never_goes_back(known in statements(), news in statement()) {
+    fn merging_is_monotonic(known in records(), update in record()) {
         for config in both_wires() {
             let before = view(&config, &known);
-            let after = view(&config, known.iter().chain([&news]));
+            let after = view(&config, known.iter().chain([&update]));
             for old in &before {
-                let new = after.iter().find(|it| it.id.addr == old.id.addr);
-                let new = new.expect("nobody is forgotten");
+                let new = after.iter().find(|member| member.id.addr == old.id.addr).expect("merge keeps every member");
                 prop_assert!(is_not_older(config.rules, old, new), "{old:?} became {new:?}");
             }
         }
@@ -139,7 +142,7 @@ enum Fault {
     Restart(u16),
     Leave(u16),
     Rename(u16),
-    Accuse(u16, u16),
+    Forge(u16, u16),
     CutOff(u16),
     Heal,
     Spread(u16, usize),
@@ -152,7 +155,7 @@ fn fault() -> impl Strategy<Value = Fault> {
         n().prop_map(Fault::Restart),
         n().prop_map(Fault::Leave),
         n().prop_map(Fault::Rename),
-        (n(), n()).prop_map(|(n, other)| Fault::Accuse(n, other)),
+        (n(), n()).prop_map(|(n, other)| Fault::Forge(n, other)),
         n().prop_map(Fault::CutOff),
         Just(Fault::Heal),
         (n(), 1..1_400_usize).prop_map(|(n, bytes)| Fault::Spread(n, bytes)),
@@ -160,13 +163,13 @@ fn fault() -> impl Strategy<Value = Fault> {
     ]
 }
 
-fn strike(network: &mut Cluster, config: &Config, fault: &Fault, turn: u16) {
-    let lived = turn + 1;
+fn inject(network: &mut Cluster, config: &Config, fault: &Fault, turn: u16) {
+    let nth = turn + 1;
     match *fault {
         Fault::Restart(n) => {
             network.remove(&addr(n));
             let seed = u64::from(turn) << 8 | u64::from(n);
-            let node = node_with(life(n, lived), config.clone(), Policy::everything(), seed);
+            let node = node_with(id_gen(n, nth), config.clone(), Policy::everything(), seed);
             network.insert(addr(n), node);
             announce(network, n, (n + 1) % 6);
         }
@@ -175,14 +178,14 @@ fn strike(network: &mut Cluster, config: &Config, fault: &Fault, turn: u16) {
         }
         Fault::Rename(n) => {
             network.with(&addr(n), |node, now| {
-                let _ = node.set_identity(now, life(n, lived));
+                let _ = node.set_identity(now, id_gen(n, nth));
             });
         }
-        Fault::Accuse(n, other) => {
+        Fault::Forge(n, other) => {
             network.with(&addr(n), |node, now| {
                 let suspect = Member {
                     state: STATES[usize::from(turn % 4)],
-                    ..Member::alive(life(other, turn % 3))
+                    ..Member::alive(id_gen(other, turn % 3))
                 };
                 node.merge(now, [suspect]);
             });
@@ -199,7 +202,7 @@ fn strike(network: &mut Cluster, config: &Config, fault: &Fault, turn: u16) {
         }
         Fault::Shrink(n, bytes) => {
             network.with(&addr(n), |node, now| {
-                if let Ok(config) = config.with(|it| it.datagram_bytes_max = bytes) {
+                if let Ok(config) = config.with(|settings| settings.datagram_bytes_max = bytes) {
                     let _ = node.set_config(now, config);
                 }
             });
@@ -213,14 +216,14 @@ proptest! {
     /// Under random faults, every datagram that a node sends can be decoded by its peers.
     /// Rule: 2.2, 3.1
     #[test]
-    fn sent_datagrams_are_readable(
+    fn sent_datagrams_are_decodable(
         seed in any::<u64>(),
         faults in prop::collection::vec(fault(), 1..25),
     ) {
-        let busy = Config::local().with(|it| {
-            it.periodic_announce = Some(Periodic { every: millis(500), members: 2 });
+        let busy = Config::local().with(|settings| {
+            settings.periodic_announce = Some(Periodic { every: millis(500), members: 2 });
         });
-        for config in on_both_wires(&busy.expect("valid")) {
+        for config in on_both_wires(&busy.expect("valid config")) {
             let rough = Link {
                 latency: millis(1)..=millis(80),
                 loss_per_million: 150_000,
@@ -235,7 +238,7 @@ proptest! {
             (1..6).for_each(|n| announce(&mut network, n, 0));
             network.run_for(millis(3_000));
             for (turn, fault) in faults.iter().enumerate() {
-                strike(&mut network, &config, fault, turn as u16);
+                inject(&mut network, &config, fault, turn as u16);
                 network.run_for(millis(1_500));
             }
             for (at, node) in network.machines() {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foca_core::{Config, Event, Instant, Member, Message, Scaled, State, Timer};
-use support::fixture::Stage;
+use support::fixture::Fixture;
 use support::{Id, id, member, millis, on_both_wires, seconds};
 
 /// The maximum relative error of the cluster size, which is not recomputed on every membership
@@ -15,11 +15,11 @@ const DRIFT: f64 = 1.0 / 64.0;
 
 /// Returns configs without periodic tasks and with a practically unlimited reply budget.
 fn quiet() -> [Config; 2] {
-    let config = Config::simple().with(|it| {
-        it.transmissions = Config::lan().transmissions;
-        it.replies_max = 60_000;
+    let config = Config::simple().with(|settings| {
+        settings.transmissions = Config::lan().transmissions;
+        settings.replies_max = 60_000;
     });
-    on_both_wires(&config.expect("valid"))
+    on_both_wires(&config.expect("valid config"))
 }
 
 /// Returns memberlist's retransmit limit for a cluster size, rounded up after the multiplication.
@@ -30,20 +30,20 @@ fn transmissions(members: f64) -> usize {
 fn number(id: &Id) -> u16 {
     match id.addr.ip() {
         std::net::IpAddr::V4(ip) => u16::from_be_bytes([ip.octets()[2], ip.octets()[3]]),
-        std::net::IpAddr::V6(_) => panic!("no address of the scenarios"),
+        std::net::IpAddr::V6(_) => panic!("test addresses are IPv4"),
     }
 }
 
 /// Drains the update queue and counts the transmissions per member.
-fn told(stage: &mut Stage) -> BTreeMap<u16, usize> {
+fn transmit_counts(fixture: &mut Fixture) -> BTreeMap<u16, usize> {
     let mut times = BTreeMap::new();
     loop {
-        let said = stage.ask(1, Message::Ping { number: 9 });
-        if said.iter().all(|packet| packet.members.is_empty()) {
+        let sent = fixture.exchange(1, Message::Ping { number: 9 });
+        if sent.iter().all(|packet| packet.members.is_empty()) {
             return times;
         }
-        for told in said.iter().flat_map(|packet| &packet.members) {
-            *times.entry(number(&told.id)).or_default() += 1;
+        for update in sent.iter().flat_map(|packet| &packet.members) {
+            *times.entry(number(&update.id)).or_default() += 1;
         }
     }
 }
@@ -52,7 +52,7 @@ fn told(stage: &mut Stage) -> BTreeMap<u16, usize> {
 #[test]
 fn transmissions_follow_cluster_size() {
     for config in quiet() {
-        let mut stage = Stage::new(&config, 2).acquainted();
+        let mut fixture = Fixture::new(&config, 2).with_verified_peers();
         let changes = [
             (3, 3..3, State::Alive),
             (200, 3..200, State::Alive),
@@ -63,13 +63,16 @@ fn transmissions_follow_cluster_size() {
         let mut incarnation = 0;
         for (members, who, becomes) in changes {
             let changed = who.map(|n| member(n, 0, becomes));
-            stage.node.restore(stage.now, changed);
-            assert_eq!(stage.node.members().len() + 1, members);
+            fixture.node.restore(fixture.now, changed);
+            assert_eq!(fixture.node.members().len() + 1, members);
             incarnation += 1;
-            let news = [member(2, incarnation, State::Alive)];
-            stage.node.merge(stage.now, news);
+            let updates = [member(2, incarnation, State::Alive)];
+            fixture.node.merge(fixture.now, updates);
             let expected = transmissions(members as f64);
-            assert_eq!(told(&mut stage), BTreeMap::from([(2, expected)]));
+            assert_eq!(
+                transmit_counts(&mut fixture),
+                BTreeMap::from([(2, expected)])
+            );
         }
     }
 }
@@ -80,15 +83,15 @@ fn transmissions_follow_cluster_size() {
 #[test]
 fn bulk_join_follows_cluster_size() {
     for config in quiet() {
-        let mut stage = Stage::new(&config, 1).acquainted();
+        let mut fixture = Fixture::new(&config, 1).with_verified_peers();
         let crowd = 2..2_000;
         let members = crowd.clone().map(|n| Member::alive(id(n)));
-        stage.node.merge(stage.now, members);
-        let times = told(&mut stage);
+        fixture.node.merge(fixture.now, members);
+        let times = transmit_counts(&mut fixture);
         for n in crowd {
             let known = f64::from(n) + 1.0;
-            let least = transmissions(known * (1.0 - DRIFT) - 1.0);
-            let expected = least..=transmissions(known);
+            let min = transmissions(known * (1.0 - DRIFT) - 1.0);
+            let expected = min..=transmissions(known);
             assert!(expected.contains(&times[&n]), "{n}: {}", times[&n]);
         }
     }
@@ -96,18 +99,18 @@ fn bulk_join_follows_cluster_size() {
 
 /// Returns the time from suspicion to `Down` while all other peers ack their probes.
 fn suspicion_lasts(config: &Config, others: u16) -> Duration {
-    let mut stage = Stage::new(config, others);
-    stage.pass_in_peace(millis(10));
-    stage.events();
-    let began = stage.now;
-    stage.node.merge(began, [member(1, 0, State::Suspect)]);
+    let mut fixture = Fixture::new(config, others);
+    fixture.advance_acking(millis(10));
+    fixture.events();
+    let start = fixture.now;
+    fixture.node.merge(start, [member(1, 0, State::Suspect)]);
     loop {
-        if stage.events().contains(&Event::MemberDown(id(1))) {
-            return stage.now.duration_since(began);
+        if fixture.events().contains(&Event::MemberDown(id(1))) {
+            return fixture.now.duration_since(start);
         }
-        for said in stage.next() {
-            if said.header.dst != id(1) {
-                stage.answer(&said);
+        for sent in fixture.step() {
+            if sent.header.dst != id(1) {
+                fixture.ack_ping(&sent);
             }
         }
     }
@@ -116,33 +119,34 @@ fn suspicion_lasts(config: &Config, others: u16) -> Duration {
 /// Rule: SCALE-1
 #[test]
 fn suspicion_follows_cluster_size() {
-    let config = Config::lan().with(|it| it.detector.decay = None);
-    for config in on_both_wires(&config.expect("valid")) {
+    let config = Config::lan().with(|settings| settings.detector.decay = None);
+    for config in on_both_wires(&config.expect("valid config")) {
         for members in [2, 10, 50, 1_000] {
             let lasted = suspicion_lasts(&config, members - 1).as_secs_f64();
             let expected = 4.0 * f64::from(members).log10().max(1.0);
-            let least = 4.0 * (f64::from(members) * (1.0 - DRIFT)).log10().max(1.0);
-            let least = if members < 64 { expected } else { least };
-            let expected = least - 1e-5..=expected + 1e-5;
+            let min = 4.0 * (f64::from(members) * (1.0 - DRIFT)).log10().max(1.0);
+            let min = if members < 64 { expected } else { min };
+            let expected = min - 1e-5..=expected + 1e-5;
             assert!(expected.contains(&lasted), "{members}: {lasted}");
         }
     }
 }
 
 /// Returns the times of the next `count` gossip rounds while the update queue is kept non-empty.
-fn rounds(stage: &mut Stage, count: usize) -> Vec<Instant> {
-    let (mut rounds, mut incarnation) = (Vec::new(), 0);
+fn rounds(fixture: &mut Fixture, count: usize) -> Vec<Instant> {
+    let mut rounds = Vec::new();
+    let mut incarnation = 0;
     while rounds.len() < count {
         incarnation += 1;
-        let news = [member(1, incarnation, State::Alive)];
-        stage.node.merge(stage.now, news);
-        let (at, timer) = stage.node.next_timer().expect("a timer");
+        let updates = [member(1, incarnation, State::Alive)];
+        fixture.node.merge(fixture.now, updates);
+        let (at, timer) = fixture.node.next_timer().expect("timer is armed");
         if timer == Timer::Gossip {
             rounds.push(at);
         }
-        let said = stage.next();
-        said.iter().for_each(|ping| stage.answer(ping));
-        stage.said();
+        let sent = fixture.step();
+        sent.iter().for_each(|ping| fixture.ack_ping(ping));
+        fixture.drain_sent();
     }
     rounds
 }
@@ -150,10 +154,10 @@ fn rounds(stage: &mut Stage, count: usize) -> Vec<Instant> {
 /// The gossip interval shrinks in clusters larger than `gossip_base_members`.
 /// Rule: SCALE-4
 #[test]
-fn gossip_pause_follows_cluster_size() {
-    let fixed = |it: &mut foca_core::Settings| it.gossip_base_members = usize::MAX;
+fn gossip_interval_follows_cluster_size() {
+    let fixed = |settings: &mut foca_core::Settings| settings.gossip_base_members = usize::MAX;
     for config in on_both_wires(&Config::lan()) {
-        let fixed = config.with(fixed).expect("valid");
+        let fixed = config.with(fixed).expect("valid config");
         for (config, members, expected) in [
             (&config, 3, 0.2),
             (&config, 100, 0.2),
@@ -161,12 +165,12 @@ fn gossip_pause_follows_cluster_size() {
             (&config, 10_000, 0.1),
             (&fixed, 10_000, 0.2),
         ] {
-            let mut stage = Stage::new(config, members - 1);
-            let rounds = rounds(&mut stage, 20);
+            let mut fixture = Fixture::new(config, members - 1);
+            let rounds = rounds(&mut fixture, 20);
             for pair in rounds.windows(2) {
-                let pause = pair[1].duration_since(pair[0]).as_secs_f64();
-                let error = (pause - expected).abs();
-                assert!(error <= 0.2 * DRIFT, "{members}: {pause}");
+                let interval = pair[1].duration_since(pair[0]).as_secs_f64();
+                let error = (interval - expected).abs();
+                assert!(error <= 0.2 * DRIFT, "{members}: {interval}");
             }
         }
     }
@@ -176,13 +180,13 @@ fn gossip_pause_follows_cluster_size() {
 #[test]
 fn fixed_value_ignores_cluster_size() {
     for config in on_both_wires(&Config::lan()) {
-        let changed = config.with(|it| {
-            it.suspicion = seconds(5).into();
-            it.transmissions = 7.into();
+        let changed = config.with(|settings| {
+            settings.suspicion = seconds(5).into();
+            settings.transmissions = 7.into();
         });
         for others in [1, 30, 3_000] {
-            let stage = Stage::new(changed.as_ref().expect("valid"), others);
-            let pace = stage.node.pace();
+            let fixture = Fixture::new(changed.as_ref().expect("valid config"), others);
+            let pace = fixture.node.pace();
             assert_eq!((pace.suspicion, pace.transmissions), (seconds(5), 7));
         }
     }
@@ -190,36 +194,43 @@ fn fixed_value_ignores_cluster_size() {
 
 /// Rule: SCALE-2
 #[test]
-fn changed_settings_use_present_size() {
+fn changed_settings_use_current_size() {
     for config in on_both_wires(&Config::lan()) {
-        let mut stage = Stage::new(&config, 49);
+        let mut fixture = Fixture::new(&config, 49);
         let steeper = Scaled {
             least: seconds(1),
             per_decade: seconds(10),
         };
-        let changed = config.with(|it| it.suspicion = steeper).expect("valid");
-        assert_eq!(stage.node.set_config(stage.now, changed), Ok(()));
-        let suspicion = stage.node.pace().suspicion.as_secs_f64();
+        let changed = config
+            .with(|settings| settings.suspicion = steeper)
+            .expect("valid config");
+        assert_eq!(fixture.node.set_config(fixture.now, changed), Ok(()));
+        let suspicion = fixture.node.pace().suspicion.as_secs_f64();
         assert!((suspicion - 10.0 * 50_f64.log10()).abs() < 2e-5);
     }
 }
 
 /// Rule: TASK-2
 #[test]
-fn comparison_replaces_announce() {
+fn anti_entropy_replaces_announce() {
     let [native, foca2] = on_both_wires(&Config::lan());
     assert_eq!(native.reconciliation, Some(scaled(seconds(5))));
     assert_eq!(foca2.reconciliation, None);
-    let alone = native.with(|it| it.reconciliation = None).expect("valid");
-    for (config, asks) in [(native, false), (alone, true), (foca2, true)] {
-        let mut stage = Stage::new(&config, 3);
-        let said = stage.pass_in_peace(seconds(120));
-        let announces = said
+    let alone = native
+        .with(|settings| settings.reconciliation = None)
+        .expect("valid config");
+    for (config, expected) in [(native, false), (alone, true), (foca2, true)] {
+        let mut fixture = Fixture::new(&config, 3);
+        let sent = fixture.advance_acking(seconds(120));
+        let announces = sent
             .iter()
             .filter(|packet| matches!(packet.header.message, Message::Announce { .. }));
-        assert_eq!(announces.count() > 0, asks, "{config:?}");
-        let pause = stage.node.pace().reconciliation;
-        assert_eq!(pause, config.reconciliation.map(|pause| pause.at(4)));
+        assert_eq!(announces.count() > 0, expected, "{config:?}");
+        let interval = fixture.node.pace().reconciliation;
+        assert_eq!(
+            interval,
+            config.reconciliation.map(|interval| interval.at(4))
+        );
     }
 }
 

@@ -7,172 +7,190 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use foca_core::{Accept, Config, Event, Instant, LocalHealth, Message, Rules, State, Wire};
-use support::fixture::{Stage, name};
+use support::fixture::{Fixture, index_of};
 use support::wire::{Packet, packet};
-use support::{Id, addr, id, life, member, millis, seconds};
+use support::{Id, addr, id, id_gen, member, millis, seconds};
 
 const VICTIM: u16 = 1;
 
 /// The way relays respond to a `PingReq`.
 #[derive(Clone, Copy, PartialEq)]
-enum Observers {
-    Nothing,
-    NoAnswer,
-    Answer,
+enum RelayReply {
+    Silent,
+    Nack,
+    Ack,
 }
 
 /// A node whose peers all ack their probes, except for `VICTIM`.
-struct Play {
-    stage: Stage,
-    observers: Observers,
+struct Scenario {
+    fixture: Fixture,
+    relay_reply: RelayReply,
     /// The relays that respond to a `PingReq`. Empty means all.
-    who: Vec<u16>,
-    said: Vec<(Instant, Packet<Id>)>,
+    responding: Vec<u16>,
+    log: Vec<(Instant, Packet<Id>)>,
 }
 
-impl Play {
-    fn new(config: &Config, others: u16, observers: Observers) -> Self {
-        let stage = Stage::new(config, others).acquainted();
-        let (who, said) = (Vec::new(), Vec::new());
+impl Scenario {
+    fn new(config: &Config, others: u16, relay_reply: RelayReply) -> Self {
+        let fixture = Fixture::new(config, others).with_verified_peers();
+        let responding = Vec::new();
+        let log = Vec::new();
         Self {
-            stage,
-            observers,
-            who,
-            said,
+            fixture,
+            relay_reply,
+            responding,
+            log,
         }
     }
 
-    fn pass(&mut self, duration: Duration) {
-        let end = self.stage.now + duration;
-        while self.stage.node.poll_timeout().is_some_and(|at| at <= end) {
-            let mut said = self.stage.next();
-            while !said.is_empty() {
-                for packet in &said {
+    fn advance(&mut self, duration: Duration) {
+        let end = self.fixture.now + duration;
+        while self.fixture.node.poll_timeout().is_some_and(|at| at <= end) {
+            let mut sent = self.fixture.step();
+            while !sent.is_empty() {
+                for packet in &sent {
                     self.react(packet);
                 }
-                self.said
-                    .extend(said.drain(..).map(|it| (self.stage.now, it)));
-                said = self.stage.said();
+                self.log
+                    .extend(sent.drain(..).map(|packet| (self.fixture.now, packet)));
+                sent = self.fixture.drain_sent();
             }
         }
-        self.stage.now = end;
+        self.fixture.now = end;
     }
 
-    fn react(&mut self, said: &Packet<Id>) {
-        let to = name(&said.header.dst);
-        if matches!(said.header.message, Message::Ping { .. }) && to != VICTIM {
-            self.stage.answer(said);
+    fn react(&mut self, sent: &Packet<Id>) {
+        let to = index_of(&sent.header.dst);
+        if matches!(sent.header.message, Message::Ping { .. }) && to != VICTIM {
+            self.fixture.ack_ping(sent);
         }
-        let speaks = self.who.is_empty() || self.who.contains(&to);
-        if let Message::PingReq { target, number } = said.header.message
-            && speaks
+        let responds = self.responding.is_empty() || self.responding.contains(&to);
+        if let Message::PingReq { target, number } = sent.header.message
+            && responds
         {
             let origin = target;
-            match self.observers {
-                Observers::Nothing => {}
-                Observers::NoAnswer => self.tell(to, Message::Nack { origin, number }),
-                Observers::Answer => self.tell(to, Message::ForwardedAck { origin, number }),
+            match self.relay_reply {
+                RelayReply::Silent => {}
+                RelayReply::Nack => self.deliver(to, Message::Nack { origin, number }),
+                RelayReply::Ack => self.deliver(to, Message::ForwardedAck { origin, number }),
             }
         }
     }
 
-    fn tell(&mut self, from: u16, message: Message<Id>) {
-        assert_eq!(self.stage.tell(from, message), Ok(()));
+    fn deliver(&mut self, from: u16, message: Message<Id>) {
+        assert_eq!(self.fixture.deliver(from, message), Ok(()));
     }
 
     /// Advances the clock until a probe of the victim fails, and clears the earlier packet log.
     fn fail_probe(&mut self) {
-        let started = self.stage.node.stats().checks_started;
-        while self.stage.node.stats().checks_started == started {
-            self.said.clear();
-            self.pass(millis(1));
+        let started = self.fixture.node.stats().checks_started;
+        while self.fixture.node.stats().checks_started == started {
+            self.log.clear();
+            self.advance(millis(1));
         }
-        assert_eq!(self.stage.state(VICTIM), Some(State::Alive));
+        assert_eq!(self.fixture.state(VICTIM), Some(State::Alive));
     }
 
     /// Returns the time and probe number of each `Ping` sent to the victim.
     fn pings(&self) -> Vec<(Instant, u32)> {
-        let ping = |(at, said): &(Instant, Packet<Id>)| {
-            let Message::Ping { number } = said.header.message else {
+        let ping = |(at, sent): &(Instant, Packet<Id>)| {
+            let Message::Ping { number } = sent.header.message else {
                 return None;
             };
-            (name(&said.header.dst) == VICTIM).then_some((*at, number))
+            (index_of(&sent.header.dst) == VICTIM).then_some((*at, number))
         };
-        self.said.iter().filter_map(ping).collect()
+        self.log.iter().filter_map(ping).collect()
     }
 
     /// Returns the destination of each `PingReq`, in order.
-    fn asked(&self) -> Vec<u16> {
-        let asks = |message: &Message<Id>| matches!(message, Message::PingReq { .. });
+    fn relays(&self) -> Vec<u16> {
+        let is_ping_req = |message: &Message<Id>| matches!(message, Message::PingReq { .. });
         let requests = self
-            .said
+            .log
             .iter()
-            .filter(|(_, said)| asks(&said.header.message));
-        requests.map(|(_, said)| name(&said.header.dst)).collect()
+            .filter(|(_, sent)| is_ping_req(&sent.header.message));
+        requests
+            .map(|(_, sent)| index_of(&sent.header.dst))
+            .collect()
     }
 
-    fn told(&mut self) -> Vec<Event<Id>> {
-        self.stage.events()
+    fn events(&mut self) -> Vec<Event<Id>> {
+        self.fixture.events()
     }
 }
 
 /// Returns a config with a three-second probe period, which gives one confirmation round per
 /// second.
 fn config() -> Config {
-    let config = Config::lan().with(|it| {
-        it.probe_period = seconds(3);
-        it.suspicion = seconds(20).into();
-        it.detector.local_health = None;
-    });
-    config.expect("valid")
+    Config::lan()
+        .with(|settings| {
+            settings.probe_period = seconds(3);
+            settings.suspicion = seconds(20).into();
+            settings.detector.local_health = None;
+        })
+        .expect("valid config")
 }
 
 /// Each confirmation round sends one `Ping` and three `PingReq`s to new relays, and emits no event.
 /// Rule: CHK-1
 #[test]
-fn each_round_asks_new_relays() {
-    let mut play = Play::new(&config(), 13, Observers::Nothing);
-    play.fail_probe();
-    let failed = play.stage.now;
-    play.pass(millis(3_500));
-    let pings = play.pings();
+fn each_round_uses_new_relays() {
+    let mut scenario = Scenario::new(&config(), 13, RelayReply::Silent);
+    scenario.fail_probe();
+    let failed = scenario.fixture.now;
+    scenario.advance(millis(3_500));
+    let pings = scenario.pings();
     assert_eq!(pings.len(), 4);
     for ((at, number), round) in pings.iter().zip(0..) {
         let late = at.duration_since(failed).abs_diff(seconds(round));
         assert!(late <= millis(1), "{late:?} in round {round}");
-        assert_eq!(*number, pings[0].1, "all carry one number");
+        assert_eq!(
+            *number, pings[0].1,
+            "all rounds should share a probe number"
+        );
     }
-    let asked: BTreeSet<_> = play.asked().into_iter().collect();
-    assert_eq!((asked.len(), play.asked().len()), (12, 12));
-    assert!(!asked.contains(&VICTIM));
-    assert!(play.told().is_empty(), "it is no event");
+    let relays: BTreeSet<_> = scenario.relays().into_iter().collect();
+    assert_eq!((relays.len(), scenario.relays().len()), (12, 12));
+    assert!(!relays.contains(&VICTIM));
+    assert!(scenario.events().is_empty(), "unexpected event");
 }
 
 /// Rule: CHK-1
 #[test]
-fn suspected_relays_are_asked_last() {
+fn suspected_relays_are_used_last() {
     for healthy in 0..=4 {
-        let mut play = Play::new(&config(), 13, Observers::Nothing);
-        play.fail_probe();
-        let suspects = (2 + healthy..=13).map(|n| member(n, 0, State::Suspect));
-        let suspects: Vec<_> = suspects.collect();
-        assert_eq!(play.stage.tell_with(2, Message::Gossip, &suspects), Ok(()));
-        play.said.clear();
-        play.pass(millis(1_000));
-        let asked = play.asked();
-        let helpful = asked.iter().filter(|n| **n < 2 + healthy).count();
-        assert_eq!((asked.len(), helpful), (3, usize::from(healthy.min(3))));
+        let mut scenario = Scenario::new(&config(), 13, RelayReply::Silent);
+        scenario.fail_probe();
+        let suspects: Vec<_> = (2 + healthy..=13)
+            .map(|n| member(n, 0, State::Suspect))
+            .collect();
+        assert_eq!(
+            scenario.fixture.deliver_with(2, Message::Gossip, &suspects),
+            Ok(())
+        );
+        scenario.log.clear();
+        scenario.advance(millis(1_000));
+        let relays = scenario.relays();
+        let healthy_relays = relays.iter().filter(|n| **n < 2 + healthy).count();
+        assert_eq!(
+            (relays.len(), healthy_relays),
+            (3, usize::from(healthy.min(3)))
+        );
     }
 }
 
 /// Relays are reused once every peer has served as a relay.
 /// Rule: CHK-1
 #[test]
-fn few_relays_are_asked_again() {
-    let mut play = Play::new(&config(), 3, Observers::Nothing);
-    play.fail_probe();
-    play.pass(millis(2_500));
-    assert_eq!(play.asked().len(), 6, "two others in each of three rounds");
+fn relays_are_reused() {
+    let mut scenario = Scenario::new(&config(), 3, RelayReply::Silent);
+    scenario.fail_probe();
+    scenario.advance(millis(2_500));
+    assert_eq!(
+        scenario.relays().len(),
+        6,
+        "expected two relays in each of three rounds"
+    );
 }
 
 /// With nacks from two relays, the target is suspected in the fourth round and declared down two
@@ -180,32 +198,35 @@ fn few_relays_are_asked_again() {
 /// Rule: CHK-3, CHK-4
 #[test]
 fn two_nacks_confirm_failure() {
-    let mut play = Play::new(&config(), 9, Observers::NoAnswer);
-    play.fail_probe();
-    play.pass(millis(2_900));
+    let mut scenario = Scenario::new(&config(), 9, RelayReply::Nack);
+    scenario.fail_probe();
+    scenario.advance(millis(2_900));
     assert!(
-        play.told().is_empty(),
-        "it is not told before the fourth round"
+        scenario.events().is_empty(),
+        "suspected before the fourth round"
     );
-    play.pass(millis(200));
-    assert_eq!(play.told(), [Event::MemberSuspect(id(VICTIM))]);
-    play.pass(millis(1_800));
-    assert!(play.told().is_empty(), "it has two rounds to refute");
-    play.pass(millis(200));
-    assert_eq!(play.told(), [Event::MemberDown(id(VICTIM))]);
-    assert_eq!(play.stage.node.stats().checks_agreed, 1);
+    scenario.advance(millis(200));
+    assert_eq!(scenario.events(), [Event::MemberSuspect(id(VICTIM))]);
+    scenario.advance(millis(1_800));
+    assert!(
+        scenario.events().is_empty(),
+        "suspect should have two rounds to refute"
+    );
+    scenario.advance(millis(200));
+    assert_eq!(scenario.events(), [Event::MemberDown(id(VICTIM))]);
+    assert_eq!(scenario.fixture.node.stats().checks_agreed, 1);
 }
 
 /// A suspect gets four pings per round, because only it can refute and its link may be lossy.
 /// Rule: CHK-4
 #[test]
 fn suspect_gets_four_pings_per_round() {
-    let mut play = Play::new(&config(), 9, Observers::NoAnswer);
-    play.fail_probe();
+    let mut scenario = Scenario::new(&config(), 9, RelayReply::Nack);
+    scenario.fail_probe();
     // The member is declared down within this time, which does not start another round.
-    play.pass(millis(5_500));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Down));
-    let mut pings = play.pings();
+    scenario.advance(millis(5_500));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
+    let mut pings = scenario.pings();
     let numbers: BTreeSet<_> = pings.iter().map(|(_, number)| *number).collect();
     assert_eq!(numbers.len(), 1);
     let mut rounds = vec![];
@@ -221,172 +242,177 @@ fn suspect_gets_four_pings_per_round() {
 /// Rule: CHK-3, CHK-4
 #[test]
 fn repeated_nack_counts_once() {
-    let mut play = Play::new(&config(), 3, Observers::NoAnswer);
-    play.who = vec![2];
-    play.fail_probe();
-    play.pass(millis(9_500));
-    assert!(play.told().is_empty());
+    let mut scenario = Scenario::new(&config(), 3, RelayReply::Nack);
+    scenario.responding = vec![2];
+    scenario.fail_probe();
+    scenario.advance(millis(9_500));
+    assert!(scenario.events().is_empty());
     // Twice the rounds have passed without confirmation, so the normal suspicion timeout starts.
-    play.pass(millis(1_000));
-    assert_eq!(play.told(), [Event::MemberSuspect(id(VICTIM))]);
-    assert_eq!(play.stage.node.stats().checks_agreed, 0);
-    play.pass(millis(19_000));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Suspect));
-    play.pass(millis(1_000));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Down));
+    scenario.advance(millis(1_000));
+    assert_eq!(scenario.events(), [Event::MemberSuspect(id(VICTIM))]);
+    assert_eq!(scenario.fixture.node.stats().checks_agreed, 0);
+    scenario.advance(millis(19_000));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Suspect));
+    scenario.advance(millis(1_000));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
 }
 
 /// In a three-node cluster, the nack of the only relay confirms a failure.
 /// Rule: CHK-3, CHK-4
 #[test]
-fn only_other_member_confirms_failure() {
-    let mut play = Play::new(&config(), 2, Observers::NoAnswer);
-    play.fail_probe();
-    play.pass(millis(5_100));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Down));
+fn sole_relay_confirms_failure() {
+    let mut scenario = Scenario::new(&config(), 2, RelayReply::Nack);
+    scenario.fail_probe();
+    scenario.advance(millis(5_100));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
 }
 
 /// Rule: CHK-5
 #[test]
 fn without_relays_suspicion_times_out() {
-    let mut play = Play::new(&config(), 1, Observers::Nothing);
-    play.fail_probe();
-    play.pass(millis(3_100));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Suspect));
-    play.pass(millis(19_800));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Suspect));
-    play.pass(millis(200));
-    assert_eq!(play.stage.state(VICTIM), Some(State::Down));
+    let mut scenario = Scenario::new(&config(), 1, RelayReply::Silent);
+    scenario.fail_probe();
+    scenario.advance(millis(3_100));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Suspect));
+    scenario.advance(millis(19_800));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Suspect));
+    scenario.advance(millis(200));
+    assert_eq!(scenario.fixture.state(VICTIM), Some(State::Down));
 }
 
 /// A confirmation ends on a `ForwardedAck`, or on an `Ack` for either the confirmation or the
 /// failed probe.
 /// Rule: CHK-2
 #[test]
-fn any_answer_ends_confirmation() {
-    let mut forwarded = Play::new(&config(), 9, Observers::NoAnswer);
+fn any_ack_ends_confirmation() {
+    let mut forwarded = Scenario::new(&config(), 9, RelayReply::Nack);
     forwarded.fail_probe();
-    forwarded.observers = Observers::Answer;
-    forwarded.pass(millis(1_500));
+    forwarded.relay_reply = RelayReply::Ack;
+    forwarded.advance(millis(1_500));
     let rounds = forwarded.pings().len();
-    forwarded.pass(millis(1_500));
+    forwarded.advance(millis(1_500));
     assert_eq!(forwarded.pings().len(), rounds);
-    assert!(forwarded.told().is_empty());
+    assert!(forwarded.events().is_empty());
 
     // Ack with the probe number of the confirmation, then with that of the failed probe.
     for late in [false, true] {
-        let mut play = Play::new(&config(), 9, Observers::NoAnswer);
+        let mut scenario = Scenario::new(&config(), 9, RelayReply::Nack);
         let probe = loop {
-            play.said.clear();
-            play.pass(millis(1));
-            if let Some((_, number)) = play.pings().first() {
+            scenario.log.clear();
+            scenario.advance(millis(1));
+            if let Some((_, number)) = scenario.pings().first() {
                 break *number;
             }
         };
-        play.fail_probe();
-        play.pass(millis(1_500));
-        let number = if late { probe } else { play.pings()[0].1 };
-        play.tell(VICTIM, Message::Ack { number });
-        let rounds = play.pings().len();
-        play.pass(millis(4_000));
-        assert_eq!(play.pings().len(), rounds);
-        assert!(play.told().is_empty());
+        scenario.fail_probe();
+        scenario.advance(millis(1_500));
+        let number = if late { probe } else { scenario.pings()[0].1 };
+        scenario.deliver(VICTIM, Message::Ack { number });
+        let rounds = scenario.pings().len();
+        scenario.advance(millis(4_000));
+        assert_eq!(scenario.pings().len(), rounds);
+        assert!(scenario.events().is_empty());
     }
 }
 
 /// An ack in the `Wire::Foca2` format ends a confirmation, so probe numbers must fit that format.
 /// Rule: CHK-1, CHK-2
 #[test]
-fn answer_on_other_accepted_wire_counts() {
-    let config = config().with(|it| {
-        it.accept = Accept::Both;
-        it.rules = Rules::Foca2;
-    });
-    let config = config.expect("valid");
+fn ack_in_other_wire_format_counts() {
+    let config = config()
+        .with(|settings| {
+            settings.accept = Accept::Both;
+            settings.rules = Rules::Foca2;
+        })
+        .expect("valid config");
     let forwarded = |number| {
         let origin = id(VICTIM);
         (id(2), Message::ForwardedAck { origin, number })
     };
     let direct = |number| (id(VICTIM), Message::Ack { number });
-    for answer in [&direct as &dyn Fn(u32) -> _, &forwarded] {
-        let mut play = Play::new(&config, 2, Observers::Nothing);
-        play.fail_probe();
-        play.pass(millis(500));
-        let rounds = play.pings().len();
-        let (from, answer) = answer(play.pings()[0].1);
-        let answer = packet(from, id(0), answer).bytes(Wire::Foca2);
-        let stage = &mut play.stage;
-        assert_eq!(stage.node.handle_datagram(stage.now, &answer), Ok(()));
-        play.pass(millis(2_000));
-        assert_eq!(play.pings().len(), rounds);
+    for response in [&direct as &dyn Fn(u32) -> _, &forwarded] {
+        let mut scenario = Scenario::new(&config, 2, RelayReply::Silent);
+        scenario.fail_probe();
+        scenario.advance(millis(500));
+        let rounds = scenario.pings().len();
+        let (from, response) = response(scenario.pings()[0].1);
+        let response = packet(from, id(0), response).bytes(Wire::Foca2);
+        let fixture = &mut scenario.fixture;
+        assert_eq!(fixture.node.handle_datagram(fixture.now, &response), Ok(()));
+        scenario.advance(millis(2_000));
+        assert_eq!(scenario.pings().len(), rounds);
     }
 }
 
 /// A confirmation ignores acks and nacks with the wrong probe number, relay or target.
 /// Rule: CHK-2
 #[test]
-fn unrelated_answers_are_ignored() {
-    let mut play = Play::new(&config(), 9, Observers::Nothing);
-    play.fail_probe();
-    play.pass(millis(500));
-    let (number, origin) = (play.pings()[0].1, id(VICTIM));
-    let asked = play.asked();
-    let stranger = (2..=9)
-        .find(|n| !asked.contains(n))
-        .expect("three of eight were asked");
+fn unrelated_acks_are_ignored() {
+    let mut scenario = Scenario::new(&config(), 9, RelayReply::Silent);
+    scenario.fail_probe();
+    scenario.advance(millis(500));
+    let number = scenario.pings()[0].1;
+    let origin = id(VICTIM);
+    let relays = scenario.relays();
+    let bystander = (2..=9)
+        .find(|n| !relays.contains(n))
+        .expect("only three of eight peers are relays");
     let wrong = number.wrapping_add(1);
-    play.tell(VICTIM, Message::Ack { number: wrong });
-    play.tell(stranger, Message::ForwardedAck { origin, number });
-    play.tell(
-        asked[0],
+    scenario.deliver(VICTIM, Message::Ack { number: wrong });
+    scenario.deliver(bystander, Message::ForwardedAck { origin, number });
+    scenario.deliver(
+        relays[0],
         Message::ForwardedAck {
-            origin: id(stranger),
+            origin: id(bystander),
             number,
         },
     );
-    play.tell(
-        asked[0],
+    scenario.deliver(
+        relays[0],
         Message::ForwardedAck {
             origin,
             number: wrong,
         },
     );
-    play.tell(VICTIM, Message::Gossip);
+    scenario.deliver(VICTIM, Message::Gossip);
     for _ in 0..3 {
-        play.tell(stranger, Message::Nack { origin, number });
-        play.tell(asked[0], Message::Nack { origin, number });
-        play.tell(
-            asked[1],
+        scenario.deliver(bystander, Message::Nack { origin, number });
+        scenario.deliver(relays[0], Message::Nack { origin, number });
+        scenario.deliver(
+            relays[1],
             Message::Nack {
                 origin,
                 number: wrong,
             },
         );
     }
-    play.pass(millis(5_000));
-    assert_eq!(play.pings().len(), 6, "it goes on");
-    assert!(play.told().is_empty(), "one agreed, once");
+    scenario.advance(millis(5_000));
+    assert_eq!(scenario.pings().len(), 6, "confirmation should continue");
+    assert!(scenario.events().is_empty(), "only one nack should count");
 }
 
 /// A confirmation ends on a refutation, a later generation or a gossiped `Down` of its target.
 /// Rule: CHK-2
 #[test]
 fn newer_record_ends_confirmation() {
-    let news = [
+    let update = [
         member(VICTIM, 1, State::Alive),
         member(VICTIM, 0, State::Down),
-        foca_core::Member::alive(life(VICTIM, 1)),
+        foca_core::Member::alive(id_gen(VICTIM, 1)),
     ];
-    for news in news {
-        let mut play = Play::new(&config(), 9, Observers::NoAnswer);
-        play.fail_probe();
-        play.pass(millis(500));
-        assert_eq!(play.stage.tell_with(2, Message::Gossip, &[news]), Ok(()));
-        play.stage.said();
-        let rounds = play.pings().len();
-        play.pass(millis(2_900));
-        assert_eq!(play.pings().len(), rounds, "{news:?}");
-        assert_eq!(play.stage.node.stats().checks_agreed, 0);
+    for update in update {
+        let mut scenario = Scenario::new(&config(), 9, RelayReply::Nack);
+        scenario.fail_probe();
+        scenario.advance(millis(500));
+        assert_eq!(
+            scenario.fixture.deliver_with(2, Message::Gossip, &[update]),
+            Ok(())
+        );
+        scenario.fixture.drain_sent();
+        let rounds = scenario.pings().len();
+        scenario.advance(millis(2_900));
+        assert_eq!(scenario.pings().len(), rounds, "{update:?}");
+        assert_eq!(scenario.fixture.node.stats().checks_agreed, 0);
     }
 }
 
@@ -395,40 +421,44 @@ fn newer_record_ends_confirmation() {
 #[test]
 fn identity_change_ends_confirmation() {
     for leaves in [false, true] {
-        let mut play = Play::new(&config(), 9, Observers::NoAnswer);
-        play.fail_probe();
-        play.pass(millis(500));
-        let number = play.pings()[0].1;
-        play.said.clear();
-        let (node, now) = (&mut play.stage.node, play.stage.now);
+        let mut scenario = Scenario::new(&config(), 9, RelayReply::Nack);
+        scenario.fail_probe();
+        scenario.advance(millis(500));
+        let number = scenario.pings()[0].1;
+        scenario.log.clear();
+        let node = &mut scenario.fixture.node;
+        let now = scenario.fixture.now;
         if leaves {
             node.leave(now);
         }
-        assert_eq!(node.set_identity(now, life(0, 1)), Ok(()));
-        play.pass(seconds(9));
-        assert!(play.pings().iter().all(|(_, asked)| *asked != number));
-        assert_eq!(play.stage.node.stats().checks_agreed, 0);
+        assert_eq!(node.set_identity(now, id_gen(0, 1)), Ok(()));
+        scenario.advance(seconds(9));
+        assert!(scenario.pings().iter().all(|(_, relays)| *relays != number));
+        assert_eq!(scenario.fixture.node.stats().checks_agreed, 0);
     }
 }
 
 /// With `checks_max` confirmations running, a failed probe suspects its target immediately.
 /// Rule: CHK-7
 #[test]
-fn checks_max_bounds_confirmations() {
-    let few = config().with(|it| it.checks_max = 1).expect("valid");
-    let mut stage = Stage::new(&few, 9).acquainted();
+fn checks_max_limits_confirmations() {
+    let few = config()
+        .with(|settings| settings.checks_max = 1)
+        .expect("valid config");
+    let mut fixture = Fixture::new(&few, 9).with_verified_peers();
     // No peer responds.
-    let said = stage.pass(millis(12_500));
-    let stats = stage.node.stats();
+    let sent = fixture.advance(millis(12_500));
+    let stats = fixture.node.stats();
     assert_eq!((stats.checks_started, stats.checks_refused > 0), (1, true));
-    let suspects = (1..=9).filter(|n| stage.state(*n) == Some(State::Suspect));
-    let suspects: Vec<u16> = suspects.collect();
+    let suspects: Vec<u16> = (1..=9)
+        .filter(|n| fixture.state(*n) == Some(State::Suspect))
+        .collect();
     assert_eq!(suspects.len() as u64, stats.checks_refused);
     // Without a confirmation, the probe itself must use the full number of relays.
     for suspect in suspects {
-        let asks = |it: &&Packet<Id>| matches!(it.header.message, Message::PingReq { target, .. } if name(&target) == suspect);
+        let is_ping_req = |packet: &&Packet<Id>| matches!(packet.header.message, Message::PingReq { target, .. } if index_of(&target) == suspect);
         assert!(
-            said.iter().filter(asks).count() >= few.indirect_probes,
+            sent.iter().filter(is_ping_req).count() >= few.indirect_probes,
             "{suspect}"
         );
     }
@@ -437,11 +467,13 @@ fn checks_max_bounds_confirmations() {
 /// Rule: CHK-7
 #[test]
 fn foca2_has_no_confirmations() {
-    let mut stage = Stage::new(&config().foca2(), 9).acquainted();
-    stage.pass(seconds(7));
-    assert_eq!(stage.node.stats().checks_started, 0);
+    let mut fixture = Fixture::new(&config().foca2(), 9).with_verified_peers();
+    fixture.advance(seconds(7));
+    assert_eq!(fixture.node.stats().checks_started, 0);
     assert!(
-        (1..=9).any(|n| stage.node.member(&addr(n)).map(|it| it.state) == Some(State::Suspect))
+        (1..=9)
+            .any(|n| fixture.node.member(&addr(n)).map(|member| member.state)
+                == Some(State::Suspect))
     );
 }
 
@@ -450,14 +482,15 @@ fn foca2_has_no_confirmations() {
 /// Rule: PROBE-13, CHK-4
 #[test]
 fn nacks_restore_local_health() {
-    let config = config().with(|it| it.detector.local_health = Some(LocalHealth::PAPER));
-    let config = config.expect("valid");
-    for (observers, doubt) in [(Observers::NoAnswer, 0), (Observers::Nothing, 2)] {
-        let mut play = Play::new(&config, 9, observers);
-        play.fail_probe();
-        assert!(play.stage.node.stats().local_health > 0);
+    let config = config()
+        .with(|settings| settings.detector.local_health = Some(LocalHealth::PAPER))
+        .expect("valid config");
+    for (relay_reply, score) in [(RelayReply::Nack, 0), (RelayReply::Silent, 2)] {
+        let mut scenario = Scenario::new(&config, 9, relay_reply);
+        scenario.fail_probe();
+        assert!(scenario.fixture.node.stats().local_health > 0);
         // The next probe takes at least twice as long, so it has not affected the score yet.
-        play.pass(millis(5_000));
-        assert_eq!(play.stage.node.stats().local_health, doubt);
+        scenario.advance(millis(5_000));
+        assert_eq!(scenario.fixture.node.stats().local_health, score);
     }
 }

@@ -3,19 +3,21 @@
 use crate::support;
 
 use foca_core::{Config, Event, Message, State};
-use support::fixture::Stage;
-use support::{addr, credulous, events, formed, id, member, millis, on_both_wires, seconds};
+use support::fixture::Fixture;
+use support::{
+    addr, events, form_cluster, id, member, millis, on_both_wires, seconds, without_down_grace,
+};
 
 const SUSPECT: u16 = 5;
 
-fn tell(stage: &mut Stage, state: State) {
-    tell_at(stage, 0, state);
+fn gossip_state(fixture: &mut Fixture, state: State) {
+    gossip_record(fixture, 0, state);
 }
 
 /// Delivers an update about `SUSPECT` from `id(1)`.
-fn tell_at(stage: &mut Stage, incarnation: u32, state: State) {
-    let news = [member(SUSPECT, incarnation, state)];
-    assert_eq!(stage.tell_with(1, Message::Gossip, &news), Ok(()));
+fn gossip_record(fixture: &mut Fixture, incarnation: u32, state: State) {
+    let updates = [member(SUSPECT, incarnation, state)];
+    assert_eq!(fixture.deliver_with(1, Message::Gossip, &updates), Ok(()));
 }
 
 /// A `Down` without a preceding suspicion is treated as a suspicion that lasts a third of a probe
@@ -24,50 +26,51 @@ fn tell_at(stage: &mut Stage, incarnation: u32, state: State) {
 #[test]
 fn early_down_is_short_suspicion() {
     let config = Config::lan();
-    let mut stage = Stage::new(&config, 9).acquainted();
-    tell(&mut stage, State::Down);
-    assert_eq!(stage.events(), [Event::MemberSuspect(id(SUSPECT))]);
-    assert_eq!(stage.node.stats().verdicts_early, 1);
-    stage.pass_in_peace(config.probe_period / 3 - millis(1));
-    assert_eq!(stage.state(SUSPECT), Some(State::Suspect));
-    stage.pass_in_peace(millis(2));
-    assert_eq!(stage.state(SUSPECT), Some(State::Down));
+    let mut fixture = Fixture::new(&config, 9).with_verified_peers();
+    gossip_state(&mut fixture, State::Down);
+    assert_eq!(fixture.events(), [Event::MemberSuspect(id(SUSPECT))]);
+    assert_eq!(fixture.node.stats().verdicts_early, 1);
+    fixture.advance_acking(config.probe_period / 3 - millis(1));
+    assert_eq!(fixture.state(SUSPECT), Some(State::Suspect));
+    fixture.advance_acking(millis(2));
+    assert_eq!(fixture.state(SUSPECT), Some(State::Down));
 }
 
 /// Rule: SUS-13
 #[test]
 fn refuted_member_is_not_declared_down() {
     let config = Config::lan();
-    let mut stage = Stage::new(&config, 9).acquainted();
-    tell(&mut stage, State::Down);
-    stage.pass_in_peace(config.probe_period / 4);
-    tell_at(&mut stage, 1, State::Alive);
-    stage.pass_in_peace(config.probe_period * 2);
+    let mut fixture = Fixture::new(&config, 9).with_verified_peers();
+    gossip_state(&mut fixture, State::Down);
+    fixture.advance_acking(config.probe_period / 4);
+    gossip_record(&mut fixture, 1, State::Alive);
+    fixture.advance_acking(config.probe_period * 2);
     let events = [
         Event::MemberSuspect(id(SUSPECT)),
         Event::MemberRefuted(id(SUSPECT)),
     ];
-    assert_eq!(stage.events(), events);
+    assert_eq!(fixture.events(), events);
 }
 
 /// The node's own suspicion counts towards the grace period of a gossiped `Down`.
 /// Rule: SUS-13
 #[test]
-fn own_suspicion_counts_as_warning() {
-    let config = Config::lan().with(|it| it.detector.check = None);
-    let config = config.expect("valid");
-    for (warned, state) in [(332, State::Suspect), (334, State::Down)] {
-        let mut stage = Stage::new(&config, 9).acquainted();
-        while stage.state(SUSPECT) == Some(State::Alive) {
-            for said in stage.next() {
-                if said.header.dst != id(SUSPECT) {
-                    stage.answer(&said);
+fn own_suspicion_counts_towards_grace_period() {
+    let config = Config::lan()
+        .with(|settings| settings.detector.check = None)
+        .expect("valid config");
+    for (suspect_ms, state) in [(332, State::Suspect), (334, State::Down)] {
+        let mut fixture = Fixture::new(&config, 9).with_verified_peers();
+        while fixture.state(SUSPECT) == Some(State::Alive) {
+            for sent in fixture.step() {
+                if sent.header.dst != id(SUSPECT) {
+                    fixture.ack_ping(&sent);
                 }
             }
         }
-        stage.now = stage.now + millis(warned);
-        tell(&mut stage, State::Down);
-        assert_eq!(stage.state(SUSPECT), Some(state), "{warned} ms");
+        fixture.now = fixture.now + millis(suspect_ms);
+        gossip_state(&mut fixture, State::Down);
+        assert_eq!(fixture.state(SUSPECT), Some(state), "{suspect_ms} ms");
     }
 }
 
@@ -75,87 +78,94 @@ fn own_suspicion_counts_as_warning() {
 /// period.
 /// Rule: SUS-13
 #[test]
-fn down_after_suspicion_counts_at_once() {
+fn down_after_suspicion_counts_immediately() {
     let config = Config::lan();
-    for (warned, state) in [
+    for (suspect_ms, state) in [
         (0, State::Suspect),
         (332, State::Suspect),
         (334, State::Down),
     ] {
-        let mut stage = Stage::new(&config, 9).acquainted();
-        tell(&mut stage, State::Suspect);
-        stage.now = stage.now + millis(warned);
-        tell(&mut stage, State::Down);
-        assert_eq!(stage.state(SUSPECT), Some(state), "{warned} ms");
+        let mut fixture = Fixture::new(&config, 9).with_verified_peers();
+        gossip_state(&mut fixture, State::Suspect);
+        fixture.now = fixture.now + millis(suspect_ms);
+        gossip_state(&mut fixture, State::Down);
+        assert_eq!(fixture.state(SUSPECT), Some(state), "{suspect_ms} ms");
     }
 }
 
 /// A suspicion at a lower incarnation does not count towards the grace period of a `Down`.
 /// Rule: SUS-13
 #[test]
-fn refuted_suspicion_is_no_warning() {
-    let mut stage = Stage::new(&Config::lan(), 9).acquainted();
-    tell(&mut stage, State::Suspect);
-    stage.now = stage.now + millis(400);
+fn refuted_suspicion_grants_new_grace_period() {
+    let mut fixture = Fixture::new(&Config::lan(), 9).with_verified_peers();
+    gossip_state(&mut fixture, State::Suspect);
+    fixture.now = fixture.now + millis(400);
     // The higher incarnation shows that the member refuted the suspicion.
-    tell_at(&mut stage, 1, State::Down);
-    assert_eq!(stage.state(SUSPECT), Some(State::Suspect));
+    gossip_record(&mut fixture, 1, State::Down);
+    assert_eq!(fixture.state(SUSPECT), Some(State::Suspect));
 }
 
 /// Rule: SUS-13
 #[test]
 fn outdated_down_is_ignored() {
-    let mut stage = Stage::new(&Config::lan(), 9).acquainted();
-    tell_at(&mut stage, 1, State::Alive);
-    tell(&mut stage, State::Down);
-    assert_eq!(stage.state(SUSPECT), Some(State::Alive));
-    tell_at(&mut stage, 1, State::Suspect);
-    tell(&mut stage, State::Down);
-    assert_eq!(stage.node.stats().verdicts_early, 0);
-    stage.pass(Config::lan().probe_period);
-    assert_eq!(stage.state(SUSPECT), Some(State::Suspect));
+    let mut fixture = Fixture::new(&Config::lan(), 9).with_verified_peers();
+    gossip_record(&mut fixture, 1, State::Alive);
+    gossip_state(&mut fixture, State::Down);
+    assert_eq!(fixture.state(SUSPECT), Some(State::Alive));
+    gossip_record(&mut fixture, 1, State::Suspect);
+    gossip_state(&mut fixture, State::Down);
+    assert_eq!(fixture.node.stats().verdicts_early, 0);
+    fixture.advance(Config::lan().probe_period);
+    assert_eq!(fixture.state(SUSPECT), Some(State::Suspect));
 }
 
 /// A gossiped `Down` applies immediately without `doubts_early_verdicts`, and on `Wire::Foca2`.
 /// Rule: SUS-13
 #[test]
-fn without_setting_down_counts_at_once() {
+fn grace_period_can_be_disabled() {
     let [native, foca2] = on_both_wires(&Config::lan());
-    for config in [credulous(&native), foca2] {
-        let mut stage = Stage::new(&config, 9).acquainted();
-        tell(&mut stage, State::Down);
-        assert_eq!(stage.state(SUSPECT), Some(State::Down), "{:?}", config.wire);
+    for config in [without_down_grace(&native), foca2] {
+        let mut fixture = Fixture::new(&config, 9).with_verified_peers();
+        gossip_state(&mut fixture, State::Down);
+        assert_eq!(
+            fixture.state(SUSPECT),
+            Some(State::Down),
+            "{:?}",
+            config.wire
+        );
     }
 }
 
 /// Partitions 32 members into halves and heals them. Returns how often members of the upper half
 /// declare each other down.
-fn wrongly_down(config: &Config) -> usize {
-    let (members, away) = (32, 16);
+fn false_downs(config: &Config) -> usize {
+    let members = 32;
+    let away = 16;
     let cuts = [3, 4, 5, 6, 8, 10, 12, 16, 20].into_iter().zip(0..);
-    let downs = cuts.map(|(cut, seed)| {
-        let mut network = formed(members, config, seed, id);
+    cuts.map(|(cut, seed)| {
+        let mut network = form_cluster(members, config, seed, id);
         network.run_for(seconds(10));
         let edge = addr(away);
         network.partition(move |one, other| (*one < edge) != (*other < edge));
         network.run_for(seconds(cut));
         network.heal();
         network.run_for(seconds(30));
-        let told = (away..members).flat_map(|n| events(&mut network, n));
-        told.filter(|event| matches!(event, Event::MemberDown(id) if id.addr >= edge))
+        let reported = (away..members).flat_map(|n| events(&mut network, n));
+        reported
+            .filter(|event| matches!(event, Event::MemberDown(id) if id.addr >= edge))
             .count()
-    });
-    downs.sum()
+    })
+    .sum()
 }
 
 /// After a partition heals, `Down` updates from one half do not make the other half declare its own
 /// members down.
 /// Rule: SUS-13
 #[test]
-fn returning_half_declares_nobody_down() {
-    assert_eq!(wrongly_down(&Config::lan()), 0);
+fn healed_partition_causes_no_false_down() {
+    assert_eq!(false_downs(&Config::lan()), 0);
     assert!(
-        wrongly_down(&credulous(&Config::lan())) > 0,
-        "it would matter"
+        false_downs(&without_down_grace(&Config::lan())) > 0,
+        "scenario should fail without the grace period"
     );
 }

@@ -4,14 +4,16 @@
 use crate::support;
 
 use foca_core::{Config, Event, Message, State, Status};
-use support::fixture::Stage;
+use support::fixture::Fixture;
 use support::wire::{next_ping, packet, receive, sent};
-use support::{Id, Node, addr, at, both_wires, id, knowing, member, millis, seconds, told};
+use support::{
+    Id, Node, addr, at, both_wires, drain_events, id, member, millis, node_with_members, seconds,
+};
 
 use State::{Alive, Down};
 
 fn joined(config: Config) -> Node {
-    knowing(config, (1..=6).map(|n| member(n, 0, Alive)))
+    node_with_members(config, (1..=6).map(|n| member(n, 0, Alive)))
 }
 
 /// Fires the next timer and discards the output. Returns `false` once a minute has passed.
@@ -24,21 +26,22 @@ fn step(node: &mut Node) -> bool {
     true
 }
 
-fn downs(told: &[Event<Id>]) -> usize {
+fn downs(events: &[Event<Id>]) -> usize {
     let down = |event: &&Event<Id>| matches!(event, Event::MemberDown(_));
-    told.iter().filter(down).count()
+    events.iter().filter(down).count()
 }
 
 /// A node that receives nothing declares no peer down until it suspects all of them.
 /// Rule: SUS-7
 #[test]
-fn deaf_node_declares_nobody_down() {
+fn isolated_node_defers_down() {
     for config in both_wires() {
         let mut node = joined(config);
-        let (mut suspected, mut waited) = (vec![], 0);
+        let mut suspected = vec![];
+        let mut waited = 0;
         loop {
-            assert!(step(&mut node), "sooner or later everybody is suspected");
-            suspected.extend(told(&mut node));
+            assert!(step(&mut node), "all peers should become suspect");
+            suspected.extend(drain_events(&mut node));
             if !node.members().any(|member| member.state == Alive) {
                 break;
             }
@@ -47,7 +50,7 @@ fn deaf_node_declares_nobody_down() {
         }
         let expected = (1..=6).filter(|n| suspected.contains(&Event::MemberSuspect(id(*n))));
         assert_eq!(expected.count(), 6);
-        assert!(waited > 0, "five were suspected for some time");
+        assert!(waited > 0, "expected a phase with five suspects");
     }
 }
 
@@ -55,31 +58,35 @@ fn deaf_node_declares_nobody_down() {
 /// arrive.
 /// Rule: SUS-7
 #[test]
-fn recovered_node_waits() {
+fn down_is_deferred_after_isolation() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
+        let mut fixture = Fixture::new(&config, 9);
         // The first suspicion has timed out by then.
-        stage.pass(config.probe_period * 2 + config.suspicion.least);
-        assert_eq!(stage.tell(1, Message::Gossip), Ok(()));
+        fixture.advance(config.probe_period * 2 + config.suspicion.least);
+        assert_eq!(fixture.deliver(1, Message::Gossip), Ok(()));
         let end = config.probe_period * 2;
-        stage.pass_in_peace(end - millis(1));
-        assert_eq!(downs(&stage.events()), 0);
-        stage.pass_in_peace(millis(1));
-        assert!(downs(&stage.events()) > 0);
+        fixture.advance_acking(end - millis(1));
+        assert_eq!(downs(&fixture.events()), 0);
+        fixture.advance_acking(millis(1));
+        assert!(downs(&fixture.events()) > 0);
     }
 }
 
 /// An isolated node keeps its normal probe interval despite a bad local health score.
 /// Rule: PROBE-14, SUS-7
 #[test]
-fn deaf_node_probes_at_usual_pace() {
+fn isolated_node_keeps_probe_interval() {
     for deafness in [true, false] {
-        let config = Config::simple().with(|it| it.detector.deafness = deafness);
-        let mut node = joined(config.expect("valid"));
+        let config = Config::simple().with(|settings| settings.detector.deafness = deafness);
+        let mut node = joined(config.expect("valid config"));
         let pings: Vec<_> = (0..6).map(|_| next_ping(&mut node).0).collect();
         assert!(node.stats().local_health > 0);
-        let pause = pings[5].duration_since(pings[4]);
-        assert_eq!(pause == node.config().probe_period, deafness, "{pause:?}");
+        let interval = pings[5].duration_since(pings[4]);
+        assert_eq!(
+            interval == node.config().probe_period,
+            deafness,
+            "{interval:?}"
+        );
     }
 }
 
@@ -87,18 +94,18 @@ fn deaf_node_probes_at_usual_pace() {
 /// never make any.
 /// Rule: SUS-7
 #[test]
-fn further_silence_extends_nothing() {
+fn repeated_silence_does_not_defer_down() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        stage.pass(config.probe_period * 3);
-        let mut fell = 0;
+        let mut fixture = Fixture::new(&config, 9);
+        fixture.advance(config.probe_period * 3);
+        let mut declared = 0;
         for newcomer in 10..15 {
             let alive = [member(newcomer, 0, Alive)];
-            assert_eq!(stage.tell_with(9, Message::Gossip, &alive), Ok(()));
-            stage.pass(config.suspicion.least);
-            fell += downs(&stage.events());
+            assert_eq!(fixture.deliver_with(9, Message::Gossip, &alive), Ok(()));
+            fixture.advance(config.suspicion.least);
+            declared += downs(&fixture.events());
         }
-        assert!(fell > 0);
+        assert!(declared > 0);
     }
 }
 
@@ -109,48 +116,51 @@ fn node_that_suspects_all_ends_alone() {
     for config in both_wires() {
         for others in [1, 6] {
             let members = (1..=others).map(|n| member(n, 0, Alive));
-            let mut node = knowing(config.clone(), members);
+            let mut node = node_with_members(config.clone(), members);
             while node.status() == Status::Joined {
                 assert!(step(&mut node));
             }
-            let told = told(&mut node);
-            assert_eq!(downs(&told), usize::from(others));
-            assert_eq!(told.last(), Some(&Event::Alone));
+            let events = drain_events(&mut node);
+            assert_eq!(downs(&events), usize::from(others));
+            assert_eq!(events.last(), Some(&Event::Alone));
         }
-        let mut stage = Stage::new(&config, 1);
-        stage.pass(config.probe_period * 2);
-        assert_eq!(stage.state(1), Some(State::Suspect));
-        stage.pass(config.suspicion.least);
-        assert_eq!(stage.state(1), Some(Down));
+        let mut fixture = Fixture::new(&config, 1);
+        fixture.advance(config.probe_period * 2);
+        assert_eq!(fixture.state(1), Some(State::Suspect));
+        fixture.advance(config.suspicion.least);
+        assert_eq!(fixture.state(1), Some(Down));
     }
 }
 
 /// Any received datagram ends isolation, even from a peer that does not ack probes.
 /// Rule: SUS-7
 #[test]
-fn any_received_datagram_ends_deafness() {
+fn any_datagram_ends_isolation() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let end = stage.now + config.probe_period * 2 + config.suspicion.least * 2;
+        let mut fixture = Fixture::new(&config, 9);
+        let end = fixture.now + config.probe_period * 2 + config.suspicion.least * 2;
         // One peer gossips but never acks. The rest send nothing.
-        while stage.now < end {
-            stage.pass(config.suspicion.least / 3);
-            assert_eq!(stage.tell(1, Message::Gossip), Ok(()));
+        while fixture.now < end {
+            fixture.advance(config.suspicion.least / 3);
+            assert_eq!(fixture.deliver(1, Message::Gossip), Ok(()));
         }
-        let down = stage.node.all_members().filter(|it| it.state == Down);
+        let down = fixture
+            .node
+            .all_members()
+            .filter(|member| member.state == Down);
         assert!(down.count() > 0);
     }
 }
 
 /// Rule: SUS-7
 #[test]
-fn silent_member_is_declared_down() {
+fn unresponsive_member_is_declared_down() {
     for config in both_wires() {
         let time = config.probe_period * 14 + config.suspicion.least;
         let mut node = joined(config);
-        let mut fell = None;
-        while fell.is_none() {
-            let now = node.poll_timeout().expect("probing goes on");
+        let mut declared = None;
+        while declared.is_none() {
+            let now = node.poll_timeout().expect("probe timer is armed");
             node.handle_timeout(now);
             for (_, sent) in sent(&mut node, now) {
                 if let Message::Ping { number } = sent.header.message
@@ -160,10 +170,12 @@ fn silent_member_is_declared_down() {
                     assert_eq!(receive(&mut node, now, &ack), Ok(()));
                 }
             }
-            let down = node.member(&addr(3)).is_some_and(|it| it.state == Down);
-            fell = down.then_some(now);
+            let down = node
+                .member(&addr(3))
+                .is_some_and(|member| member.state == Down);
+            declared = down.then_some(now);
         }
-        assert_eq!(downs(&told(&mut node)), 1);
-        assert!(fell <= Some(at(0) + time + seconds(1)), "{fell:?}");
+        assert_eq!(downs(&drain_events(&mut node)), 1);
+        assert!(declared <= Some(at(0) + time + seconds(1)), "{declared:?}");
     }
 }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Event, Header, Message, Rules, Wire};
 use foca_sim_network::Link;
-use support::{Cluster, Id, events, formed, id, millis, on_both_wires, seconds};
+use support::{Cluster, Id, events, form_cluster, id, millis, on_both_wires, seconds};
 
 const MEMBERS: u16 = 64;
 
@@ -31,7 +31,7 @@ fn turn_undeads(network: &mut Cluster, wire: Wire) -> Rc<Cell<usize>> {
             Wire::Native => datagram[7] == 10,
             Wire::Foca2 => {
                 let header: Option<Header<Id>> = PostcardCodec.decode_header(&mut datagram);
-                header.is_some_and(|it| it.message == Message::TurnUndead { echo: 0 })
+                header.is_some_and(|message| message.message == Message::TurnUndead { echo: 0 })
             }
         };
         counter.set(counter.get() + usize::from(is_turn_undead));
@@ -43,10 +43,10 @@ fn turn_undeads(network: &mut Cluster, wire: Wire) -> Rc<Cell<usize>> {
 /// `TurnUndead` is sent only after a `Down`.
 /// Rule: SUS-2
 #[test]
-fn loss_changes_hardly_any_identity() {
+fn packet_loss_causes_few_renewals() {
     // Confirmations would prevent nearly all of the suspicions that this test needs.
-    let unchecked = Config::lan().with(|it| it.detector.check = None);
-    for config in on_both_wires(&unchecked.expect("valid")) {
+    let unchecked = Config::lan().with(|settings| settings.detector.check = None);
+    for config in on_both_wires(&unchecked.expect("valid config")) {
         let rules = config.rules;
         // For comparison, the `foca` crate sends about 125 `TurnUndead`s and causes thousands of
         // renewals.
@@ -54,23 +54,26 @@ fn loss_changes_hardly_any_identity() {
             Rules::Native => 0,
             Rules::Foca2 => 12,
         };
-        let mut network = formed(MEMBERS, &config, 1, id);
+        let mut network = form_cluster(MEMBERS, &config, 1, id);
         let turn_undeads = turn_undeads(&mut network, config.wire);
         network.set_link(lossy());
         network.run_for(seconds(300));
-        let told: Vec<_> = (0..MEMBERS).flat_map(|n| events(&mut network, n)).collect();
-        let count = |is: fn(&Event<Id>) -> bool| told.iter().filter(|it| is(it)).count();
+        let reported: Vec<_> = (0..MEMBERS).flat_map(|n| events(&mut network, n)).collect();
+        let count = |is: fn(&Event<Id>) -> bool| reported.iter().filter(|event| is(event)).count();
 
-        let refuted = count(|it| matches!(it, Event::MemberRefuted(_)));
-        assert!(refuted > 2_500, "{refuted} refutations prove nothing");
-        let renewed = count(|it| matches!(it, Event::Renewed(_)));
+        let refuted = count(|event| matches!(event, Event::MemberRefuted(_)));
+        assert!(
+            refuted > 2_500,
+            "too few refutations for a meaningful test: {refuted}"
+        );
+        let renewed = count(|event| matches!(event, Event::Renewed(_)));
         assert!(renewed <= renewed_max, "{renewed} renewed under {rules:?}");
-        let downs = count(|it| matches!(it, Event::MemberDown(_)));
+        let downs = count(|event| matches!(event, Event::MemberDown(_)));
         assert!(
             turn_undeads.get() <= downs * 4,
             "{} times TurnUndead for {downs} members down under {rules:?}",
             turn_undeads.get()
         );
-        assert_eq!(count(|it| *it == Event::Defunct), 0);
+        assert_eq!(count(|event| *event == Event::Defunct), 0);
     }
 }

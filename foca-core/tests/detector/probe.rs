@@ -8,9 +8,11 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 
 use foca_core::{Check, Config, Event, Instant, Member, Message, State, Status, Timer, Wire};
-use support::fixture::{Stage, receivers};
+use support::fixture::{Fixture, receivers};
 use support::wire::{Packet, packet};
-use support::{Id, addr, both_wires, credulous, formed, id, life, member, seconds};
+use support::{
+    Id, addr, both_wires, form_cluster, id, id_gen, member, seconds, without_down_grace,
+};
 
 const fn is_ping(message: &Message<Id>) -> bool {
     matches!(message, Message::Ping { .. })
@@ -21,9 +23,9 @@ const fn is_ping_req(message: &Message<Id>) -> bool {
 }
 
 /// Lets a direct probe time out, and returns its target, probe number and relays.
-fn asked_for_help(stage: &mut Stage) -> (u16, u32, Vec<u16>) {
-    let (target, number) = stage.next_probe();
-    let relays = receivers(&stage.next(), is_ping_req);
+fn start_indirect_probe(fixture: &mut Fixture) -> (u16, u32, Vec<u16>) {
+    let (target, number) = fixture.next_probe();
+    let relays = receivers(&fixture.step(), is_ping_req);
     assert_eq!(relays.len(), 3);
     (target, number, relays)
 }
@@ -32,16 +34,16 @@ fn asked_for_help(stage: &mut Stage) -> (u16, u32, Vec<u16>) {
 fn bystander(target: u16, relays: &[u16]) -> u16 {
     (1..=9)
         .find(|n| *n != target && !relays.contains(n))
-        .expect("more members than were asked")
+        .expect("some peer is not a relay")
 }
 
 /// Rule: PROBE-1
 #[test]
 fn node_without_members_has_no_timer() {
     for config in both_wires() {
-        let stage = Stage::new(&config, 0);
-        assert_eq!(stage.node.status(), Status::Alone);
-        assert_eq!(stage.node.poll_timeout(), None);
+        let fixture = Fixture::new(&config, 0);
+        assert_eq!(fixture.node.status(), Status::Alone);
+        assert_eq!(fixture.node.poll_timeout(), None);
     }
 }
 
@@ -50,18 +52,18 @@ fn node_without_members_has_no_timer() {
 #[test]
 fn probe_is_ping_then_ping_req() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number) = stage.next_probe();
-        let began = stage.now;
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number) = fixture.next_probe();
+        let start = fixture.now;
         assert_eq!(
-            stage.node.next_timer(),
-            Some((began + config.probe_rtt, Timer::Probe))
+            fixture.node.next_timer(),
+            Some((start + config.probe_rtt, Timer::Probe))
         );
 
-        let help = stage.next();
-        assert_eq!(stage.now, began + config.probe_rtt);
-        assert_eq!(help.len(), config.indirect_probes);
-        for request in &help {
+        let ping_reqs = fixture.step();
+        assert_eq!(fixture.now, start + config.probe_rtt);
+        assert_eq!(ping_reqs.len(), config.indirect_probes);
+        for request in &ping_reqs {
             let expected = Message::PingReq {
                 target: id(target),
                 number,
@@ -69,10 +71,10 @@ fn probe_is_ping_then_ping_req() {
             assert_eq!(request.header.message, expected);
         }
 
-        let (next, _) = stage.next_probe();
-        assert_eq!(stage.now, began + config.probe_period);
-        assert_ne!(next, target, "everybody has a turn before anybody has two");
-        assert_eq!(stage.node.stats().probes_started, 2);
+        let (next, _) = fixture.next_probe();
+        assert_eq!(fixture.now, start + config.probe_period);
+        assert_ne!(next, target, "same target twice in one round");
+        assert_eq!(fixture.node.stats().probes_started, 2);
     }
 }
 
@@ -80,21 +82,21 @@ fn probe_is_ping_then_ping_req() {
 /// twenty members unprobed for seven seconds each minute.
 /// Rule: PROBE-16
 #[test]
-fn nobody_waits_long_for_a_visitor() {
-    let mut network = formed(20, &Config::lan(), 5, id);
+fn time_between_probes_is_bounded() {
+    let mut network = form_cluster(20, &Config::lan(), 5, id);
     network.run_for(seconds(20));
-    let visits: Rc<RefCell<BTreeMap<SocketAddr, Vec<Instant>>>> = Rc::default();
-    let log = visits.clone();
+    let probes: Rc<RefCell<BTreeMap<SocketAddr, Vec<Instant>>>> = Rc::default();
+    let log = probes.clone();
     network.tap(move |now, _, to, datagram| {
         if is_ping(&Packet::<Id>::read(Wire::Native, datagram).header.message) {
             log.borrow_mut().entry(*to).or_default().push(now);
         }
     });
     network.run_for(seconds(60));
-    let visits = visits.borrow();
-    assert_eq!(visits.len(), 20);
-    let pauses = visits.values().flat_map(|times| times.windows(2));
-    let longest = pauses.map(|pair| pair[1].duration_since(pair[0])).max();
+    let probes = probes.borrow();
+    assert_eq!(probes.len(), 20);
+    let intervals = probes.values().flat_map(|times| times.windows(2));
+    let longest = intervals.map(|pair| pair[1].duration_since(pair[0])).max();
     assert!(longest <= Some(seconds(4)), "{longest:?}");
 }
 
@@ -103,22 +105,23 @@ fn nobody_waits_long_for_a_visitor() {
 #[test]
 fn each_member_is_probed_once_per_round() {
     for config in both_wires() {
-        let config = config.with(|it| it.suspicion = seconds(3_600).into());
-        let config = config.expect("valid");
-        let mut stage = Stage::new(&config, 5);
+        let config = config
+            .with(|settings| settings.suspicion = seconds(3_600).into())
+            .expect("valid config");
+        let mut fixture = Fixture::new(&config, 5);
         let others = [
             member(6, 0, State::Suspect),
             member(7, 0, State::Down),
             member(8, 0, State::Left),
         ];
-        stage.node.restore(stage.now, others);
+        fixture.node.restore(fixture.now, others);
         let mut orders = BTreeSet::new();
         for _ in 0..20 {
-            let round = stage.pass_in_peace(config.probe_period * 6);
+            let round = fixture.advance_acking(config.probe_period * 6);
             let order = receivers(&round, is_ping);
             let pinged: BTreeSet<_> = order.iter().copied().collect();
             assert_eq!(pinged, (1..=6).collect());
-            assert_eq!(round.len(), 6, "and nothing else is said");
+            assert_eq!(round.len(), 6, "only pings should be sent");
             orders.insert(order);
         }
         assert!(orders.len() > 15, "{} orders in 20 rounds", orders.len());
@@ -129,14 +132,14 @@ fn each_member_is_probed_once_per_round() {
 #[test]
 fn ack_ends_probe() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number) = stage.next_probe();
-        let began = stage.now;
-        stage.now = began + config.probe_rtt / 2;
-        assert_eq!(stage.ask(target, Message::Ack { number }), []);
-        assert!(receivers(&stage.next(), is_ping_req).is_empty());
-        assert_eq!(stage.now, began + config.probe_period);
-        assert_eq!(stage.node.stats().probes_failed, 0);
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number) = fixture.next_probe();
+        let start = fixture.now;
+        fixture.now = start + config.probe_rtt / 2;
+        assert_eq!(fixture.exchange(target, Message::Ack { number }), []);
+        assert!(receivers(&fixture.step(), is_ping_req).is_empty());
+        assert_eq!(fixture.now, start + config.probe_period);
+        assert_eq!(fixture.node.stats().probes_failed, 0);
     }
 }
 
@@ -145,15 +148,15 @@ fn ack_ends_probe() {
 #[test]
 fn unrelated_ack_is_ignored() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number) = stage.next_probe();
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number) = fixture.next_probe();
         let other = bystander(target, &[]);
         let wrong_number = Message::Ack { number: number ^ 1 };
-        assert_eq!(stage.tell(target, wrong_number), Ok(()));
-        assert_eq!(stage.tell(other, Message::Ack { number }), Ok(()));
-        assert_eq!(receivers(&stage.next(), is_ping_req).len(), 3);
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Suspect));
+        assert_eq!(fixture.deliver(target, wrong_number), Ok(()));
+        assert_eq!(fixture.deliver(other, Message::Ack { number }), Ok(()));
+        assert_eq!(receivers(&fixture.step(), is_ping_req).len(), 3);
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Suspect));
     }
 }
 
@@ -161,16 +164,23 @@ fn unrelated_ack_is_ignored() {
 #[test]
 fn ack_of_other_generation_is_ignored() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number) = stage.next_probe();
-        let later = packet(life(target, 1), id(0), Message::Ack { number });
-        assert_eq!(stage.tell_packet(&later), Ok(()));
-        assert_eq!(stage.node.stats().probes_started, 1);
-        stage.next_probe();
-        let stats = stage.node.stats();
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number) = fixture.next_probe();
+        let later = packet(id_gen(target, 1), id(0), Message::Ack { number });
+        assert_eq!(fixture.deliver_packet(&later), Ok(()));
+        assert_eq!(fixture.node.stats().probes_started, 1);
+        fixture.next_probe();
+        let stats = fixture.node.stats();
         let counted = (stats.probes_void, stats.probes_failed, stats.local_health);
-        assert_eq!(counted, (1, 0, 0), "the old life is over");
-        assert_eq!(stage.member(target), Some(Member::alive(life(target, 1))));
+        assert_eq!(
+            counted,
+            (1, 0, 0),
+            "probe of the old generation should be discarded"
+        );
+        assert_eq!(
+            fixture.member(target),
+            Some(Member::alive(id_gen(target, 1)))
+        );
     }
 }
 
@@ -179,19 +189,23 @@ fn ack_of_other_generation_is_ignored() {
 #[test]
 fn relays_are_random_active_members() {
     for config in both_wires() {
-        let mut stage = Stage::new(&credulous(&config), 9);
+        let mut fixture = Fixture::new(&without_down_grace(&config), 9);
         let down = [member(8, 0, State::Down), member(9, 0, State::Down)];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &down), Ok(()));
-        let mut asked = BTreeSet::new();
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &down), Ok(()));
+        let mut used = BTreeSet::new();
         for _ in 0..20 {
-            let (target, number, relays) = asked_for_help(&mut stage);
+            let (target, number, relays) = start_indirect_probe(&mut fixture);
             let distinct: BTreeSet<_> = relays.iter().copied().collect();
             assert_eq!(distinct.len(), 3);
             assert!(!distinct.contains(&target));
-            assert_eq!(stage.tell(target, Message::Ack { number }), Ok(()));
-            asked.extend(distinct);
+            assert_eq!(fixture.deliver(target, Message::Ack { number }), Ok(()));
+            used.extend(distinct);
         }
-        assert_eq!(asked, (1..=7).collect(), "each active one at some time");
+        assert_eq!(
+            used,
+            (1..=7).collect(),
+            "every active member should serve as a relay"
+        );
     }
 }
 
@@ -199,42 +213,45 @@ fn relays_are_random_active_members() {
 /// Rule: PROBE-5
 #[test]
 fn confirmation_needs_one_relay_first() {
-    let checks = Config::simple().with(|it| it.detector.check = Some(Check::default()));
-    let mut stage = Stage::new(&checks.expect("valid"), 9);
-    let _ = stage.next_probe();
-    assert_eq!(receivers(&stage.next(), is_ping_req).len(), 1);
+    let checks = Config::simple().with(|settings| settings.detector.check = Some(Check::default()));
+    let mut fixture = Fixture::new(&checks.expect("valid config"), 9);
+    let _ = fixture.next_probe();
+    assert_eq!(receivers(&fixture.step(), is_ping_req).len(), 1);
 }
 
 /// Rule: PROBE-5
 #[test]
 fn small_cluster_has_fewer_relays() {
     for config in both_wires() {
-        for (others, helpers) in [(1, 0), (2, 1), (3, 2), (4, 3), (5, 3)] {
-            let mut stage = Stage::new(&config, others);
-            let (target, _) = stage.next_probe();
-            let relays = receivers(&stage.next(), is_ping_req);
-            assert_eq!((relays.len(), relays.contains(&target)), (helpers, false));
+        for (others, expected) in [(1, 0), (2, 1), (3, 2), (4, 3), (5, 3)] {
+            let mut fixture = Fixture::new(&config, others);
+            let (target, _) = fixture.next_probe();
+            let relays = receivers(&fixture.step(), is_ping_req);
+            assert_eq!((relays.len(), relays.contains(&target)), (expected, false));
         }
     }
 }
 
 /// Rule: PROBE-5
 #[test]
-fn suspected_relays_are_asked_last() {
+fn suspected_relays_are_used_last() {
     for config in both_wires() {
         for suspects in 0..=9 {
-            let mut stage = Stage::new(&config, 10);
-            let (target, _) = stage.next_probe();
+            let mut fixture = Fixture::new(&config, 10);
+            let (target, _) = fixture.next_probe();
             let others: Vec<u16> = (1..=10).filter(|n| *n != target).collect();
             let (suspected, alive) = others.split_at(suspects);
-            let told: Vec<_> = suspected
+            let records: Vec<_> = suspected
                 .iter()
                 .map(|n| member(*n, 0, State::Suspect))
                 .collect();
-            assert_eq!(stage.tell_with(target, Message::Gossip, &told), Ok(()));
-            let relays = receivers(&stage.next(), is_ping_req);
-            let helpful = relays.iter().filter(|relay| alive.contains(relay)).count();
-            assert_eq!((relays.len(), helpful), (3, alive.len().min(3)));
+            assert_eq!(
+                fixture.deliver_with(target, Message::Gossip, &records),
+                Ok(())
+            );
+            let relays = receivers(&fixture.step(), is_ping_req);
+            let healthy_relays = relays.iter().filter(|relay| alive.contains(relay)).count();
+            assert_eq!((relays.len(), healthy_relays), (3, alive.len().min(3)));
         }
     }
 }
@@ -245,15 +262,15 @@ fn search_for_relays_is_bounded() {
     // Only one of about 300 members is not suspect, and the 67 draws do not always find it.
     for config in both_wires() {
         let found = (280..300).filter(|others| {
-            let mut stage = Stage::new(&config, *others);
-            let (target, _) = stage.next_probe();
+            let mut fixture = Fixture::new(&config, *others);
+            let (target, _) = fixture.next_probe();
             let alive = if target == 1 { 2 } else { 1 };
             let suspected = (1..=*others).filter(|n| *n != alive);
-            let told: Vec<_> = suspected.map(|n| member(n, 0, State::Suspect)).collect();
-            for part in told.chunks(20) {
-                assert_eq!(stage.tell_with(alive, Message::Gossip, part), Ok(()));
+            let records: Vec<_> = suspected.map(|n| member(n, 0, State::Suspect)).collect();
+            for part in records.chunks(20) {
+                assert_eq!(fixture.deliver_with(alive, Message::Gossip, part), Ok(()));
             }
-            let relays = receivers(&stage.next(), is_ping_req);
+            let relays = receivers(&fixture.step(), is_ping_req);
             assert_eq!(relays.len(), 3);
             relays.contains(&alive)
         });
@@ -265,13 +282,13 @@ fn search_for_relays_is_bounded() {
 #[test]
 fn down_target_needs_no_relay() {
     for config in both_wires() {
-        let config = credulous(&config);
-        let mut stage = Stage::new(&config, 9);
-        let (target, _) = stage.next_probe();
+        let config = without_down_grace(&config);
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, _) = fixture.next_probe();
         let down = [member(target, 0, State::Down)];
-        let teller = bystander(target, &[]);
-        assert_eq!(stage.tell_with(teller, Message::Gossip, &down), Ok(()));
-        assert!(receivers(&stage.next(), is_ping_req).is_empty());
+        let sender = bystander(target, &[]);
+        assert_eq!(fixture.deliver_with(sender, Message::Gossip, &down), Ok(()));
+        assert!(receivers(&fixture.step(), is_ping_req).is_empty());
     }
 }
 
@@ -279,26 +296,29 @@ fn down_target_needs_no_relay() {
 #[test]
 fn replaced_target_needs_no_relay() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, _) = stage.next_probe();
-        let later = [Member::alive(life(target, 1))];
-        let teller = bystander(target, &[]);
-        assert_eq!(stage.tell_with(teller, Message::Gossip, &later), Ok(()));
-        assert!(receivers(&stage.next(), is_ping_req).is_empty());
-        stage.next_probe();
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, _) = fixture.next_probe();
+        let later = [Member::alive(id_gen(target, 1))];
+        let sender = bystander(target, &[]);
         assert_eq!(
-            stage.member(target),
+            fixture.deliver_with(sender, Message::Gossip, &later),
+            Ok(())
+        );
+        assert!(receivers(&fixture.step(), is_ping_req).is_empty());
+        fixture.next_probe();
+        assert_eq!(
+            fixture.member(target),
             Some(later[0]),
-            "and it is not suspected"
+            "new generation should not be suspected"
         );
     }
 }
 
 /// Rule: PROBE-3, PROBE-6
 #[test]
-fn answers_carry_number_of_request() {
+fn replies_carry_probe_number() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 3);
+        let mut fixture = Fixture::new(&config, 3);
         let number = 201;
         let origin = id(1);
         let target = id(1);
@@ -326,12 +346,12 @@ fn answers_carry_number_of_request() {
                 },
             ),
         ];
-        for (question, to, answer) in cases {
-            let said = stage.ask(2, question);
-            assert_eq!(said.len(), 1);
+        for (request, to, response) in cases {
+            let sent = fixture.exchange(2, request);
+            assert_eq!(sent.len(), 1);
             assert_eq!(
-                (said[0].header.dst, &said[0].header.message),
-                (id(to), &answer)
+                (sent[0].header.dst, &sent[0].header.message),
+                (id(to), &response)
             );
         }
     }
@@ -341,16 +361,20 @@ fn answers_carry_number_of_request() {
 #[test]
 fn relay_contacts_active_members_only() {
     for config in both_wires() {
-        let config = credulous(&config);
-        let mut stage = Stage::new(&config, 3);
+        let config = without_down_grace(&config);
+        let mut fixture = Fixture::new(&config, 3);
         let down = [member(3, 0, State::Down)];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &down), Ok(()));
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &down), Ok(()));
         for victim in [3, 99] {
-            let (target, number) = (id(victim), 5);
-            assert_eq!(stage.ask(1, Message::PingReq { target, number }), []);
-            assert_eq!(stage.ask(1, Message::IndirectAck { target, number }), []);
+            let target = id(victim);
+            let number = 5;
+            assert_eq!(fixture.exchange(1, Message::PingReq { target, number }), []);
+            assert_eq!(
+                fixture.exchange(1, Message::IndirectAck { target, number }),
+                []
+            );
         }
-        assert_eq!(stage.node.stats().relays_refused, 4);
+        assert_eq!(fixture.node.stats().relays_refused, 4);
     }
 }
 
@@ -358,14 +382,14 @@ fn relay_contacts_active_members_only() {
 #[test]
 fn one_forwarded_ack_suffices() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number, relays) = asked_for_help(&mut stage);
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number, relays) = start_indirect_probe(&mut fixture);
         let origin = id(target);
-        let answer = Message::ForwardedAck { origin, number };
-        assert_eq!(stage.tell(relays[1], answer), Ok(()));
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Alive));
-        assert_eq!(stage.node.stats().probes_failed, 0);
+        let response = Message::ForwardedAck { origin, number };
+        assert_eq!(fixture.deliver(relays[1], response), Ok(()));
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Alive));
+        assert_eq!(fixture.node.stats().probes_failed, 0);
     }
 }
 
@@ -374,21 +398,21 @@ fn one_forwarded_ack_suffices() {
 #[test]
 fn unrelated_forwarded_ack_is_ignored() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number, relays) = asked_for_help(&mut stage);
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number, relays) = start_indirect_probe(&mut fixture);
         let other = bystander(target, &relays);
         let origin = id(target);
         for (from, origin, number) in [
             (other, origin, number),
             (relays[0], origin, number ^ 1),
             (relays[0], id(other), number),
-            (relays[0], life(target, 1), number),
+            (relays[0], id_gen(target, 1), number),
         ] {
-            let answer = Message::ForwardedAck { origin, number };
-            assert_eq!(stage.tell(from, answer), Ok(()));
+            let response = Message::ForwardedAck { origin, number };
+            assert_eq!(fixture.deliver(from, response), Ok(()));
         }
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Suspect));
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Suspect));
     }
 }
 
@@ -396,31 +420,37 @@ fn unrelated_forwarded_ack_is_ignored() {
 #[test]
 fn ack_after_ping_req_counts() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number, _) = asked_for_help(&mut stage);
-        let end = stage.node.poll_timeout().expect("the end of the probe");
-        stage.now = end;
-        assert_eq!(stage.tell(target, Message::Ack { number }), Ok(()));
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Alive));
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number, _) = start_indirect_probe(&mut fixture);
+        let end = fixture.node.poll_timeout().expect("probe deadline");
+        fixture.now = end;
+        assert_eq!(fixture.deliver(target, Message::Ack { number }), Ok(()));
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Alive));
     }
 }
 
 /// A failed probe suspects its target at the incarnation known when the probe started.
 /// Rule: PROBE-8
 #[test]
-fn silent_member_is_suspected() {
+fn unresponsive_member_is_suspected() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 0);
-        stage.node.restore(stage.now, [member(1, 4, State::Alive)]);
-        stage.next_probe();
-        assert_eq!(stage.node.take_silent(), None);
-        stage.next_probe();
-        assert_eq!(stage.member(1), Some(member(1, 4, State::Suspect)));
-        assert_eq!(stage.node.stats().probes_failed, 1);
-        let silent = [stage.node.take_silent(), stage.node.take_silent()];
-        assert_eq!(silent, [Some(id(1)), None], "it is named once");
-        assert!(stage.events().contains(&Event::MemberSuspect(id(1))));
+        let mut fixture = Fixture::new(&config, 0);
+        fixture
+            .node
+            .restore(fixture.now, [member(1, 4, State::Alive)]);
+        fixture.next_probe();
+        assert_eq!(fixture.node.take_silent(), None);
+        fixture.next_probe();
+        assert_eq!(fixture.member(1), Some(member(1, 4, State::Suspect)));
+        assert_eq!(fixture.node.stats().probes_failed, 1);
+        let silent = [fixture.node.take_silent(), fixture.node.take_silent()];
+        assert_eq!(
+            silent,
+            [Some(id(1)), None],
+            "failure should be reported once"
+        );
+        assert!(fixture.events().contains(&Event::MemberSuspect(id(1))));
     }
 }
 
@@ -429,40 +459,43 @@ fn silent_member_is_suspected() {
 #[test]
 fn newer_target_is_not_suspected() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, _) = stage.next_probe();
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, _) = fixture.next_probe();
         let gossip = packet(id(target), id(0), Message::Gossip).incarnation(1);
-        assert_eq!(stage.tell_packet(&gossip), Ok(()));
-        stage.next_probe();
-        assert_eq!(stage.member(target), Some(member(target, 1, State::Alive)));
+        assert_eq!(fixture.deliver_packet(&gossip), Ok(()));
+        fixture.next_probe();
+        assert_eq!(
+            fixture.member(target),
+            Some(member(target, 1, State::Alive))
+        );
     }
 }
 
 /// Rule: PROBE-4
 #[test]
-fn other_messages_are_no_answer() {
+fn only_acks_complete_a_probe() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, _) = stage.next_probe();
-        assert_eq!(stage.tell(target, Message::Gossip), Ok(()));
-        assert_eq!(stage.tell(target, Message::Ping { number: 1 }), Ok(()));
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Suspect));
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, _) = fixture.next_probe();
+        assert_eq!(fixture.deliver(target, Message::Gossip), Ok(()));
+        assert_eq!(fixture.deliver(target, Message::Ping { number: 1 }), Ok(()));
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Suspect));
     }
 }
 
 /// Rule: ID-7
 #[test]
-fn renewal_during_probe_suspects_nobody() {
+fn renewal_during_probe_causes_no_suspicion() {
     let config = Config::simple().foca2();
-    let mut stage = Stage::new(&config, 9);
-    let (target, _) = stage.next_probe();
-    let teller = bystander(target, &[]);
+    let mut fixture = Fixture::new(&config, 9);
+    let (target, _) = fixture.next_probe();
+    let sender = bystander(target, &[]);
     let down = [member(0, 0, State::Down)];
-    assert_eq!(stage.tell_with(teller, Message::Gossip, &down), Ok(()));
-    assert_eq!(*stage.node.identity(), life(0, 1));
-    stage.pass_in_peace(config.probe_period * 4);
-    assert_eq!(stage.node.stats().probes_failed, 0);
-    assert_eq!(stage.node.members().len(), 9);
-    assert_eq!(stage.node.member(&addr(0)), None);
+    assert_eq!(fixture.deliver_with(sender, Message::Gossip, &down), Ok(()));
+    assert_eq!(*fixture.node.identity(), id_gen(0, 1));
+    fixture.advance_acking(config.probe_period * 4);
+    assert_eq!(fixture.node.stats().probes_failed, 0);
+    assert_eq!(fixture.node.members().len(), 9);
+    assert_eq!(fixture.node.member(&addr(0)), None);
 }

@@ -5,37 +5,49 @@ use crate::support;
 use foca_core::{Config, Event, Message, State};
 use foca_sim_network::Network;
 use foca_sim_network::cluster::views_complete;
-use support::fixture::{Stage, receivers};
+use support::fixture::{Fixture, receivers};
 use support::{
     Cluster, Id, addr, announce, at, both_wires, events, id, node, on_both_wires, seconds,
 };
 
 /// Advances the clock by ten seconds without polling the node.
-fn stall(stage: &mut Stage) {
-    stage.now = stage.now + seconds(10);
+fn stall(fixture: &mut Fixture) {
+    fixture.now = fixture.now + seconds(10);
 }
 
-fn assert_nobody_is_suspected(stage: &mut Stage) {
-    assert!(stage.node.members().all(|it| it.state == State::Alive));
-    assert_eq!(stage.events(), []);
-    assert_eq!(stage.node.stats().probes_failed, 0);
+fn assert_no_suspects(fixture: &mut Fixture) {
+    assert!(
+        fixture
+            .node
+            .members()
+            .all(|member| member.state == State::Alive)
+    );
+    assert_eq!(fixture.events(), []);
+    assert_eq!(fixture.node.stats().probes_failed, 0);
 }
 
 /// An `Ack` that sat in the socket buffer during a stall still completes its probe.
 /// Rule: TIME-6
 #[test]
-fn late_read_ack_beats_its_deadline() {
+fn buffered_ack_completes_probe() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number) = stage.next_probe();
-        stall(&mut stage);
-        assert_eq!(stage.tell(target, Message::Ack { number }), Ok(()));
-        stage.node.handle_timeout(stage.now);
-        stage.said().iter().for_each(|it| stage.answer(it));
-        let said = stage.pass_in_peace(config.probe_period * 5);
-        assert!(receivers(&said, |it| matches!(it, Message::PingReq { .. })).is_empty());
-        assert_nobody_is_suspected(&mut stage);
-        assert_eq!(stage.node.stats().probes_void, 0, "it was answered");
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number) = fixture.next_probe();
+        stall(&mut fixture);
+        assert_eq!(fixture.deliver(target, Message::Ack { number }), Ok(()));
+        fixture.node.handle_timeout(fixture.now);
+        fixture
+            .drain_sent()
+            .iter()
+            .for_each(|packet| fixture.ack_ping(packet));
+        let sent = fixture.advance_acking(config.probe_period * 5);
+        assert!(receivers(&sent, |message| matches!(message, Message::PingReq { .. })).is_empty());
+        assert_no_suspects(&mut fixture);
+        assert_eq!(
+            fixture.node.stats().probes_void,
+            0,
+            "probe should have succeeded"
+        );
     }
 }
 
@@ -62,7 +74,7 @@ fn paused(config: &Config, seed: u64, socket_buffer: usize) -> Cluster {
 /// A ten-second stall gets no member other than the stalled member suspected.
 /// Rule: PROBE-8, TIME-6
 #[test]
-fn stopped_process_suspects_nobody() {
+fn stall_causes_no_false_suspicion() {
     for config in on_both_wires(&Config::lan()) {
         for socket_buffer in [256, 20, 0] {
             for seed in 0..5 {

@@ -3,7 +3,7 @@
 use crate::support;
 
 use foca_core::{Config, Decay, Instant, Message, State};
-use support::fixture::Stage;
+use support::fixture::Fixture;
 use support::wire::packet;
 use support::{id, member, millis, seconds};
 
@@ -11,37 +11,38 @@ const SUSPECT: u16 = 2;
 
 /// Returns a config whose suspicion timeout is 60 s without confirmations and 10 s at the minimum.
 fn config() -> Config {
-    let config = Config::simple().with(|it| {
-        it.suspicion = seconds(10).into();
-        // Send updates only on acks, and keep probes out of the way.
-        it.periodic_gossip = None;
-        it.probe_period = seconds(100);
-        it.probe_rtt = seconds(50);
-        it.detector.decay = Some(Decay::PAPER);
-        // Peers send almost nothing here, which would look like isolation.
-        it.detector.deafness = false;
-    });
-    config.expect("valid")
+    Config::simple()
+        .with(|settings| {
+            settings.suspicion = seconds(10).into();
+            // Send updates only on acks, and keep probes out of the way.
+            settings.periodic_gossip = None;
+            settings.probe_period = seconds(100);
+            settings.probe_rtt = seconds(50);
+            settings.detector.decay = Some(Decay::PAPER);
+            // Peers send almost nothing here, which would look like isolation.
+            settings.detector.deafness = false;
+        })
+        .expect("valid config")
 }
 
-fn stage() -> Stage {
-    Stage::new(&config(), 9)
+fn fixture() -> Fixture {
+    Fixture::new(&config(), 9)
 }
 
 /// Delivers a suspicion of `SUSPECT` that is attributed to the peer with this tag.
-fn add_suspicion(stage: &mut Stage, tag: u8) {
-    let told = packet(id(1), id(0), Message::Gossip);
-    let told = told.suspect(member(SUSPECT, 0, State::Suspect), tag);
-    assert_eq!(stage.tell_packet(&told), Ok(()));
+fn add_suspicion(fixture: &mut Fixture, tag: u8) {
+    let packets =
+        packet(id(1), id(0), Message::Gossip).suspect(member(SUSPECT, 0, State::Suspect), tag);
+    assert_eq!(fixture.deliver_packet(&packets), Ok(()));
 }
 
 /// Runs the node without further input and returns the time at which `SUSPECT` is declared down.
-fn ends(mut stage: Stage) -> Instant {
-    while stage.state(SUSPECT) == Some(State::Suspect) {
-        stage.next();
+fn down_at(mut fixture: Fixture) -> Instant {
+    while fixture.state(SUSPECT) == Some(State::Suspect) {
+        fixture.step();
     }
-    assert_eq!(stage.state(SUSPECT), Some(State::Down));
-    stage.now
+    assert_eq!(fixture.state(SUSPECT), Some(State::Down));
+    fixture.now
 }
 
 /// The suspicion timeout in microseconds after C confirmations: `60 − 50 · log(C + 1) / log 4`
@@ -55,142 +56,160 @@ fn is_about(end: Instant, micros: u64) -> bool {
 /// Confirmations shorten the suspicion timeout according to the Lifeguard formula.
 /// Rule: SUS-9
 #[test]
-fn agreement_shortens_suspicion() {
-    for (agree, micros) in TIMES.into_iter().enumerate() {
-        let mut stage = stage();
-        for tag in 1..=agree as u8 + 1 {
-            add_suspicion(&mut stage, tag);
+fn confirmation_shortens_suspicion() {
+    for (confirmations, micros) in TIMES.into_iter().enumerate() {
+        let mut fixture = fixture();
+        for tag in 1..=confirmations as u8 + 1 {
+            add_suspicion(&mut fixture, tag);
         }
         assert_eq!(
-            stage.node.stats().suspicions_confirmed,
-            agree as u64,
-            "each but the first"
+            fixture.node.stats().suspicions_confirmed,
+            confirmations as u64,
+            "first suspicion is not a confirmation"
         );
-        let end = ends(stage);
-        assert!(is_about(end, micros), "{agree}: {end:?}");
+        let end = down_at(fixture);
+        assert!(is_about(end, micros), "{confirmations}: {end:?}");
     }
 }
 
 /// The shortened timeout counts from the start of the suspicion, so it may expire immediately.
 /// Rule: SUS-9
 #[test]
-fn shortened_time_counts_from_beginning() {
-    let mut stage = stage();
-    add_suspicion(&mut stage, 1);
-    stage.pass(seconds(30));
-    add_suspicion(&mut stage, 2);
-    add_suspicion(&mut stage, 3);
-    assert_eq!(stage.state(SUSPECT), Some(State::Suspect));
-    stage.pass(millis(0));
-    assert_eq!(stage.state(SUSPECT), Some(State::Down), "20.4 s are over");
+fn shortened_timeout_counts_from_start() {
+    let mut fixture = fixture();
+    add_suspicion(&mut fixture, 1);
+    fixture.advance(seconds(30));
+    add_suspicion(&mut fixture, 2);
+    add_suspicion(&mut fixture, 3);
+    assert_eq!(fixture.state(SUSPECT), Some(State::Suspect));
+    fixture.advance(millis(0));
+    assert_eq!(
+        fixture.state(SUSPECT),
+        Some(State::Down),
+        "timeout of 20.4 s has elapsed"
+    );
 }
 
 /// Duplicate and untagged suspicions do not count as confirmations.
 /// Rule: SUS-10
 #[test]
 fn each_suspecting_member_counts_once() {
-    let mut stage = stage();
+    let mut fixture = fixture();
     for tag in [7, 7, 0, 7, 0] {
-        add_suspicion(&mut stage, tag);
+        add_suspicion(&mut fixture, tag);
     }
-    assert_eq!(stage.node.stats().suspicions_confirmed, 0);
-    assert!(is_about(ends(stage), TIMES[0]));
+    assert_eq!(fixture.node.stats().suspicions_confirmed, 0);
+    assert!(is_about(down_at(fixture), TIMES[0]));
 
-    let mut stage = self::stage();
+    let mut fixture = self::fixture();
     for tag in [0, 7, 0, 8] {
-        add_suspicion(&mut stage, tag);
+        add_suspicion(&mut fixture, tag);
     }
-    assert_eq!(stage.node.stats().suspicions_confirmed, 1);
+    assert_eq!(fixture.node.stats().suspicions_confirmed, 1);
     assert!(
-        is_about(ends(stage), TIMES[1]),
-        "the first may have been either of the others"
+        is_about(down_at(fixture), TIMES[1]),
+        "untagged suspicion may duplicate either tag"
     );
 }
 
 /// Rule: SUS-10
 #[test]
-fn surplus_agreement_is_not_gossiped() {
-    let mut stage = stage();
+fn surplus_confirmation_is_not_gossiped() {
+    let mut fixture = fixture();
     for tag in 1..=9 {
-        add_suspicion(&mut stage, tag);
+        add_suspicion(&mut fixture, tag);
     }
-    assert_eq!(stage.node.stats().suspicions_confirmed, 3);
-    let told = stage.ask(1, Message::Ping { number: 1 });
-    assert_eq!(told[0].tags, [4], "the last that counted");
+    assert_eq!(fixture.node.stats().suspicions_confirmed, 3);
+    let packets = fixture.exchange(1, Message::Ping { number: 1 });
+    assert_eq!(
+        packets[0].tags,
+        [4],
+        "expected the tag of the last confirmation"
+    );
 }
 
 /// Pings the node and returns the suspicion tag on its `Ack`, if the suspicion is still queued.
-fn tag_sent(stage: &mut Stage) -> Option<u8> {
-    let told = stage.ask(1, Message::Ping { number: 1 });
-    told[0].tags.first().copied()
+fn tag_sent(fixture: &mut Fixture) -> Option<u8> {
+    let packets = fixture.exchange(1, Message::Ping { number: 1 });
+    packets[0].tags.first().copied()
 }
 
 /// Each new confirmation is gossiped with the tag of the peer that raised it.
 /// Rule: SUS-10
 #[test]
-fn agreement_is_gossiped_with_tag() {
-    let mut stage = stage();
-    add_suspicion(&mut stage, 5);
+fn confirmation_is_gossiped_with_tag() {
+    let mut fixture = fixture();
+    add_suspicion(&mut fixture, 5);
     let mut times = 0;
-    while tag_sent(&mut stage) == Some(5) {
+    while tag_sent(&mut fixture) == Some(5) {
         times += 1;
     }
     assert!(times > 0);
-    add_suspicion(&mut stage, 5);
-    assert_eq!(tag_sent(&mut stage), None, "everybody was told");
-    add_suspicion(&mut stage, 6);
+    add_suspicion(&mut fixture, 5);
+    assert_eq!(
+        tag_sent(&mut fixture),
+        None,
+        "duplicate should not be gossiped"
+    );
+    add_suspicion(&mut fixture, 6);
     for _ in 0..times {
-        assert_eq!(tag_sent(&mut stage), Some(6));
+        assert_eq!(tag_sent(&mut fixture), Some(6));
     }
-    assert_eq!(tag_sent(&mut stage), None);
+    assert_eq!(tag_sent(&mut fixture), None);
 }
 
 /// Rule: SUS-10
 #[test]
-fn own_failed_probe_agrees_with_own_tag() {
-    let config = config().with(|it| {
-        it.probe_period = seconds(1);
-        it.probe_rtt = millis(400);
+fn own_failed_probe_confirms_with_own_tag() {
+    let config = config().with(|settings| {
+        settings.probe_period = seconds(1);
+        settings.probe_rtt = millis(400);
         // No suspicion may time out during this test.
-        it.suspicion = seconds(1_000).into();
+        settings.suspicion = seconds(1_000).into();
     });
-    let mut stage = Stage::new(&config.expect("valid"), 9);
+    let mut fixture = Fixture::new(&config.expect("valid config"), 9);
     // No peer acks, so all become suspect.
-    add_suspicion(&mut stage, 1);
-    add_suspicion(&mut stage, 1);
-    assert_eq!(stage.node.stats().suspicions_confirmed, 0);
-    stage.pass(seconds(40));
+    add_suspicion(&mut fixture, 1);
+    add_suspicion(&mut fixture, 1);
+    assert_eq!(fixture.node.stats().suspicions_confirmed, 0);
+    fixture.advance(seconds(40));
     assert_eq!(
-        stage.node.stats().suspicions_confirmed,
+        fixture.node.stats().suspicions_confirmed,
         1,
-        "we agree, and we count once"
+        "own probe should confirm exactly once"
     );
-    let about_suspect = |told: &support::wire::Packet<_>| {
-        let place = told.members.iter().position(|it| it.id == id(SUSPECT))?;
-        told.tags.get(place).copied()
+    let about_suspect = |packets: &support::wire::Packet<_>| {
+        let index = packets
+            .members
+            .iter()
+            .position(|member| member.id == id(SUSPECT))?;
+        packets.tags.get(index).copied()
     };
-    let told = stage.ask(SUSPECT, Message::Ping { number: 1 });
-    let ours = about_suspect(&told[0]).expect("what the suspect must hear");
-    assert!(ours > 1, "not what we were told: {ours}");
+    let packets = fixture.exchange(SUSPECT, Message::Ping { number: 1 });
+    let ours = about_suspect(&packets[0]).expect("suspect is notified");
+    assert!(ours > 1, "expected the local tag, got {ours}");
     // Every suspicion raised by this node carries the same tag.
-    let told = stage.ask(3, Message::Ping { number: 1 });
-    let place = told[0].members.iter().position(|it| it.id == id(3));
-    assert_eq!(told[0].tags[place.expect("told")], ours);
+    let packets = fixture.exchange(3, Message::Ping { number: 1 });
+    let index = packets[0]
+        .members
+        .iter()
+        .position(|member| member.id == id(3));
+    assert_eq!(packets[0].tags[index.expect("told")], ours);
 }
 
 /// Rule: SUS-9
 #[test]
-fn refutation_resets_agreement() {
-    let mut stage = stage();
+fn refutation_resets_confirmation() {
+    let mut fixture = fixture();
     for tag in 1..=3 {
-        add_suspicion(&mut stage, tag);
+        add_suspicion(&mut fixture, tag);
     }
     let refuted = [member(SUSPECT, 1, State::Alive)];
-    assert_eq!(stage.tell_with(1, Message::Gossip, &refuted), Ok(()));
-    let again = packet(id(1), id(0), Message::Gossip);
-    let again = again.suspect(member(SUSPECT, 1, State::Suspect), 9);
-    assert_eq!(stage.tell_packet(&again), Ok(()));
-    assert!(is_about(ends(stage), TIMES[0]));
+    assert_eq!(fixture.deliver_with(1, Message::Gossip, &refuted), Ok(()));
+    let again =
+        packet(id(1), id(0), Message::Gossip).suspect(member(SUSPECT, 1, State::Suspect), 9);
+    assert_eq!(fixture.deliver_packet(&again), Ok(()));
+    assert!(is_about(down_at(fixture), TIMES[0]));
 }
 
 /// The minimum timeout applies from the start if fewer than three peers could confirm.
@@ -199,9 +218,9 @@ fn refutation_resets_agreement() {
 fn small_cluster_has_short_suspicion() {
     // The suspect and the first peer to suspect it cannot confirm. The local node can.
     for (others, micros) in [(4, TIMES[0]), (3, TIMES[3])] {
-        let mut stage = Stage::new(&config(), others);
-        add_suspicion(&mut stage, 1);
-        assert!(is_about(ends(stage), micros), "{others}");
+        let mut fixture = Fixture::new(&config(), others);
+        add_suspicion(&mut fixture, 1);
+        assert!(is_about(down_at(fixture), micros), "{others}");
     }
 }
 
@@ -209,79 +228,90 @@ fn small_cluster_has_short_suspicion() {
 /// Rule: SUS-9
 #[test]
 fn without_decay_no_tags_are_sent() {
-    let config = config().with(|it| it.detector.decay = None);
-    let mut stage = Stage::new(&config.expect("valid"), 9);
+    let config = config().with(|settings| settings.detector.decay = None);
+    let mut fixture = Fixture::new(&config.expect("valid config"), 9);
     for tag in 1..=3 {
-        add_suspicion(&mut stage, tag);
+        add_suspicion(&mut fixture, tag);
     }
-    let told = stage.ask(1, Message::Ping { number: 1 });
-    assert_eq!((told[0].members.len(), told[0].tags.len()), (1, 0));
-    assert!(is_about(ends(stage), TIMES[3]));
+    let packets = fixture.exchange(1, Message::Ping { number: 1 });
+    assert_eq!((packets[0].members.len(), packets[0].tags.len()), (1, 0));
+    assert!(is_about(down_at(fixture), TIMES[3]));
 }
 
 /// Changes `decay` at run time.
-fn switch(stage: &mut Stage, decay: Option<Decay>) {
-    let config = config().with(|it| it.detector.decay = decay);
-    let config = config.expect("valid");
-    assert_eq!(stage.node.set_config(stage.now, config), Ok(()));
+fn switch(fixture: &mut Fixture, decay: Option<Decay>) {
+    let config = config()
+        .with(|settings| settings.detector.decay = decay)
+        .expect("valid config");
+    assert_eq!(fixture.node.set_config(fixture.now, config), Ok(()));
 }
 
 #[test]
-fn switching_off_forgets_agreement() {
-    let mut stage = stage();
-    add_suspicion(&mut stage, 1);
-    add_suspicion(&mut stage, 2);
-    assert_eq!(stage.node.stats().suspicions_confirmed, 1);
-    switch(&mut stage, None);
-    assert_eq!(tag_sent(&mut stage), None, "without decay no tags are sent");
-    switch(&mut stage, Some(Decay::PAPER));
-    add_suspicion(&mut stage, 3);
+fn disabling_clears_confirmations() {
+    let mut fixture = fixture();
+    add_suspicion(&mut fixture, 1);
+    add_suspicion(&mut fixture, 2);
+    assert_eq!(fixture.node.stats().suspicions_confirmed, 1);
+    switch(&mut fixture, None);
     assert_eq!(
-        stage.node.stats().suspicions_confirmed,
-        1,
-        "the first again"
+        tag_sent(&mut fixture),
+        None,
+        "tags should not be sent without decay"
     );
-    add_suspicion(&mut stage, 4);
-    assert_eq!(stage.node.stats().suspicions_confirmed, 2);
-    assert!(is_about(ends(stage), TIMES[1]), "what was set stands");
+    switch(&mut fixture, Some(Decay::PAPER));
+    add_suspicion(&mut fixture, 3);
+    assert_eq!(
+        fixture.node.stats().suspicions_confirmed,
+        1,
+        "earlier tags should be forgotten"
+    );
+    add_suspicion(&mut fixture, 4);
+    assert_eq!(fixture.node.stats().suspicions_confirmed, 2);
+    assert!(
+        is_about(down_at(fixture), TIMES[1]),
+        "existing deadline should be kept"
+    );
 }
 
 /// Creates a node whose own probe has failed. Also returns the start of the suspicion and the
 /// suspect.
-fn suspecting() -> (Stage, Instant, u16) {
-    let config = config().with(|it| {
-        it.probe_period = seconds(1);
-        it.probe_rtt = millis(400);
-        it.detector.local_health = None;
+fn suspecting() -> (Fixture, Instant, u16) {
+    let config = config().with(|settings| {
+        settings.probe_period = seconds(1);
+        settings.probe_rtt = millis(400);
+        settings.detector.local_health = None;
     });
-    let mut stage = Stage::new(&config.expect("valid"), 9);
-    let (target, _) = stage.next_probe();
-    while stage.state(target) == Some(State::Alive) {
-        for said in stage.next() {
-            if said.header.dst != id(target) {
-                stage.answer(&said);
+    let mut fixture = Fixture::new(&config.expect("valid config"), 9);
+    let (target, _) = fixture.next_probe();
+    while fixture.state(target) == Some(State::Alive) {
+        for sent in fixture.step() {
+            if sent.header.dst != id(target) {
+                fixture.ack_ping(&sent);
             }
         }
     }
-    let began = stage.now;
+    let start = fixture.now;
     // Stop probing other members.
-    assert_eq!(stage.node.set_config(stage.now, self::config()), Ok(()));
-    (stage, began, target)
+    assert_eq!(fixture.node.set_config(fixture.now, self::config()), Ok(()));
+    (fixture, start, target)
 }
 
 /// Rule: SUS-9
 #[test]
 fn own_suspicion_is_shortened_too() {
-    for (agree, micros) in TIMES.into_iter().enumerate() {
-        let (mut stage, began, target) = suspecting();
-        for tag in 1..=agree as u8 {
-            let told = packet(id(if target == 1 { 2 } else { 1 }), id(0), Message::Gossip);
-            let told = told.suspect(member(target, 0, State::Suspect), tag);
-            assert_eq!(stage.tell_packet(&told), Ok(()));
+    for (confirmations, micros) in TIMES.into_iter().enumerate() {
+        let (mut fixture, start, target) = suspecting();
+        for tag in 1..=confirmations as u8 {
+            let packets = packet(id(if target == 1 { 2 } else { 1 }), id(0), Message::Gossip)
+                .suspect(member(target, 0, State::Suspect), tag);
+            assert_eq!(fixture.deliver_packet(&packets), Ok(()));
         }
-        while stage.state(target) == Some(State::Suspect) {
-            stage.next();
+        while fixture.state(target) == Some(State::Suspect) {
+            fixture.step();
         }
-        assert!(is_about(stage.now, began.as_micros() + micros), "{agree}");
+        assert!(
+            is_about(fixture.now, start.as_micros() + micros),
+            "{confirmations}"
+        );
     }
 }

@@ -4,9 +4,10 @@ use crate::support;
 
 use foca_core::{Config, Detector, Event, Member, Message, Periodic, State, Stats, Unsent};
 use foca_sim_network::Link;
-use support::fixture::{Stage, receivers};
+use support::fixture::{Fixture, receivers};
 use support::{
-    addr, both_wires, credulous, events, formed, id, member, millis, on_both_wires, seconds,
+    addr, both_wires, events, form_cluster, id, member, millis, on_both_wires, seconds,
+    without_down_grace,
 };
 
 /// Returns, for each wire format, the default config paired with `true` and the changed config
@@ -14,9 +15,9 @@ use support::{
 fn configs(switch_off: fn(&mut Detector)) -> Vec<(bool, Config)> {
     let mut all = vec![];
     for config in both_wires() {
-        let without = config.with(|it| switch_off(&mut it.detector));
+        let without = config.with(|settings| switch_off(&mut settings.detector));
         all.push((true, config));
-        all.push((false, without.expect("valid")));
+        all.push((false, without.expect("valid config")));
     }
     all
 }
@@ -29,23 +30,31 @@ fn is_suspected(member: &Member<support::Id>) -> bool {
 /// Rule: PROBE-10
 #[test]
 fn queued_ping_can_suspect() {
-    for (on, config) in configs(|it| it.sent_probes_only = false) {
-        let mut stage = Stage::new(&config, 9);
-        stage.serve();
-        let begun = stage.now;
+    for (on, config) in configs(|detector| detector.sent_probes_only = false) {
+        let mut fixture = Fixture::new(&config, 9);
+        fixture.fire_timer();
+        let start = fixture.now;
         if on {
-            assert_eq!(stage.node.poll_timeout(), None, "it waits for its Ping");
+            assert_eq!(
+                fixture.node.poll_timeout(),
+                None,
+                "no timeout before the ping is sent"
+            );
             continue;
         }
-        stage.serve();
-        assert_eq!(stage.now, begun + config.probe_rtt);
-        stage.serve();
-        assert_eq!(stage.now, begun + config.probe_period);
+        fixture.fire_timer();
+        assert_eq!(fixture.now, start + config.probe_rtt);
+        fixture.fire_timer();
+        assert_eq!(fixture.now, start + config.probe_period);
         assert_eq!(
-            stage.node.members().filter(|it| is_suspected(it)).count(),
+            fixture
+                .node
+                .members()
+                .filter(|member| is_suspected(member))
+                .count(),
             1
         );
-        assert_eq!(stage.node.stats().probes_void, 0);
+        assert_eq!(fixture.node.stats().probes_void, 0);
     }
 }
 
@@ -53,43 +62,46 @@ fn queued_ping_can_suspect() {
 /// Rule: PROBE-10
 #[test]
 fn unsent_ping_can_suspect() {
-    for (on, config) in configs(|it| it.sent_probes_only = false) {
-        let mut stage = Stage::new(&config, 9);
-        let end = stage.now + config.probe_period * 2;
-        while stage.node.poll_timeout().is_some_and(|at| at <= end) {
-            stage.serve();
-            while stage
+    for (on, config) in configs(|detector| detector.sent_probes_only = false) {
+        let mut fixture = Fixture::new(&config, 9);
+        let end = fixture.now + config.probe_period * 2;
+        while fixture.node.poll_timeout().is_some_and(|at| at <= end) {
+            fixture.fire_timer();
+            while fixture
                 .node
-                .poll_transmit(stage.now, &mut [0; 2_000])
+                .poll_transmit(fixture.now, &mut [0; 2_000])
                 .is_some()
             {
-                stage.node.handle_unsent(stage.now, Unsent::Failed);
+                fixture.node.handle_unsent(fixture.now, Unsent::Failed);
             }
         }
-        assert_eq!(stage.node.members().any(is_suspected), !on);
+        assert_eq!(fixture.node.members().any(is_suspected), !on);
     }
 }
 
 /// Indirect probes work with and without `sent_probes_only`.
 /// Rule: PROBE-10
 #[test]
-fn early_clock_accepts_relay_answers() {
-    for (_, config) in configs(|it| it.sent_probes_only = false) {
-        let mut stage = Stage::new(&config, 9);
-        let (target, number) = stage.next_probe();
-        let help = stage.next();
-        assert_eq!(help.len(), config.indirect_probes);
-        let answer = Message::ForwardedAck {
+fn indirect_probe_works_in_both_modes() {
+    for (_, config) in configs(|detector| detector.sent_probes_only = false) {
+        let mut fixture = Fixture::new(&config, 9);
+        let (target, number) = fixture.next_probe();
+        let ping_reqs = fixture.step();
+        assert_eq!(ping_reqs.len(), config.indirect_probes);
+        let response = Message::ForwardedAck {
             origin: id(target),
             number,
         };
         assert_eq!(
-            stage.tell(support::fixture::name(&help[0].header.dst), answer),
+            fixture.deliver(
+                support::fixture::index_of(&ping_reqs[0].header.dst),
+                response
+            ),
             Ok(())
         );
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Alive));
-        assert_eq!(stage.node.stats().probes_started, 2);
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Alive));
+        assert_eq!(fixture.node.stats().probes_started, 2);
     }
 }
 
@@ -97,16 +109,16 @@ fn early_clock_accepts_relay_answers() {
 /// are used up.
 /// Rule: SUS-8
 #[test]
-fn buddy_tells_suspects_each_time() {
-    for (on, config) in configs(|it| it.buddy = false) {
-        let config = config.with(|it| it.transmissions = 1.into());
-        let mut stage = Stage::new(&config.expect("valid"), 9);
+fn buddy_always_notifies_suspect() {
+    for (on, config) in configs(|detector| detector.buddy = false) {
+        let config = config.with(|settings| settings.transmissions = 1.into());
+        let mut fixture = Fixture::new(&config.expect("valid config"), 9);
         let suspicion = [member(5, 0, State::Suspect)];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &suspicion), Ok(()));
-        let spent = stage.ask(2, Message::Ping { number: 1 });
-        assert_eq!(spent[0].members, suspicion);
-        let said = stage.ask(5, Message::Ping { number: 2 });
-        assert_eq!(said[0].members.len(), usize::from(on));
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &suspicion), Ok(()));
+        let received_bytes = fixture.exchange(2, Message::Ping { number: 1 });
+        assert_eq!(received_bytes[0].members, suspicion);
+        let sent = fixture.exchange(5, Message::Ping { number: 2 });
+        assert_eq!(sent[0].members.len(), usize::from(on));
     }
 }
 
@@ -114,13 +126,21 @@ fn buddy_tells_suspects_each_time() {
 /// disabled.
 /// Rule: SUS-8
 #[test]
-fn deafness_prevents_down() {
-    for (on, config) in configs(|it| it.deafness = false) {
-        let mut stage = Stage::new(&config, 9);
-        stage.pass(config.probe_period * 2 + config.suspicion.least);
-        let down = stage.node.all_members().any(|it| it.state == State::Down);
+fn isolation_detection_prevents_down() {
+    for (on, config) in configs(|detector| detector.deafness = false) {
+        let mut fixture = Fixture::new(&config, 9);
+        fixture.advance(config.probe_period * 2 + config.suspicion.least);
+        let down = fixture
+            .node
+            .all_members()
+            .any(|member| member.state == State::Down);
         assert_eq!(down, !on);
-        assert!(stage.node.members().any(|it| it.state == State::Alive));
+        assert!(
+            fixture
+                .node
+                .members()
+                .any(|member| member.state == State::Alive)
+        );
     }
 }
 
@@ -129,61 +149,67 @@ fn deafness_prevents_down() {
 /// Rule: RCV-9
 #[test]
 fn talks_to_the_down_accepts_updates() {
-    for (off, config) in configs(|it| it.talks_to_the_down = true) {
-        let mut stage = Stage::new(&credulous(&config), 9);
+    for (off, config) in configs(|detector| detector.talks_to_the_down = true) {
+        let mut fixture = Fixture::new(&without_down_grace(&config), 9);
         let down = [member(5, 3, State::Down)];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &down), Ok(()));
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &down), Ok(()));
         let suspicion = [member(6, 0, State::Suspect)];
-        assert_eq!(stage.tell_with(5, Message::Gossip, &suspicion), Ok(()));
-        assert_eq!(stage.state(6) == Some(State::Suspect), !off);
-        let said = stage.ask(5, Message::Ping { number: 1 });
-        let acks = receivers(&said, |it| matches!(it, Message::Ack { .. }));
+        assert_eq!(fixture.deliver_with(5, Message::Gossip, &suspicion), Ok(()));
+        assert_eq!(fixture.state(6) == Some(State::Suspect), !off);
+        let sent = fixture.exchange(5, Message::Ping { number: 1 });
+        let acks = receivers(&sent, |message| matches!(message, Message::Ack { .. }));
         assert_eq!(acks == [5], !off);
-        assert_eq!(stage.state(5), Some(State::Down), "it overrode nothing");
+        assert_eq!(
+            fixture.state(5),
+            Some(State::Down),
+            "sender should stay down"
+        );
     }
 }
 
 /// Rule: RCV-9
 #[test]
 fn talks_to_the_down_sends_gossip() {
-    for (off, config) in configs(|it| it.talks_to_the_down = true) {
-        let config = config.with(|it| {
-            it.detector.doubts_early_verdicts = false;
-            it.transmissions = 200.into();
-            it.periodic_gossip = Some(Periodic {
+    for (off, config) in configs(|detector| detector.talks_to_the_down = true) {
+        let config = config.with(|settings| {
+            settings.detector.doubts_early_verdicts = false;
+            settings.transmissions = 200.into();
+            settings.periodic_gossip = Some(Periodic {
                 every: millis(200),
                 members: 3,
             });
         });
-        let mut stage = Stage::new(&config.expect("valid"), 9);
+        let mut fixture = Fixture::new(&config.expect("valid config"), 9);
         let down = [member(5, 3, State::Down)];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &down), Ok(()));
-        stage.said();
-        let told = receivers(&stage.pass(seconds(10)), |it| *it == Message::Gossip);
-        assert!(told.contains(&6));
-        assert_eq!(told.contains(&5), !off);
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &down), Ok(()));
+        fixture.drain_sent();
+        let records = receivers(&fixture.advance(seconds(10)), |message| {
+            *message == Message::Gossip
+        });
+        assert!(records.contains(&6));
+        assert_eq!(records.contains(&5), !off);
     }
 }
 
 /// Without `refutes_at_once`, a refutation is piggybacked on the next datagram.
 /// Rule: REF-5
 #[test]
-fn refutation_can_wait() {
-    for (on, config) in configs(|it| it.refutes_at_once = false) {
-        let mut stage = Stage::new(&config, 9);
+fn refutation_can_be_piggybacked() {
+    for (on, config) in configs(|detector| detector.refutes_at_once = false) {
+        let mut fixture = Fixture::new(&config, 9);
         let suspicion = [member(0, 0, State::Suspect)];
-        assert_eq!(stage.tell_with(1, Message::Gossip, &suspicion), Ok(()));
-        assert_eq!(stage.node.incarnation(), 1);
-        let said = stage.said();
-        assert_eq!(said.len(), if on { config.indirect_probes } else { 0 });
-        let answer = stage.ask(2, Message::Ping { number: 1 });
-        assert_eq!(answer[0].members, [member(0, 1, State::Alive)]);
+        assert_eq!(fixture.deliver_with(1, Message::Gossip, &suspicion), Ok(()));
+        assert_eq!(fixture.node.incarnation(), 1);
+        let sent = fixture.drain_sent();
+        assert_eq!(sent.len(), if on { config.indirect_probes } else { 0 });
+        let response = fixture.exchange(2, Message::Ping { number: 1 });
+        assert_eq!(response[0].members, [member(0, 1, State::Alive)]);
     }
 }
 
 /// Runs eight members through packet loss and a stall, and returns the events and counters of each.
-fn hardship(config: &Config) -> (Vec<Vec<Event<support::Id>>>, Vec<Stats>) {
-    let mut network = formed(8, config, 3, id);
+fn run_with_faults(config: &Config) -> (Vec<Vec<Event<support::Id>>>, Vec<Stats>) {
+    let mut network = form_cluster(8, config, 3, id);
     network.set_link(Link {
         loss_per_million: 300_000,
         ..Link::default()
@@ -192,30 +218,34 @@ fn hardship(config: &Config) -> (Vec<Vec<Event<support::Id>>>, Vec<Stats>) {
     network.run_for(seconds(10));
     network.resume(&addr(4));
     network.run_for(seconds(60));
-    let told = (0..8).map(|n| events(&mut network, n)).collect();
-    let counted = network.machines().map(|(_, it)| it.stats()).collect();
-    (told, counted)
+    let reported = (0..8).map(|n| events(&mut network, n)).collect();
+    let counted = network.machines().map(|(_, node)| node.stats()).collect();
+    (reported, counted)
 }
 
 #[test]
-#[expect(deprecated, reason = "programs that name these must compile")]
+#[expect(deprecated, reason = "deprecated settings must keep compiling")]
 fn deprecated_settings_change_nothing() {
     for config in on_both_wires(&Config::lan()) {
-        let all = config.with(|it| {
-            it.detector.tasks_hang = true;
-            it.detector.late_answers = true;
-            it.detector.own_question = true;
-            it.detector.repeat_suspicions = true;
-            it.detector.tell_suspects = true;
-            it.detector.measured_rtt = true;
-            it.detector.stalls = true;
+        let all = config.with(|settings| {
+            settings.detector.tasks_hang = true;
+            settings.detector.late_answers = true;
+            settings.detector.own_question = true;
+            settings.detector.repeat_suspicions = true;
+            settings.detector.tell_suspects = true;
+            settings.detector.measured_rtt = true;
+            settings.detector.stalls = true;
         });
-        let (told, counted) = hardship(&all.expect("valid"));
-        for it in &counted {
-            let sums = [it.suspects_asked, it.suspicions_repeated, it.stalls];
+        let (records, counted) = run_with_faults(&all.expect("valid config"));
+        for stats in &counted {
+            let sums = [
+                stats.suspects_asked,
+                stats.suspicions_repeated,
+                stats.stalls,
+            ];
             assert_eq!(sums, [0; 3]);
         }
-        assert!(told.iter().any(|events| !events.is_empty()));
-        assert_eq!((told, counted), hardship(&config));
+        assert!(records.iter().any(|events| !events.is_empty()));
+        assert_eq!((records, counted), run_with_faults(&config));
     }
 }

@@ -3,59 +3,69 @@
 use crate::support;
 
 use foca_core::{Config, Event, Instant, Message, State, Timer, Unsent};
-use support::fixture::{Stage, name, receivers};
+use support::fixture::{Fixture, index_of, receivers};
 use support::wire::Packet;
-use support::{Id, both_wires, id, life, millis, seconds};
+use support::{Id, both_wires, id, id_gen, millis, seconds};
 
 const fn is_ping_req(message: &Message<Id>) -> bool {
     matches!(message, Message::PingReq { .. })
 }
 
-fn hand_out(stage: &mut Stage) -> Option<Packet<Id>> {
-    let (mut out, wire) = ([0; 2_000], stage.wire());
-    let len = stage.node.poll_transmit(stage.now, &mut out)?.len;
+fn poll_packet(fixture: &mut Fixture) -> Option<Packet<Id>> {
+    let mut out = [0; 2_000];
+    let wire = fixture.wire();
+    let len = fixture.node.poll_transmit(fixture.now, &mut out)?.len;
     Some(Packet::read(wire, &out[..len]))
 }
 
 /// Creates a node whose `Ping` was just returned by `poll_transmit`. Also returns the target and
 /// probe number.
-fn pinging(config: &Config) -> (Stage, u16, u32) {
-    let mut stage = Stage::new(config, 9);
-    stage.serve();
-    let ping = hand_out(&mut stage).expect("a Ping");
+fn with_polled_ping(config: &Config) -> (Fixture, u16, u32) {
+    let mut fixture = Fixture::new(config, 9);
+    fixture.fire_timer();
+    let ping = poll_packet(&mut fixture).expect("ping");
     let Message::Ping { number } = ping.header.message else {
         panic!("{ping:?}");
     };
-    let target = name(&ping.header.dst);
-    (stage, target, number)
+    let target = index_of(&ping.header.dst);
+    (fixture, target, number)
 }
 
 /// Creates a node whose `PingReq`s are queued. Also returns the target and probe number.
-fn asking(config: &Config) -> (Stage, u16, u32) {
-    let (mut stage, target, number) = pinging(config);
-    stage.serve();
-    (stage, target, number)
+fn with_queued_ping_reqs(config: &Config) -> (Fixture, u16, u32) {
+    let (mut fixture, target, number) = with_polled_ping(config);
+    fixture.fire_timer();
+    (fixture, target, number)
 }
 
-fn assert_nobody_is_suspected(stage: &mut Stage) {
-    assert!(stage.node.members().all(|it| it.state == State::Alive));
-    assert_eq!(stage.events(), []);
-    assert_eq!(stage.node.stats().probes_failed, 0);
+fn assert_no_suspects(fixture: &mut Fixture) {
+    assert!(
+        fixture
+            .node
+            .members()
+            .all(|member| member.state == State::Alive)
+    );
+    assert_eq!(fixture.events(), []);
+    assert_eq!(fixture.node.stats().probes_failed, 0);
 }
 
 /// Rule: PROBE-2
 #[test]
 fn probe_clock_starts_when_ping_leaves() {
     for config in both_wires() {
-        let mut stage = Stage::new(&config, 9);
-        stage.serve();
-        assert_eq!(stage.node.poll_timeout(), None, "it waits for us");
-        stage.now = stage.now + seconds(60);
-        stage.node.handle_timeout(stage.now);
-        assert!(hand_out(&mut stage).is_some());
-        let deadline = stage.now + config.probe_rtt;
-        assert_eq!(stage.node.next_timer(), Some((deadline, Timer::Probe)));
-        assert_nobody_is_suspected(&mut stage);
+        let mut fixture = Fixture::new(&config, 9);
+        fixture.fire_timer();
+        assert_eq!(
+            fixture.node.poll_timeout(),
+            None,
+            "no timeout before the ping is sent"
+        );
+        fixture.now = fixture.now + seconds(60);
+        fixture.node.handle_timeout(fixture.now);
+        assert!(poll_packet(&mut fixture).is_some());
+        let deadline = fixture.now + config.probe_rtt;
+        assert_eq!(fixture.node.next_timer(), Some((deadline, Timer::Probe)));
+        assert_no_suspects(&mut fixture);
     }
 }
 
@@ -65,15 +75,15 @@ fn probe_clock_starts_when_ping_leaves() {
 #[test]
 fn unsent_ping_starts_indirect_probe() {
     for config in both_wires() {
-        let (mut stage, target, number) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Failed);
-        let relays = receivers(&stage.said(), is_ping_req);
+        let (mut fixture, target, number) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Failed);
+        let relays = receivers(&fixture.drain_sent(), is_ping_req);
         assert_eq!(relays.len(), config.indirect_probes);
         let origin = id(target);
-        let answer = Message::ForwardedAck { origin, number };
-        assert_eq!(stage.tell(relays[0], answer), Ok(()));
-        stage.pass_in_peace(config.probe_period * 5);
-        assert_nobody_is_suspected(&mut stage);
+        let response = Message::ForwardedAck { origin, number };
+        assert_eq!(fixture.deliver(relays[0], response), Ok(()));
+        fixture.advance_acking(config.probe_period * 5);
+        assert_no_suspects(&mut fixture);
     }
 }
 
@@ -82,11 +92,11 @@ fn unsent_ping_starts_indirect_probe() {
 #[test]
 fn unreachable_member_is_suspected() {
     for config in both_wires() {
-        let (mut stage, target, _) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Failed);
-        assert!(!stage.said().is_empty());
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Suspect));
+        let (mut fixture, target, _) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Failed);
+        assert!(!fixture.drain_sent().is_empty());
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Suspect));
     }
 }
 
@@ -95,38 +105,38 @@ fn unreachable_member_is_suspected() {
 #[test]
 fn unsent_probe_is_void() {
     for config in both_wires() {
-        let (mut stage, _, _) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Failed);
-        while hand_out(&mut stage).is_some() {
-            stage.node.handle_unsent(stage.now, Unsent::Failed);
+        let (mut fixture, _, _) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Failed);
+        while poll_packet(&mut fixture).is_some() {
+            fixture.node.handle_unsent(fixture.now, Unsent::Failed);
         }
-        let said = stage.pass_in_peace(config.probe_period * 5);
-        assert_nobody_is_suspected(&mut stage);
-        assert_eq!(stage.node.stats().probes_void, 1);
-        assert!(said.len() >= 4, "it went on");
+        let sent = fixture.advance_acking(config.probe_period * 5);
+        assert_no_suspects(&mut fixture);
+        assert_eq!(fixture.node.stats().probes_void, 1);
+        assert!(sent.len() >= 4, "probing should continue");
     }
 }
 
 /// The timeout of a blocked `Ping` starts when it is finally sent.
 /// Rule: PROBE-2
 #[test]
-fn blocked_ping_starts_clock_late() {
+fn blocked_ping_delays_timeout() {
     for config in both_wires() {
-        let (mut stage, target, number) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        stage.now = stage.now + seconds(60);
-        stage.node.handle_timeout(stage.now);
-        assert_nobody_is_suspected(&mut stage);
+        let (mut fixture, target, number) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        fixture.now = fixture.now + seconds(60);
+        fixture.node.handle_timeout(fixture.now);
+        assert_no_suspects(&mut fixture);
 
-        stage.node.handle_sent(stage.now);
-        let deadline = stage.now + config.probe_rtt;
-        assert_eq!(stage.node.next_timer(), Some((deadline, Timer::Probe)));
-        let left_at = stage.now;
-        stage.now = deadline;
-        assert_eq!(stage.tell(target, Message::Ack { number }), Ok(()));
-        stage.next_probe();
-        assert_eq!(stage.now, left_at + config.probe_period);
-        assert_nobody_is_suspected(&mut stage);
+        fixture.node.handle_sent(fixture.now);
+        let deadline = fixture.now + config.probe_rtt;
+        assert_eq!(fixture.node.next_timer(), Some((deadline, Timer::Probe)));
+        let left_at = fixture.now;
+        fixture.now = deadline;
+        assert_eq!(fixture.deliver(target, Message::Ack { number }), Ok(()));
+        fixture.next_probe();
+        assert_eq!(fixture.now, left_at + config.probe_period);
+        assert_no_suspects(&mut fixture);
     }
 }
 
@@ -135,15 +145,15 @@ fn blocked_ping_starts_clock_late() {
 #[test]
 fn unanswered_blocked_ping_suspects() {
     for config in both_wires() {
-        let (mut stage, target, _) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        stage.now = stage.now + millis(700);
-        stage.node.handle_sent(stage.now);
-        let left_at = stage.now;
-        stage.next();
-        stage.next_probe();
-        assert_eq!(stage.now, left_at + config.probe_period);
-        assert_eq!(stage.state(target), Some(State::Suspect));
+        let (mut fixture, target, _) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        fixture.now = fixture.now + millis(700);
+        fixture.node.handle_sent(fixture.now);
+        let left_at = fixture.now;
+        fixture.step();
+        fixture.next_probe();
+        assert_eq!(fixture.now, left_at + config.probe_period);
+        assert_eq!(fixture.state(target), Some(State::Suspect));
     }
 }
 
@@ -152,13 +162,13 @@ fn unanswered_blocked_ping_suspects() {
 #[test]
 fn failed_blocked_ping_is_void() {
     for config in both_wires() {
-        let (mut stage, _, _) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        stage.now = stage.now + seconds(5);
-        stage.node.handle_unsent(stage.now, Unsent::Failed);
-        stage.pass_in_peace(config.probe_period * 5);
-        assert_nobody_is_suspected(&mut stage);
-        assert!(stage.node.stats().probes_started >= 4);
+        let (mut fixture, _, _) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        fixture.now = fixture.now + seconds(5);
+        fixture.node.handle_unsent(fixture.now, Unsent::Failed);
+        fixture.advance_acking(config.probe_period * 5);
+        assert_no_suspects(&mut fixture);
+        assert!(fixture.node.stats().probes_started >= 4);
     }
 }
 
@@ -167,38 +177,41 @@ fn failed_blocked_ping_is_void() {
 #[test]
 fn probe_without_sent_ping_req_is_void() {
     for config in both_wires() {
-        let (mut stage, _, _) = asking(&config);
+        let (mut fixture, _, _) = with_queued_ping_reqs(&config);
         let mut failed = 0;
-        while hand_out(&mut stage).is_some() {
-            stage.node.handle_unsent(stage.now, Unsent::Failed);
+        while poll_packet(&mut fixture).is_some() {
+            fixture.node.handle_unsent(fixture.now, Unsent::Failed);
             failed += 1;
         }
-        assert_eq!(failed, 3, "no request for help left");
-        stage.next_probe();
-        assert_nobody_is_suspected(&mut stage);
-        assert_eq!(stage.node.stats().probes_void, 1);
+        assert_eq!(failed, 3, "expected three failed PingReqs");
+        fixture.next_probe();
+        assert_no_suspects(&mut fixture);
+        assert_eq!(fixture.node.stats().probes_void, 1);
     }
 }
 
 /// If one `PingReq` fails to send, an ack through another relay still counts.
 /// Rule: PROBE-8
 #[test]
-fn unsent_ping_req_keeps_others() {
+fn unsent_ping_req_does_not_affect_other_relays() {
     for config in both_wires() {
         let unsent: [&[Unsent]; 2] = [&[Unsent::Failed], &[Unsent::Blocked, Unsent::Failed]];
         for reports in unsent {
-            let (mut stage, target, number) = asking(&config);
-            let first = hand_out(&mut stage).expect("a request for help");
-            hand_out(&mut stage).expect("another");
+            let (mut fixture, target, number) = with_queued_ping_reqs(&config);
+            let first = poll_packet(&mut fixture).expect("queued PingReq");
+            poll_packet(&mut fixture).expect("second PingReq");
             for report in reports {
-                stage.node.handle_unsent(stage.now, *report);
+                fixture.node.handle_unsent(fixture.now, *report);
             }
-            while hand_out(&mut stage).is_some() {}
+            while poll_packet(&mut fixture).is_some() {}
             let origin = id(target);
-            let answer = Message::ForwardedAck { origin, number };
-            assert_eq!(stage.tell(name(&first.header.dst), answer), Ok(()));
-            stage.next_probe();
-            assert_nobody_is_suspected(&mut stage);
+            let response = Message::ForwardedAck { origin, number };
+            assert_eq!(
+                fixture.deliver(index_of(&first.header.dst), response),
+                Ok(())
+            );
+            fixture.next_probe();
+            assert_no_suspects(&mut fixture);
         }
     }
 }
@@ -208,20 +221,20 @@ fn unsent_ping_req_keeps_others() {
 #[test]
 fn late_ping_req_ends_with_probe() {
     for config in both_wires() {
-        let (mut stage, _, _) = asking(&config);
-        hand_out(&mut stage).expect("a request for help");
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        stage.serve();
-        assert_eq!(stage.node.stats().probes_void, 1);
-        stage.node.handle_sent(stage.now);
-        while hand_out(&mut stage).is_some() {}
-        stage.serve();
-        while hand_out(&mut stage).is_some() {
-            stage.node.handle_unsent(stage.now, Unsent::Failed);
+        let (mut fixture, _, _) = with_queued_ping_reqs(&config);
+        poll_packet(&mut fixture).expect("queued PingReq");
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        fixture.fire_timer();
+        assert_eq!(fixture.node.stats().probes_void, 1);
+        fixture.node.handle_sent(fixture.now);
+        while poll_packet(&mut fixture).is_some() {}
+        fixture.fire_timer();
+        while poll_packet(&mut fixture).is_some() {
+            fixture.node.handle_unsent(fixture.now, Unsent::Failed);
         }
-        stage.serve();
-        assert_eq!(stage.node.stats().probes_void, 2);
-        assert_nobody_is_suspected(&mut stage);
+        fixture.fire_timer();
+        assert_eq!(fixture.node.stats().probes_void, 2);
+        assert_no_suspects(&mut fixture);
     }
 }
 
@@ -229,35 +242,38 @@ fn late_ping_req_ends_with_probe() {
 /// target.
 /// Rule: PROBE-2, PROBE-8
 #[test]
-fn ping_of_old_probe_asks_no_relay() {
+fn stale_send_error_starts_no_indirect_probe() {
     for config in both_wires() {
-        let (mut stage, _, _) = pinging(&config);
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        assert_eq!(stage.node.set_identity(stage.now, life(0, 1)), Ok(()));
-        stage.serve();
-        stage.node.handle_unsent(stage.now, Unsent::Failed);
-        let said = stage.said();
-        let pings = receivers(&said, |it| matches!(it, Message::Ping { .. }));
-        assert_eq!(pings.len(), 1, "the next probe");
-        assert_eq!(receivers(&said, is_ping_req), [0; 0]);
+        let (mut fixture, _, _) = with_polled_ping(&config);
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        assert_eq!(fixture.node.set_identity(fixture.now, id_gen(0, 1)), Ok(()));
+        fixture.fire_timer();
+        fixture.node.handle_unsent(fixture.now, Unsent::Failed);
+        let sent = fixture.drain_sent();
+        let pings = receivers(&sent, |message| matches!(message, Message::Ping { .. }));
+        assert_eq!(pings.len(), 1, "expected the next probe");
+        assert_eq!(receivers(&sent, is_ping_req), [0; 0]);
     }
 }
 
 /// An ack counts even if its `PingReq` was blocked for a while.
 /// Rule: PROBE-8
 #[test]
-fn late_relay_answer_counts() {
+fn ack_after_blocked_ping_req_counts() {
     for config in both_wires() {
-        let (mut stage, target, number) = asking(&config);
-        let request = hand_out(&mut stage).expect("a request for help");
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        stage.now = stage.now + millis(100);
-        stage.node.handle_sent(stage.now);
+        let (mut fixture, target, number) = with_queued_ping_reqs(&config);
+        let request = poll_packet(&mut fixture).expect("queued PingReq");
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        fixture.now = fixture.now + millis(100);
+        fixture.node.handle_sent(fixture.now);
         let origin = id(target);
-        let answer = Message::ForwardedAck { origin, number };
-        assert_eq!(stage.tell(name(&request.header.dst), answer), Ok(()));
-        stage.next_probe();
-        assert_nobody_is_suspected(&mut stage);
+        let response = Message::ForwardedAck { origin, number };
+        assert_eq!(
+            fixture.deliver(index_of(&request.header.dst), response),
+            Ok(())
+        );
+        fixture.next_probe();
+        assert_no_suspects(&mut fixture);
     }
 }
 
@@ -267,22 +283,26 @@ fn late_relay_answer_counts() {
 fn late_ping_req_extends_probe() {
     for config in both_wires() {
         for blocked in [false, true] {
-            let (mut stage, target, _) = asking(&config);
-            let end = stage.node.poll_timeout().expect("the end of the probe");
+            let (mut fixture, target, _) = with_queued_ping_reqs(&config);
+            let end = fixture.node.poll_timeout().expect("probe deadline");
             if blocked {
-                hand_out(&mut stage).expect("a request for help");
-                stage.node.handle_unsent(stage.now, Unsent::Blocked);
+                poll_packet(&mut fixture).expect("queued PingReq");
+                fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
             }
-            stage.now = Instant::from_micros(end.as_micros() - 1_000);
+            fixture.now = Instant::from_micros(end.as_micros() - 1_000);
             if blocked {
-                stage.node.handle_sent(stage.now);
+                fixture.node.handle_sent(fixture.now);
             }
-            while hand_out(&mut stage).is_some() {}
-            let helpers_need = config.probe_period - config.probe_rtt;
-            let expected = stage.now + helpers_need;
-            assert_eq!(stage.node.next_timer(), Some((expected, Timer::Probe)));
-            stage.next();
-            assert_eq!(stage.state(target), Some(State::Suspect), "in the end");
+            while poll_packet(&mut fixture).is_some() {}
+            let relay_time = config.probe_period - config.probe_rtt;
+            let expected = fixture.now + relay_time;
+            assert_eq!(fixture.node.next_timer(), Some((expected, Timer::Probe)));
+            fixture.step();
+            assert_eq!(
+                fixture.state(target),
+                Some(State::Suspect),
+                "probe should eventually fail"
+            );
         }
     }
 }
@@ -291,20 +311,20 @@ fn late_ping_req_extends_probe() {
 #[test]
 fn other_unsent_datagrams_are_ignored() {
     for config in both_wires() {
-        let (mut stage, target, _) = pinging(&config);
-        assert_eq!(stage.tell(3, Message::Ping { number: 1 }), Ok(()));
-        let deadline = stage.node.next_timer();
-        assert!(hand_out(&mut stage).is_some(), "an Ack");
+        let (mut fixture, target, _) = with_polled_ping(&config);
+        assert_eq!(fixture.deliver(3, Message::Ping { number: 1 }), Ok(()));
+        let deadline = fixture.node.next_timer();
+        assert!(poll_packet(&mut fixture).is_some(), "an Ack");
         for report in [Unsent::Blocked, Unsent::Failed] {
-            stage.node.handle_unsent(stage.now, report);
-            assert_eq!(stage.node.next_timer(), deadline);
+            fixture.node.handle_unsent(fixture.now, report);
+            assert_eq!(fixture.node.next_timer(), deadline);
         }
-        stage.node.handle_sent(stage.now);
-        assert_eq!(stage.node.next_timer(), deadline);
-        stage.next();
-        stage.next_probe();
-        assert_eq!(stage.state(target), Some(State::Suspect));
-        assert_eq!(stage.events(), [Event::MemberSuspect(id(target))]);
+        fixture.node.handle_sent(fixture.now);
+        assert_eq!(fixture.node.next_timer(), deadline);
+        fixture.step();
+        fixture.next_probe();
+        assert_eq!(fixture.state(target), Some(State::Suspect));
+        assert_eq!(fixture.events(), [Event::MemberSuspect(id(target))]);
     }
 }
 
@@ -313,14 +333,17 @@ fn other_unsent_datagrams_are_ignored() {
 #[test]
 fn late_blocked_report_keeps_probing() {
     for config in both_wires() {
-        let (mut stage, target, _) = pinging(&config);
-        stage.node.handle_timeout(stage.now + config.probe_rtt);
-        stage.now = stage.now + config.probe_rtt;
-        stage.node.handle_unsent(stage.now, Unsent::Blocked);
-        stage.node.handle_sent(stage.now);
-        while hand_out(&mut stage).is_some() {}
-        let started = stage.node.stats().probes_started;
-        stage.pass_in_peace(config.probe_period * 10);
-        assert!(stage.node.stats().probes_started > started + 5, "{target}");
+        let (mut fixture, target, _) = with_polled_ping(&config);
+        fixture.node.handle_timeout(fixture.now + config.probe_rtt);
+        fixture.now = fixture.now + config.probe_rtt;
+        fixture.node.handle_unsent(fixture.now, Unsent::Blocked);
+        fixture.node.handle_sent(fixture.now);
+        while poll_packet(&mut fixture).is_some() {}
+        let started = fixture.node.stats().probes_started;
+        fixture.advance_acking(config.probe_period * 10);
+        assert!(
+            fixture.node.stats().probes_started > started + 5,
+            "{target}"
+        );
     }
 }

@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 
 use foca_core::{Config, Instant, Member, Message, Reject, State, Wire};
 use support::anti_entropy::{
-    Body, EVERYWHERE, Entry, FULL, Told, alive, body_bytes, compare, flagged_differences, gone,
+    Body, Entry, FULL, FULL_RANGE, Record, alive, body_bytes, compare, flagged_differences,
+    tombstone,
 };
 use support::view::{View, siphash, summary};
 use support::wire::{Packet, exchange, packet, sealed, sent};
@@ -57,16 +58,16 @@ const DIGESTS: [(&str, u32, bool, u64, u64); 4] = [
 ];
 
 fn bytes(example: &str) -> Vec<u8> {
-    let digits = example.split_whitespace().filter(|it| *it != "|");
-    let byte = |it| u8::from_str_radix(it, 16).expect("two hexadecimal digits");
+    let digits = example.split_whitespace().filter(|hex| *hex != "|");
+    let byte = |hex| u8::from_str_radix(hex, 16).expect("two hex digits");
     digits.map(byte).collect()
 }
 
 fn named(n: usize) -> SocketAddr {
-    DIGESTS[n].0.parse().expect("an address")
+    DIGESTS[n].0.parse().expect("valid address")
 }
 
-fn said(n: usize, incarnation: u32, state: State) -> Member<SocketAddr> {
+fn record(n: usize, incarnation: u32, state: State) -> Member<SocketAddr> {
     Member {
         id: named(n),
         incarnation,
@@ -79,41 +80,47 @@ const TWO: (u32, u32) = (0xc0ff_ee00, 0xc0ff_ee01);
 const ODD: (u32, u32) = (3, 4);
 
 fn packets() -> Vec<Packet<SocketAddr>> {
-    let (a, b, c, d) = (named(0), named(1), named(2), named(3));
+    let a = named(0);
+    let b = named(1);
+    let c = named(2);
+    let d = named(3);
     let view = |members: &[Member<SocketAddr>]| View::new(0, members.iter().cloned()).total();
-    let alive_ones = [said(0, 300, Alive), said(1, 0, Alive)];
-    let everybody = [&alive_ones[..], &[said(2, 5, Left), said(3, 65_536, Down)]].concat();
-    let first = [Entry::All(view(&alive_ones))];
-    let questions = [
-        Entry::All(view(&everybody)),
+    let live = [record(0, 300, Alive), record(1, 0, Alive)];
+    let all = [&live[..], &[record(2, 5, Left), record(3, 65_536, Down)]].concat();
+    let first = [Entry::All(view(&live))];
+    let requests = [
+        Entry::All(view(&all)),
         Entry::Split(TWO),
         Entry::Split(ODD),
-        Entry::Members(EVERYWHERE, vec![gone(c, 5, Left, 600), alive(b, 0)]),
+        Entry::Members(FULL_RANGE, vec![tombstone(c, 5, Left, 600), alive(b, 0)]),
     ];
-    let answers = [
+    let responses = [
         Entry::Equal,
         Entry::Sums(TWO, vec![0, 0]),
         Entry::Sums(ODD, vec![0, 0]),
         Entry::Members(
-            EVERYWHERE,
-            vec![alive(a, 300), gone(d, 65_536, Down, 86_400)],
+            FULL_RANGE,
+            vec![alive(a, 300), tombstone(d, 65_536, Down, 86_400)],
         ),
     ];
-    let asked = compare(a, b, (0, 0x0102_0304), &first).incarnation(300);
-    let mut asks = compare(b, a, (0x0506_0708, 0x0102_0304), &questions);
-    asks.comparison[0] = FULL;
-    let mut answer = flagged_differences(a, b, (0x0102_0304, 0x090a_0b0c), FULL, &answers);
-    answer.comparison[2] = 1;
-    vec![asked, asks, answer.incarnation(300)]
+    let first_request = compare(a, b, (0, 0x0102_0304), &first).incarnation(300);
+    let mut request = compare(b, a, (0x0506_0708, 0x0102_0304), &requests);
+    request.comparison[0] = FULL;
+    let mut response = flagged_differences(a, b, (0x0102_0304, 0x090a_0b0c), FULL, &responses);
+    response.comparison[2] = 1;
+    vec![first_request, request, response.incarnation(300)]
 }
 
 /// Rule: 2.3
 #[test]
-fn document_has_these_bytes() {
+fn examples_match_document() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/PROTOCOL.md");
-    let document = std::fs::read_to_string(path).expect("the document beside the crates");
+    let document = std::fs::read_to_string(path).expect("readable docs/PROTOCOL.md");
     for example in EXAMPLES {
-        assert!(document.contains(example), "not in the document: {example}");
+        assert!(
+            document.contains(example),
+            "missing from docs/PROTOCOL.md: {example}"
+        );
     }
     for (addr, _, _, hash, digest) in DIGESTS {
         let row = format!("`{hash:016x}` | `{digest:016x}` |");
@@ -138,14 +145,14 @@ fn digest_is_siphash() {
     let paper: Vec<u8> = (0..15).collect();
     let key = [0x0706_0504_0302_0100, 0x0f0e_0d0c_0b0a_0908];
     assert_eq!(siphash(key, &paper), 0xa129_ca61_49be_45e5);
-    for (n, (_, incarnation, gone, hash, digest)) in DIGESTS.into_iter().enumerate() {
-        for state in if gone {
+    for (n, (_, incarnation, is_tombstone, hash, digest)) in DIGESTS.into_iter().enumerate() {
+        for state in if is_tombstone {
             [Down, Left]
         } else {
             [Alive, State::Suspect]
         } {
-            let told = summary(0, &said(n, incarnation, state));
-            assert_eq!(told, ((hash >> 32) as u32, digest));
+            let records = summary(0, &record(n, incarnation, state));
+            assert_eq!(records, ((hash >> 32) as u32, digest));
         }
     }
 }
@@ -153,29 +160,29 @@ fn digest_is_siphash() {
 /// The core's root digest matches the reference implementation across keys, generations and states.
 /// Rule: REC-1
 #[test]
-fn core_sums_are_as_documented() {
+fn core_digests_match_reference() {
     for key in [0, 1, 0x0123_4567_89ab_cdef] {
-        let config = Config::lan().with(|it| it.reconciliation_key = key);
-        let mut node = node(support::life(0, 3), config.expect("valid"), 1);
+        let config = Config::lan().with(|settings| settings.reconciliation_key = key);
+        let mut node = node(support::id_gen(0, 3), config.expect("valid config"), 1);
         let states = [Alive, State::Suspect, Down, Left];
         let members = (1..40).map(|n| Member {
-            id: support::life(n, n % 3),
+            id: support::id_gen(n, n % 3),
             incarnation: u32::from(n) * 1_000,
             state: states[usize::from(n) % 4],
         });
         node.merge(NOW, members);
-        let view = View::of(&node);
+        let view = View::from_node(&node);
         for sum in [view.total(), view.total() ^ 1] {
-            let question = compare(id(1), *node.identity(), (0, 1), &[Entry::All(sum)]);
-            let question = Packet {
+            let request = compare(id(1), *node.identity(), (0, 1), &[Entry::All(sum)]);
+            let request = Packet {
                 header: foca_core::Header {
-                    src: support::life(4, 1),
-                    ..question.header.clone()
+                    src: support::id_gen(4, 1),
+                    ..request.header.clone()
                 },
-                ..question
+                ..request
             };
-            let answers = exchange(&mut node, NOW, &question);
-            let [Entry::Equal] = answers[0].1.body().entries[..] else {
+            let responses = exchange(&mut node, NOW, &request);
+            let [Entry::Equal] = responses[0].1.body().entries[..] else {
                 assert_ne!(sum, view.total(), "key {key}");
                 continue;
             };
@@ -185,87 +192,90 @@ fn core_sums_are_as_documented() {
 }
 
 /// Creates node a of the examples, at incarnation 300.
-fn speaker() -> Node<SocketAddr> {
-    let config = Config::simple().with(|it| {
-        it.reconciliation = Some(support::seconds(5).into());
-        it.suspicion = support::seconds(600).into();
+fn node_a() -> Node<SocketAddr> {
+    let config = Config::simple().with(|settings| {
+        settings.reconciliation = Some(support::seconds(5).into());
+        settings.suspicion = support::seconds(600).into();
     });
-    let mut node = node(named(0), config.expect("valid"), 1);
+    let mut node = node(named(0), config.expect("valid config"), 1);
     node.restore(NOW, [Member::alive(named(1))]);
     let suspicion = packet(named(1), named(0), Message::Gossip);
     exchange(
         &mut node,
         NOW,
-        &suspicion.members([said(0, 299, State::Suspect)]),
+        &suspicion.members([record(0, 299, State::Suspect)]),
     );
     node
 }
 
 /// Rule: 2.2
 #[test]
-fn core_writes_examples() {
-    let [asked, _, answer] = &packets()[..] else {
-        panic!("three examples")
+fn core_encodes_examples() {
+    let [first_request, _, response] = &packets()[..] else {
+        panic!("expected three examples")
     };
-    let mut asker = speaker();
+    let mut initiator = node_a();
     let first = std::iter::from_fn(|| {
-        let now = asker.poll_timeout().expect("a joined node has deadlines");
-        asker.handle_timeout(now);
-        Some(sent(&mut asker, now))
+        let now = initiator.poll_timeout().expect("joined node has a timer");
+        initiator.handle_timeout(now);
+        Some(sent(&mut initiator, now))
     });
-    let compares = |it: &Packet<_>| matches!(it.header.message, Message::Compare { .. });
+    let is_compare = |packet: &Packet<_>| matches!(packet.header.message, Message::Compare { .. });
     let mut written = first
         .flatten()
         .map(|(_, packet)| packet)
-        .find(compares)
-        .expect("it compares");
+        .find(is_compare)
+        .expect("anti-entropy is enabled");
     let Message::Compare { nonce, .. } = &mut written.header.message else {
         panic!("{written:?}")
     };
     assert_ne!(*nonce, 0);
     *nonce = 0x0102_0304;
-    assert_eq!(&written, asked);
+    assert_eq!(&written, first_request);
 
-    let mut asked = speaker();
-    asked.merge(NOW, [said(3, 65_536, Down)]);
-    let full = asked.config().with(|it| {
-        it.members_max = 3;
+    let mut first_request = node_a();
+    first_request.merge(NOW, [record(3, 65_536, Down)]);
+    let full = first_request.config().with(|settings| {
+        settings.members_max = 3;
         // Keeps tombstones from being evicted, so that the table counts as full.
-        it.suspicion = support::seconds(10_000).into();
+        settings.suspicion = support::seconds(10_000).into();
     });
-    assert_eq!(asked.set_config(NOW, full.expect("valid")), Ok(()));
-    let mut answers = exchange(&mut asked, NOW, &packets()[1]);
-    assert_eq!(answers.len(), 1);
-    let (to, mut written) = answers.remove(0);
+    assert_eq!(
+        first_request.set_config(NOW, full.expect("valid config")),
+        Ok(())
+    );
+    let mut responses = exchange(&mut first_request, NOW, &packets()[1]);
+    assert_eq!(responses.len(), 1);
+    let (to, mut written) = responses.remove(0);
     assert_eq!(to, named(1));
     let Message::Differences { nonce, .. } = &mut written.header.message else {
         panic!("{written:?}")
     };
     assert_ne!(*nonce, 0);
     *nonce = 0x090a_0b0c;
-    assert_eq!(&written, answer);
+    assert_eq!(&written, response);
 }
 
 /// Rule: 2.2
 #[test]
-fn core_reads_examples() {
+fn core_decodes_examples() {
     for (example, (packet, dst)) in EXAMPLES.iter().zip(packets().iter().zip([1, 0, 1])) {
         let config = Config::lan();
         let mut node = node(named(dst), config, 1);
         node.restore(NOW, [Member::alive(named(1 - dst))]);
         assert_eq!(node.handle_datagram(NOW, &bytes(example)), Ok(()));
-        let asks = matches!(packet.header.message, Message::Compare { .. });
-        let told = packet.body().entries.into_iter().filter_map(|it| {
-            if let Entry::Members(_, told) = it {
-                asks.then_some(told)
+        let request = matches!(packet.header.message, Message::Compare { .. });
+        let records = packet.body().entries.into_iter().filter_map(|entry| {
+            if let Entry::Members(_, records) = entry {
+                request.then_some(records)
             } else {
                 None
             }
         });
-        for Told { member, .. } in told.flatten() {
+        for Record { member, .. } in records.flatten() {
             assert_eq!(node.member(&member.id), Some(&member));
         }
-        let sender = node.member(&named(1 - dst)).expect("known");
+        let sender = node.member(&named(1 - dst)).expect("sender is a member");
         assert_eq!(sender.incarnation, packet.header.incarnation);
     }
 }
@@ -274,14 +284,15 @@ fn core_reads_examples() {
 fn victim() -> (Node, Packet<support::Id>, Packet<support::Id>) {
     let mut node = node(id(0), Config::lan(), 1);
     node.restore(NOW, (1..5).map(|n| Member::alive(id(n))));
-    let asks = compare(id(1), id(0), (0, 7), &[]);
-    let answers = flagged_differences(id(1), id(0), (7, 7), 0, &[]);
-    (node, asks, answers)
+    let request = compare(id(1), id(0), (0, 7), &[]);
+    let responses = flagged_differences(id(1), id(0), (7, 7), 0, &[]);
+    (node, request, responses)
 }
 
-fn assert_unreadable(node: &mut Node, packet: &Packet<support::Id>, why: &str) {
+fn assert_undecodable(node: &mut Node, packet: &Packet<support::Id>, why: &str) {
     let before: Vec<_> = node.all_members().copied().collect();
-    let (due, accepted) = (node.poll_timeout(), node.stats().datagrams_accepted);
+    let due = node.poll_timeout();
+    let accepted = node.stats().datagrams_accepted;
     let datagram = sealed(&packet.payload(Wire::Native));
     let result = node.handle_datagram(NOW, &datagram);
     assert_eq!(result, Err(Reject::Undecodable), "{why}");
@@ -293,68 +304,68 @@ fn assert_unreadable(node: &mut Node, packet: &Packet<support::Id>, why: &str) {
 
 /// Rule: 2.2
 #[test]
-fn non_canonical_comparison_is_rejected() {
-    let new = support::anti_entropy::told_bytes(&alive(id(9), 0));
+fn non_canonical_body_is_rejected() {
+    let new = support::anti_entropy::record_bytes(&alive(id(9), 0));
     let members = |range: &[u8]| [&[2][..], range, &[1], &new].concat();
     let mut split_33 = vec![1, 33];
     split_33.extend([0; 5]);
-    let questions: Vec<(&str, Vec<u8>)> = vec![
+    let requests: Vec<(&str, Vec<u8>)> = vec![
         (
-            "a prefix spelt out",
+            "0-bit long form",
             [&[1, 255][..], &[0; 4], &[255; 4]].concat(),
         ),
-        ("one position spelt out", [&[1, 255][..], &[0; 8]].concat()),
+        ("32-bit long form", [&[1, 255][..], &[0; 8]].concat()),
         (
-            "half of all spelt out",
+            "1-bit long form",
             [&members(&[255, 0, 0, 0, 0, 0x7f, 255, 255, 255])[..]].concat(),
         ),
-        ("bits beyond the prefix", vec![1, 4, 0xa8]),
-        ("a bit beyond 31", vec![1, 31, 0, 0, 0, 1]),
-        ("33 bits", split_33),
-        ("254 bits", [&[1, 254][..], &[0; 32]].concat()),
-        ("first after last", vec![1, 255, 0, 0, 0, 9, 0, 0, 0, 8]),
-        ("equal in a question", vec![3]),
-        ("sums in a question", vec![4, 0, 1, 0, 0, 0, 0]),
-        ("an unknown entry", vec![5]),
-        ("the last unknown entry", vec![255]),
+        ("bits set beyond the prefix", vec![1, 4, 0xa8]),
+        ("bit set beyond a 31-bit prefix", vec![1, 31, 0, 0, 0, 1]),
+        ("33-bit prefix", split_33),
+        ("254-bit prefix", [&[1, 254][..], &[0; 32]].concat()),
+        ("reversed range", vec![1, 255, 0, 0, 0, 9, 0, 0, 0, 8]),
+        ("Equal in a request", vec![3]),
+        ("Sums in a request", vec![4, 0, 1, 0, 0, 0, 0]),
+        ("entry type 5", vec![5]),
+        ("entry type 255", vec![255]),
         (
-            "a suspect",
+            "suspect record",
             vec![2, 0, 1, 1, 0, 0, 10, 0, 0, 9, 0xd8, 0x36, 0],
         ),
         (
             "state 4",
             vec![2, 0, 1, 4, 0, 0, 0, 10, 0, 0, 9, 0xd8, 0x36, 0],
         ),
-        ("more counted than told", [&[2, 0, 2][..], &new].concat()),
+        ("count exceeds records", [&[2, 0, 2][..], &new].concat()),
         (
-            "4,294,967,295 counted",
+            "count of u32::MAX",
             [&[2, 0, 255, 255, 255, 255, 15][..], &new].concat(),
         ),
-        ("a long varint", [&[2, 0, 0x81, 0][..], &new].concat()),
+        ("overlong varint", [&[2, 0, 0x81, 0][..], &new].concat()),
     ];
-    let answers: Vec<(&str, Vec<u8>)> = vec![
-        ("all in an answer", vec![0, 0, 0, 0, 0, 0, 0, 0, 0]),
-        ("split in an answer", vec![1, 0]),
+    let responses: Vec<(&str, Vec<u8>)> = vec![
+        ("All in a response", vec![0, 0, 0, 0, 0, 0, 0, 0, 0]),
+        ("Split in a response", vec![1, 0]),
         ("no sums", vec![4, 0, 0]),
         (
-            "two sums of one position",
+            "two sums for one position",
             vec![4, 32, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0, 0, 0, 0],
         ),
-        ("a sum too few", vec![4, 0, 2, 0, 0, 0, 0]),
+        ("missing sum", vec![4, 0, 2, 0, 0, 0, 0]),
     ];
-    let (mut node, asks, differs) = victim();
-    for (packet, entries) in [(&asks, questions), (&differs, answers)] {
+    let (mut node, request, response) = victim();
+    for (packet, entries) in [(&request, requests), (&response, responses)] {
         for (why, entry) in entries {
             let mut packet = packet.clone();
             // The valid entry that precedes the invalid entry must not be applied either.
             packet.comparison.extend(members(&[0]));
             packet.comparison.extend(entry);
-            assert_unreadable(&mut node, &packet, why);
+            assert_undecodable(&mut node, &packet, why);
         }
         for flags in [4, 8, 0x80, 0xff] {
             let mut packet = packet.clone();
             packet.comparison[0] = flags;
-            assert_unreadable(&mut node, &packet, "unknown flags");
+            assert_undecodable(&mut node, &packet, "unknown flags");
         }
         let mut packet = packet.clone();
         packet.comparison.extend(members(&[0]));
@@ -366,26 +377,26 @@ fn non_canonical_comparison_is_rejected() {
 /// A truncated anti-entropy body is accepted only if it ends on an entry boundary.
 /// Rule: 2.2
 #[test]
-fn truncated_comparison_is_rejected() {
-    let told = vec![alive(id(8), 70_000), gone(id(9), 1, Down, 90_000)];
-    let questions = vec![
+fn truncated_body_is_rejected() {
+    let records = vec![alive(id(8), 70_000), tombstone(id(9), 1, Down, 90_000)];
+    let requests = vec![
         Entry::All(1),
         Entry::Split((0x0102_0000, 0x0102_ffff)),
         Entry::Split((1, 9)),
-        Entry::Members((0, 7), told.clone()),
+        Entry::Members((0, 7), records.clone()),
     ];
-    let answers = vec![
+    let responses = vec![
         Entry::Equal,
-        Entry::Sums(EVERYWHERE, vec![1, 2, 3]),
-        Entry::Members((5, 9), told),
+        Entry::Sums(FULL_RANGE, vec![1, 2, 3]),
+        Entry::Members((5, 9), records),
     ];
-    let (node, asks, differs) = victim();
+    let (node, request, response) = victim();
     drop(node);
-    for (packet, entries) in [(asks, questions), (differs, answers)] {
-        let taken_in = packet.body().taken_in;
-        let border = |count: usize| body_bytes(0, taken_in, &entries[..count]).len();
+    for (packet, entries) in [(request, requests), (response, responses)] {
+        let applied = packet.body().applied;
+        let border = |count: usize| body_bytes(0, applied, &entries[..count]).len();
         let borders: Vec<_> = (0..=entries.len()).map(border).collect();
-        let whole = body_bytes(0, taken_in, &entries);
+        let whole = body_bytes(0, applied, &entries);
         for length in 0..=whole.len() {
             let (mut node, ..) = victim();
             let mut cut = packet.clone();
@@ -395,7 +406,7 @@ fn truncated_comparison_is_rejected() {
                 let Body { entries: read, .. } = cut.body();
                 assert_eq!(read[..], entries[..read.len()]);
             } else {
-                assert_unreadable(&mut node, &cut, &format!("{length} bytes"));
+                assert_undecodable(&mut node, &cut, &format!("{length} bytes"));
             }
         }
     }

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 use foca_core::{Config, Event, Instant, Member, Message, Periodic, Reject, State, Timer, Wire};
 use support::wire::{Packet, next_ping, packet, receive};
-use support::{Node, Policy, node_with, seconds, told, transmits};
+use support::{Node, Policy, drain_events, node_with, seconds, transmits};
 
 use State::{Alive, Down, Suspect};
 
@@ -38,12 +38,12 @@ const LEAVE: &str = "00 7f 00 00 01 c0 3e 00 00 0a 00 00 02 8a 3e 08 00 04 \
 const EMPTY_GOSSIP: &str = "00 7f 00 00 01 c0 3e 00 00 0a 00 00 02 8a 3e 08 00 00";
 
 fn bytes(hex: &str) -> Vec<u8> {
-    let byte = |it| u8::from_str_radix(it, 16).expect("two hexadecimal digits");
+    let byte = |hex| u8::from_str_radix(hex, 16).expect("two hex digits");
     hex.split_whitespace().map(byte).collect()
 }
 
 fn addr(text: &str) -> SocketAddr {
-    text.parse().expect("an address")
+    text.parse().expect("valid address")
 }
 
 fn a() -> SocketAddr {
@@ -55,8 +55,9 @@ fn b() -> SocketAddr {
 }
 
 /// Returns the records of nodes b, c and d.
-fn news() -> [Member<SocketAddr>; 3] {
-    let (c, d) = (addr("[2001:db8::1]:9000"), addr("10.0.0.4:7946"));
+fn records() -> [Member<SocketAddr>; 3] {
+    let c = addr("[2001:db8::1]:9000");
+    let d = addr("10.0.0.4:7946");
     [(b(), 0, Alive), (c, 1, Suspect), (d, 0, Down)].map(|(id, incarnation, state)| Member {
         id,
         incarnation,
@@ -64,10 +65,10 @@ fn news() -> [Member<SocketAddr>; 3] {
     })
 }
 
-type Talker = Node<SocketAddr>;
+type GoldenNode = Node<SocketAddr>;
 
 /// Creates node a with `updates` queued in order.
-fn speaker(news: impl IntoIterator<Item = Member<SocketAddr>>) -> Talker {
+fn node_a(updates: impl IntoIterator<Item = Member<SocketAddr>>) -> GoldenNode {
     let task = Some(Periodic {
         every: seconds(1),
         members: 2,
@@ -76,19 +77,20 @@ fn speaker(news: impl IntoIterator<Item = Member<SocketAddr>>) -> Talker {
         settings.periodic_gossip = task;
         settings.suspicion = seconds(600).into();
     });
-    let mut node = node_with(a(), config.expect("valid settings"), Policy::versions(), 1);
-    node.merge(NOW, news);
+    let mut node = node_with(a(), config.expect("valid config"), Policy::versions(), 1);
+    node.merge(NOW, updates);
     node
 }
 
-fn spread_items(node: &mut Talker) {
+fn spread_items(node: &mut GoldenNode) {
     for item in [&b"hello"[..], b"AB"] {
-        node.broadcast(NOW, item).expect("an item that fits");
+        node.broadcast(NOW, item)
+            .expect("broadcast fits a datagram");
     }
 }
 
 /// Verifies b's address by acking a probe, which lifts the anti-amplification limit.
-fn hear(node: &mut Talker) -> Instant {
+fn verify_b(node: &mut GoldenNode) -> Instant {
     loop {
         let (now, target, number) = next_ping(node);
         if target == b() {
@@ -100,7 +102,7 @@ fn hear(node: &mut Talker) -> Instant {
 }
 
 /// Runs the node until it sends `message` to b, and returns the datagram.
-fn first(node: &mut Talker, message: &Message<SocketAddr>) -> Vec<u8> {
+fn first(node: &mut GoldenNode, message: &Message<SocketAddr>) -> Vec<u8> {
     let mut now = NOW;
     loop {
         for (to, bytes) in transmits(node, now) {
@@ -109,7 +111,7 @@ fn first(node: &mut Talker, message: &Message<SocketAddr>) -> Vec<u8> {
                 return bytes;
             }
         }
-        now = node.poll_timeout().expect("a joined node has deadlines");
+        now = node.poll_timeout().expect("joined node has a timer");
         node.handle_timeout(now);
     }
 }
@@ -117,7 +119,7 @@ fn first(node: &mut Talker, message: &Message<SocketAddr>) -> Vec<u8> {
 /// Rule: 3.1
 #[test]
 fn announce_is_identical() {
-    let mut node = speaker([]);
+    let mut node = node_a([]);
     assert_eq!(node.announce(NOW, &b()), Ok(()));
     let message = Message::Announce { nonce: 0, proof: 0 };
     assert_eq!(first(&mut node, &message), bytes(ANNOUNCE));
@@ -128,8 +130,8 @@ fn announce_is_identical() {
 /// Rule: 3.1
 #[test]
 fn gossip_is_identical() {
-    let [b, c, d] = news();
-    let mut node = speaker([c, b, d]);
+    let [b, c, d] = records();
+    let mut node = node_a([c, b, d]);
     spread_items(&mut node);
     assert_eq!(first(&mut node, &Message::Gossip), bytes(GOSSIP));
 }
@@ -137,7 +139,7 @@ fn gossip_is_identical() {
 /// Rule: 3.1
 #[test]
 fn broadcast_is_identical() {
-    let mut node = speaker(news());
+    let mut node = node_a(records());
     spread_items(&mut node);
     assert_eq!(first(&mut node, &Message::Broadcast), bytes(BROADCAST));
 }
@@ -145,10 +147,10 @@ fn broadcast_is_identical() {
 /// Rule: 3.1
 #[test]
 fn feed_is_identical() {
-    let [told_of_b, told_of_c, told_of_d] = news();
-    let mut node = speaker([told_of_b]);
-    let now = hear(&mut node);
-    node.restore(now, [told_of_c, told_of_d]);
+    let [record_b, record_c, record_d] = records();
+    let mut node = node_a([record_b]);
+    let now = verify_b(&mut node);
+    node.restore(now, [record_c, record_d]);
     spread_items(&mut node);
     let announce = packet(b(), a(), Message::Announce { nonce: 0, proof: 0 });
     assert_eq!(receive(&mut node, now, &announce), Ok(()));
@@ -159,10 +161,10 @@ fn feed_is_identical() {
 /// Rule: 3.1
 #[test]
 fn ack_is_identical() {
-    let [told_of_b, c, d] = news();
-    let mut node = speaker([c, told_of_b, d]);
+    let [record_b, c, d] = records();
+    let mut node = node_a([c, record_b, d]);
     spread_items(&mut node);
-    let now = hear(&mut node);
+    let now = verify_b(&mut node);
     let ping = packet(b(), a(), Message::Ping { number: 9 });
     assert_eq!(receive(&mut node, now, &ping), Ok(()));
     let ack = first(&mut node, &Message::Ack { number: 9 });
@@ -173,10 +175,10 @@ fn ack_is_identical() {
 /// Rule: 3.1
 #[test]
 fn leave_is_identical() {
-    let [told_of_b, c, d] = news();
-    let mut node = speaker([c, d, told_of_b]);
+    let [record_b, c, d] = records();
+    let mut node = node_a([c, d, record_b]);
     spread_items(&mut node);
-    let now = hear(&mut node);
+    let now = verify_b(&mut node);
     node.leave(now);
     assert_eq!(first(&mut node, &Message::Gossip), bytes(LEAVE));
 }
@@ -185,8 +187,8 @@ fn leave_is_identical() {
 /// empty `Gossip`.
 #[test]
 fn ack_without_updates_has_zero_count() {
-    let mut node = speaker([]);
-    node.restore(NOW, [news()[0]]);
+    let mut node = node_a([]);
+    node.restore(NOW, [records()[0]]);
     let ping = packet(b(), a(), Message::Ping { number: 9 });
     assert_eq!(receive(&mut node, NOW, &ping), Ok(()));
     let expected = EMPTY_GOSSIP.replace("08 00 00", "01 09 00 00");
@@ -206,14 +208,14 @@ fn ack_without_updates_has_zero_count() {
     assert!(timers.contains(&Timer::Gossip));
 }
 
-fn listener() -> Talker {
+fn node_b() -> GoldenNode {
     node_with(b(), Config::simple().foca2(), Policy::versions(), 1)
 }
 
 /// Rule: 3.1
 #[test]
 fn published_datagrams_are_accepted() {
-    let [_, c, d] = news();
+    let [_, c, d] = records();
     let sender = Member::alive(a());
     let items = [&b"hello"[..], b"AB"];
     for (datagram, members, items) in [
@@ -224,29 +226,29 @@ fn published_datagrams_are_accepted() {
         (ACK_9, &[sender, c, d], &items),
         (EMPTY_GOSSIP, &[sender], &[]),
     ] {
-        let mut node = listener();
+        let mut node = node_b();
         assert_eq!(node.handle_datagram(NOW, &bytes(datagram)), Ok(()));
         let mut known: Vec<_> = node.all_members().copied().collect();
-        known.sort_by_key(|member| members.iter().position(|it| it == member));
+        known.sort_by_key(|member| members.iter().position(|peer| peer == member));
         assert_eq!(known, members);
         let received = node.broadcasts().received.iter();
         assert!(received.map(|(item, _)| item).eq(items));
     }
-    let mut node = listener();
+    let mut node = node_b();
     assert_eq!(node.handle_datagram(NOW, &bytes(LEAVE)), Ok(()));
-    assert_eq!(node.member(&a()).map(|it| it.state), Some(Down));
+    assert_eq!(node.member(&a()).map(|member| member.state), Some(Down));
     assert_eq!(node.all_members().count(), 3);
-    let told = told(&mut node);
-    assert!(told.contains(&Event::MemberDown(a())));
+    let events = drain_events(&mut node);
+    assert!(events.contains(&Event::MemberDown(a())));
 }
 
 /// Malformed datagrams are rejected without side effects, whereas the `foca` crate adds their
 /// sender first.
 /// Rule: 3.1, RCV-6
 #[test]
-fn unusual_datagrams_are_judged() {
+fn edge_cases_are_validated() {
     const HEADER: &str = "00 7f 00 00 01 c0 3e 00 00 0a 00 00 02 8a 3e";
-    let refused = Err(Reject::Undecodable);
+    let rejected = Err(Reject::Undecodable);
     for (what, tail, expected) in [
         ("header without a count", "08", Ok(())),
         ("count of zero", "08 00 00", Ok(())),
@@ -255,30 +257,30 @@ fn unusual_datagrams_are_judged() {
             "0a 00 01 00 0a 00 00 04 8a 3e 00 02",
             Ok(()),
         ),
-        ("message of kind 11", "0b", refused),
-        ("cut off in the message", "00", refused),
-        ("one byte too many", "08 00", refused),
-        ("announce with two bytes more", "06 00 00", refused),
-        ("count of one without a member", "08 00 01", refused),
-        ("state 3", "08 00 01 00 0a 00 00 04 8a 3e 00 03", refused),
+        ("message type 11", "0b", rejected),
+        ("truncated message", "00", rejected),
+        ("trailing byte", "08 00", rejected),
+        ("announce with trailing bytes", "06 00 00", rejected),
+        ("count of one without a member", "08 00 01", rejected),
+        ("state 3", "08 00 01 00 0a 00 00 04 8a 3e 00 03", rejected),
         (
-            "address of kind 2",
+            "address family 2",
             "08 00 01 02 0a 00 00 04 8a 3e 00 00",
-            refused,
+            rejected,
         ),
         (
             "incarnation beyond 16 bits",
             "08 00 01 00 0a 00 00 04 8a 3e ff ff 04 00",
-            refused,
+            rejected,
         ),
-        ("item of no bytes", "09 00 00 00", refused),
+        ("empty item", "09 00 00 00", rejected),
         (
-            "item of no bytes behind another",
+            "empty item after a valid item",
             "09 00 01 41 00 00",
-            refused,
+            rejected,
         ),
     ] {
-        let mut node = listener();
+        let mut node = node_b();
         let datagram = bytes(&format!("{HEADER} {tail}"));
         assert_eq!(node.handle_datagram(NOW, &datagram), expected, "{what}");
         let known = usize::from(expected.is_ok());
@@ -286,9 +288,9 @@ fn unusual_datagrams_are_judged() {
         assert!(node.broadcasts().received.is_empty(), "{what}");
     }
     let overlong = "00 7f 00 00 01 c0 be 00 80 00 00 0a 00 00 02 8a 3e 08 00 00";
-    assert_eq!(listener().handle_datagram(NOW, &bytes(overlong)), Ok(()));
+    assert_eq!(node_b().handle_datagram(NOW, &bytes(overlong)), Ok(()));
     let elsewhere = "00 7f 00 00 01 c0 3e 00 00 0a 00 00 03 8a 3e 08 ff ff ff";
-    let result = listener().handle_datagram(NOW, &bytes(elsewhere));
+    let result = node_b().handle_datagram(NOW, &bytes(elsewhere));
     assert_eq!(result, Err(Reject::NotForMe));
-    assert_eq!(listener().handle_datagram(NOW, &[]), refused);
+    assert_eq!(node_b().handle_datagram(NOW, &[]), rejected);
 }

@@ -45,13 +45,13 @@ const EXAMPLES: [&str; 13] = [
 ];
 
 fn bytes(example: &str) -> Vec<u8> {
-    let digits = example.split_whitespace().filter(|it| *it != "|");
-    let byte = |it| u8::from_str_radix(it, 16).expect("two hexadecimal digits");
+    let digits = example.split_whitespace().filter(|hex| *hex != "|");
+    let byte = |hex| u8::from_str_radix(hex, 16).expect("two hex digits");
     digits.map(byte).collect()
 }
 
 fn addr(text: &str) -> SocketAddr {
-    text.parse().expect("an address")
+    text.parse().expect("valid address")
 }
 
 fn a() -> SocketAddr {
@@ -70,7 +70,7 @@ fn d() -> SocketAddr {
     addr("10.0.0.4:7946")
 }
 
-fn said(id: SocketAddr, incarnation: u32, state: State) -> Member<SocketAddr> {
+fn record(id: SocketAddr, incarnation: u32, state: State) -> Member<SocketAddr> {
     Member {
         id,
         incarnation,
@@ -80,8 +80,11 @@ fn said(id: SocketAddr, incarnation: u32, state: State) -> Member<SocketAddr> {
 
 /// Returns the decoded examples, all sent by a at incarnation 300 to b.
 fn packets() -> Vec<Packet<SocketAddr>> {
-    let (target, origin, number) = (c(), c(), 7);
-    let (echo, cookie) = (0x0506_0708, 0x090a_0b0c);
+    let target = c();
+    let origin = c();
+    let number = 7;
+    let echo = 0x0506_0708;
+    let cookie = 0x090a_0b0c;
     let from_a = |message| packet(a(), b(), message).incarnation(300);
     let items: [&[u8]; 2] = [b"hello", b"AB"];
     vec![
@@ -95,12 +98,12 @@ fn packets() -> Vec<Packet<SocketAddr>> {
             nonce: 0x0102_0304,
             proof: echo,
         }),
-        from_a(Message::Feed { echo }).members([said(c(), 1, Suspect)]),
+        from_a(Message::Feed { echo }).members([record(c(), 1, Suspect)]),
         from_a(Message::Gossip)
-            .members([said(c(), 1, Suspect), said(d(), 65_536, Down)])
+            .members([record(c(), 1, Suspect), record(d(), 65_536, Down)])
             .items(&items),
         from_a(Message::Broadcast).items(&items),
-        from_a(Message::TurnUndead { echo }).members([said(b(), 4, Down)]),
+        from_a(Message::TurnUndead { echo }).members([record(b(), 4, Down)]),
         from_a(Message::Challenge { echo, cookie }),
         from_a(Message::Nack { origin, number }),
     ]
@@ -108,11 +111,14 @@ fn packets() -> Vec<Packet<SocketAddr>> {
 
 /// Rule: 2.3
 #[test]
-fn document_has_these_bytes() {
+fn examples_match_document() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/PROTOCOL.md");
-    let document = std::fs::read_to_string(path).expect("the document beside the crates");
+    let document = std::fs::read_to_string(path).expect("readable docs/PROTOCOL.md");
     for example in EXAMPLES {
-        assert!(document.contains(example), "not in the document: {example}");
+        assert!(
+            document.contains(example),
+            "missing from docs/PROTOCOL.md: {example}"
+        );
     }
 }
 
@@ -125,21 +131,16 @@ fn examples_have_documented_meaning() {
     }
 }
 
-type Talker = Node<SocketAddr>;
+type GoldenNode = Node<SocketAddr>;
 
 /// Creates node a at incarnation 300, with the `known` members and no pending updates.
-fn speaker(known: impl IntoIterator<Item = Member<SocketAddr>>) -> Talker {
+fn node_a(known: impl IntoIterator<Item = Member<SocketAddr>>) -> GoldenNode {
     let config = Config::simple().with(|settings| settings.suspicion = seconds(600).into());
-    let mut node = node_with(
-        a(),
-        config.expect("valid settings"),
-        Policy::everything(),
-        1,
-    );
+    let mut node = node_with(a(), config.expect("valid config"), Policy::everything(), 1);
     node.restore(NOW, [Member::alive(b())]);
-    let suspicion = packet(b(), a(), Message::Gossip).members([said(a(), 299, Suspect)]);
+    let suspicion = packet(b(), a(), Message::Gossip).members([record(a(), 299, Suspect)]);
     let mut sent = exchange(&mut node, NOW, &suspicion);
-    while sent.iter().any(|(_, it)| !it.members.is_empty()) {
+    while sent.iter().any(|(_, packet)| !packet.members.is_empty()) {
         sent = exchange(
             &mut node,
             NOW,
@@ -150,14 +151,18 @@ fn speaker(known: impl IntoIterator<Item = Member<SocketAddr>>) -> Talker {
     node
 }
 
-fn with_items(node: &mut Talker) {
+fn with_items(node: &mut GoldenNode) {
     for item in [&b"hello"[..], b"AB"] {
-        node.broadcast(NOW, item).expect("an item that fits");
+        node.broadcast(NOW, item)
+            .expect("broadcast fits a datagram");
     }
 }
 
 /// Runs the node until it sends b a packet that matches `wanted`, and returns that packet.
-fn wait_for(node: &mut Talker, wanted: impl Fn(&Packet<SocketAddr>) -> bool) -> Packet<SocketAddr> {
+fn wait_for(
+    node: &mut GoldenNode,
+    wanted: impl Fn(&Packet<SocketAddr>) -> bool,
+) -> Packet<SocketAddr> {
     let mut now = NOW;
     loop {
         for (to, sent) in sent(node, now) {
@@ -165,17 +170,17 @@ fn wait_for(node: &mut Talker, wanted: impl Fn(&Packet<SocketAddr>) -> bool) -> 
                 return sent;
             }
         }
-        now = node.poll_timeout().expect("a joined node has deadlines");
+        now = node.poll_timeout().expect("joined node has a timer");
         node.handle_timeout(now);
     }
 }
 
 /// Delivers `request` and returns the only response.
-fn answer(node: &mut Talker, question: Packet<SocketAddr>) -> Packet<SocketAddr> {
-    let mut answers = exchange(node, NOW, &question);
-    assert_eq!(answers.len(), 1, "{answers:?}");
-    assert_eq!(answers[0].0, b());
-    answers.remove(0).1
+fn respond_to(node: &mut GoldenNode, request: Packet<SocketAddr>) -> Packet<SocketAddr> {
+    let mut responses = exchange(node, NOW, &request);
+    assert_eq!(responses.len(), 1, "{responses:?}");
+    assert_eq!(responses[0].0, b());
+    responses.remove(0).1
 }
 
 /// Makes the core send one packet per example. The caller replaces the random probe numbers and
@@ -183,53 +188,51 @@ fn answer(node: &mut Talker, question: Packet<SocketAddr>) -> Packet<SocketAddr>
 fn written() -> Vec<Packet<SocketAddr>> {
     let known = || [Member::alive(c())];
     let from = |src, message| packet(src, a(), message);
-    let (number, nonce) = (7, 0x0506_0708);
-    let kind = |wanted: fn(&Message<SocketAddr>) -> bool| {
-        move |it: &Packet<SocketAddr>| wanted(&it.header.message)
-    };
+    let number = 7;
+    let nonce = 0x0506_0708;
+    let is_ping = |sent: &Packet<_>| matches!(sent.header.message, Message::Ping { .. });
+    let is = |message| move |sent: &Packet<_>| sent.header.message == message;
 
-    let ping = wait_for(
-        &mut speaker([]),
-        kind(|it| matches!(it, Message::Ping { .. })),
-    );
-    let ack = answer(&mut speaker([]), from(b(), Message::Ping { number }));
+    let ping = wait_for(&mut node_a([]), is_ping);
+    let ack = respond_to(&mut node_a([]), from(b(), Message::Ping { number }));
     let ping_req = wait_for(
-        &mut speaker(known()),
-        |it| matches!(it.header.message, Message::PingReq { target, .. } if target == c()),
+        &mut node_a(known()),
+        |packet| matches!(packet.header.message, Message::PingReq { target, .. } if target == c()),
     );
     let target = b();
     let ping_for_c = from(c(), Message::PingReq { target, number });
-    let indirect_ping = answer(&mut speaker(known()), ping_for_c);
+    let indirect_ping = respond_to(&mut node_a(known()), ping_for_c);
     let origin = c();
     let ping_from_c = from(b(), Message::IndirectPing { origin, number });
-    let indirect_ack = answer(&mut speaker([]), ping_from_c);
+    let indirect_ack = respond_to(&mut node_a([]), ping_from_c);
     let ack_for_b = from(c(), Message::IndirectAck { target, number });
-    let forwarded_ack = answer(&mut speaker(known()), ack_for_b);
+    let forwarded_ack = respond_to(&mut node_a(known()), ack_for_b);
 
-    let (echo, cookie) = (0, nonce);
+    let echo = 0;
+    let cookie = nonce;
     let challenge = from(b(), Message::Challenge { echo, cookie });
-    let announce = answer(&mut speaker([]), challenge);
-    let mut feeder = speaker([]);
+    let announce = respond_to(&mut node_a([]), challenge);
+    let mut feeder = node_a([]);
     let (now, _, number) = next_ping(&mut feeder);
-    let heard = receive(&mut feeder, now, &from(b(), Message::Ack { number }));
-    assert_eq!(heard, Ok(()));
-    feeder.restore(now, [said(c(), 1, Suspect)]);
+    let result = receive(&mut feeder, now, &from(b(), Message::Ack { number }));
+    assert_eq!(result, Ok(()));
+    feeder.restore(now, [record(c(), 1, Suspect)]);
     let announced = from(b(), Message::Announce { nonce, proof: 0 });
-    let feed = answer(&mut feeder, announced.clone());
+    let feed = respond_to(&mut feeder, announced.clone());
 
-    let mut gossiper = speaker([]);
-    gossiper.merge(NOW, [said(c(), 1, Suspect), said(d(), 65_536, Down)]);
+    let mut gossiper = node_a([]);
+    gossiper.merge(NOW, [record(c(), 1, Suspect), record(d(), 65_536, Down)]);
     with_items(&mut gossiper);
-    let gossip = wait_for(&mut gossiping(gossiper), kind(|it| *it == Message::Gossip));
-    let mut broadcaster = speaker([]);
+    let gossip = wait_for(&mut gossiping(gossiper), is(Message::Gossip));
+    let mut broadcaster = node_a([]);
     with_items(&mut broadcaster);
-    let broadcast = wait_for(&mut broadcaster, kind(|it| *it == Message::Broadcast));
-    let mut tag = speaker([said(c(), 0, Alive), said(b(), 4, Down)]);
-    let turn_undead = answer(&mut tag, announced.clone());
-    let mut asked = speaker(known());
-    asked.merge(NOW, [said(b(), 4, Left)]);
-    let stranger = announced.incarnation(5);
-    let challenge = answer(&mut asked, stranger);
+    let broadcast = wait_for(&mut broadcaster, is(Message::Broadcast));
+    let mut accuser = node_a([record(c(), 0, Alive), record(b(), 4, Down)]);
+    let turn_undead = respond_to(&mut accuser, announced.clone());
+    let mut challenger = node_a(known());
+    challenger.merge(NOW, [record(b(), 4, Left)]);
+    let unverified = announced.incarnation(5);
+    let challenge = respond_to(&mut challenger, unverified);
     vec![
         ping,
         ack,
@@ -249,15 +252,17 @@ fn written() -> Vec<Packet<SocketAddr>> {
 
 /// Returns the `Nack` that a sends to b after an indirect probe of c times out.
 fn nack() -> Packet<SocketAddr> {
-    let (target, number) = (c(), 7);
-    let mut helper = speaker([Member::alive(target)]);
-    let question = packet(b(), a(), Message::PingReq { target, number });
-    assert_eq!(receive(&mut helper, NOW, &question), Ok(()));
-    let is_nack = |it: &Packet<SocketAddr>| matches!(it.header.message, Message::Nack { .. });
-    wait_for(&mut helper, is_nack)
+    let target = c();
+    let number = 7;
+    let mut relay = node_a([Member::alive(target)]);
+    let request = packet(b(), a(), Message::PingReq { target, number });
+    assert_eq!(receive(&mut relay, NOW, &request), Ok(()));
+    let is_nack =
+        |packet: &Packet<SocketAddr>| matches!(packet.header.message, Message::Nack { .. });
+    wait_for(&mut relay, is_nack)
 }
 
-fn gossiping(mut node: Talker) -> Talker {
+fn gossiping(mut node: GoldenNode) -> GoldenNode {
     let task = Some(Periodic {
         every: seconds(1),
         members: 2,
@@ -265,12 +270,12 @@ fn gossiping(mut node: Talker) -> Talker {
     let config = node
         .config()
         .with(|settings| settings.periodic_gossip = task);
-    let changed = node.set_config(NOW, config.expect("valid settings"));
+    let changed = node.set_config(NOW, config.expect("valid config"));
     assert_eq!(changed, Ok(()));
     node
 }
 
-fn with_words_of(example: &Message<SocketAddr>, written: &mut Message<SocketAddr>) {
+fn copy_random_fields(example: &Message<SocketAddr>, written: &mut Message<SocketAddr>) {
     match (written, example) {
         (Message::Ping { number }, Message::Ping { number: theirs })
         | (Message::PingReq { number, .. }, Message::PingReq { number: theirs, .. })
@@ -285,27 +290,27 @@ fn with_words_of(example: &Message<SocketAddr>, written: &mut Message<SocketAddr
 
 /// Rule: 2.2
 #[test]
-fn core_writes_examples() {
+fn core_encodes_examples() {
     for (example, (mut written, expected)) in
         EXAMPLES.iter().zip(written().into_iter().zip(packets()))
     {
-        with_words_of(&expected.header.message, &mut written.header.message);
+        copy_random_fields(&expected.header.message, &mut written.header.message);
         assert_eq!(written.bytes(Wire::Native), bytes(example), "{written:?}");
     }
 }
 
 /// Rule: 2.2
 #[test]
-fn core_reads_examples() {
+fn core_decodes_examples() {
     for (example, packet) in EXAMPLES.iter().zip(packets()) {
         let mut node = node_with(b(), Config::simple(), Policy::everything(), 1);
         node.restore(NOW, [Member::alive(a())]);
         assert_eq!(node.handle_datagram(NOW, &bytes(example)), Ok(()));
-        let expected = said(a(), 300, Alive);
+        let expected = record(a(), 300, Alive);
         assert_eq!(node.member(&a()), Some(&expected), "{packet:?}");
         if !matches!(packet.header.message, Message::TurnUndead { .. }) {
-            for told in &packet.members {
-                assert_eq!(node.member(&told.id), Some(told));
+            for update in &packet.members {
+                assert_eq!(node.member(&update.id), Some(update));
             }
         }
     }

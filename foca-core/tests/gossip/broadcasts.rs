@@ -7,31 +7,31 @@ use std::collections::BTreeSet;
 use foca_core::{Accepted, BroadcastError, Config, Instant, Member, Message, State, Status, Timer};
 use foca_sim_network::Network;
 use foca_sim_network::cluster::views_complete;
-use support::fixture::{Stage, receivers};
+use support::fixture::{Fixture, receivers};
 use support::wire::{Packet, packet};
 use support::{
-    Cluster, Id, Policy, addr, announce, at, credulous, id, life, member, millis, node_with,
-    on_both_wires, seconds, transmits,
+    Cluster, Id, Policy, addr, announce, at, id, id_gen, member, millis, node_with, on_both_wires,
+    seconds, transmits, without_down_grace,
 };
 
 /// Returns configs that transmit each update and broadcast three times.
 fn configs() -> [Config; 2] {
-    let config = Config::simple().with(|it| it.transmissions = 3.into());
-    on_both_wires(&config.expect("valid"))
+    let config = Config::simple().with(|settings| settings.transmissions = 3.into());
+    on_both_wires(&config.expect("valid config"))
 }
 
-fn stage(config: &Config, others: u16) -> Stage {
-    Stage::with_broadcasts(config, Policy::versions(), others)
+fn fixture(config: &Config, others: u16) -> Fixture {
+    Fixture::with_broadcasts(config, Policy::versions(), others)
 }
 
-fn broadcast(stage: &mut Stage, item: &[u8]) -> Result<Accepted, BroadcastError> {
-    stage.node.broadcast(stage.now, item)
+fn broadcast(fixture: &mut Fixture, item: &[u8]) -> Result<Accepted, BroadcastError> {
+    fixture.node.broadcast(fixture.now, item)
 }
 
-fn ack(stage: &mut Stage, to: u16) -> Packet<Id> {
-    let said = stage.ask(to, Message::Ping { number: 9 });
-    assert_eq!(said.len(), 1);
-    said.into_iter().next().expect("an answer")
+fn ack(fixture: &mut Fixture, to: u16) -> Packet<Id> {
+    let sent = fixture.exchange(to, Message::Ping { number: 9 });
+    assert_eq!(sent.len(), 1);
+    sent.into_iter().next().expect("response")
 }
 
 fn gossip_with(items: &[&[u8]]) -> Packet<Id> {
@@ -44,17 +44,17 @@ fn gossip_with(items: &[&[u8]]) -> Packet<Id> {
 #[test]
 fn without_policy_all_are_malformed() {
     for config in configs() {
-        let config = credulous(&config);
-        let mut stage = Stage::new(&config, 4);
-        let refused = stage.node.broadcast(stage.now, b"item");
-        assert_eq!(refused, Err(BroadcastError::Malformed));
+        let config = without_down_grace(&config);
+        let mut fixture = Fixture::new(&config, 4);
+        let rejected = fixture.node.broadcast(fixture.now, b"item");
+        assert_eq!(rejected, Err(BroadcastError::Malformed));
         let down = [member(4, 0, State::Down)];
         let gossip = gossip_with(&[b"one", b"two"]).members(down);
-        assert_eq!(stage.tell_packet(&gossip), Ok(()));
-        assert_eq!(stage.state(4), Some(State::Down));
-        assert_eq!(stage.node.stats().broadcasts_malformed, 2);
-        let said = stage.ask(1, Message::Ping { number: 1 });
-        assert!(said[0].items.is_empty());
+        assert_eq!(fixture.deliver_packet(&gossip), Ok(()));
+        assert_eq!(fixture.state(4), Some(State::Down));
+        assert_eq!(fixture.node.stats().broadcasts_malformed, 2);
+        let sent = fixture.exchange(1, Message::Ping { number: 1 });
+        assert!(sent[0].items.is_empty());
     }
 }
 
@@ -62,20 +62,24 @@ fn without_policy_all_are_malformed() {
 /// runs.
 /// Rule: ITEM-1
 #[test]
-fn policy_judges_own_broadcasts() {
+fn policy_validates_local_broadcasts() {
     for config in configs() {
-        let mut stage = stage(&config, 1);
-        assert_eq!(broadcast(&mut stage, b""), Err(BroadcastError::Empty));
+        let mut fixture = fixture(&config, 1);
+        assert_eq!(broadcast(&mut fixture, b""), Err(BroadcastError::Empty));
         assert_eq!(
-            broadcast(&mut stage, &[5, 0]),
+            broadcast(&mut fixture, &[5, 0]),
             Err(BroadcastError::Malformed)
         );
-        assert_eq!(broadcast(&mut stage, &[5, 2]), Ok(Accepted::Spread));
-        assert_eq!(broadcast(&mut stage, &[5, 2]), Ok(Accepted::Known));
-        assert_eq!(broadcast(&mut stage, &[5, 1]), Ok(Accepted::Known));
-        let asked: Vec<_> = stage.node.broadcasts().received.clone();
-        assert_eq!(asked.len(), 4, "an empty item is none of its business");
-        assert!(asked.iter().all(|(_, from)| from.is_none()));
+        assert_eq!(broadcast(&mut fixture, &[5, 2]), Ok(Accepted::Spread));
+        assert_eq!(broadcast(&mut fixture, &[5, 2]), Ok(Accepted::Known));
+        assert_eq!(broadcast(&mut fixture, &[5, 1]), Ok(Accepted::Known));
+        let received: Vec<_> = fixture.node.broadcasts().received.clone();
+        assert_eq!(
+            received.len(),
+            4,
+            "policy should not see the empty broadcast"
+        );
+        assert!(received.iter().all(|(_, from)| from.is_none()));
     }
 }
 
@@ -84,34 +88,34 @@ fn policy_judges_own_broadcasts() {
 #[test]
 fn newer_broadcast_replaces_older() {
     for config in configs() {
-        let mut stage = stage(&config, 1);
+        let mut fixture = fixture(&config, 1);
         for item in [[5, 1], [6, 1], [5, 2]] {
-            assert_eq!(broadcast(&mut stage, &item), Ok(Accepted::Spread));
+            assert_eq!(broadcast(&mut fixture, &item), Ok(Accepted::Spread));
         }
-        let said = stage.said();
-        assert_eq!(said[0].items, [vec![6, 1], vec![5, 2]]);
+        let sent = fixture.drain_sent();
+        assert_eq!(sent[0].items, [vec![6, 1], vec![5, 2]]);
     }
 }
 
 /// New broadcasts from peers are forwarded, and a malformed broadcast does not affect the rest.
 /// Rule: RCV-13, ITEM-1
 #[test]
-fn policy_judges_received_broadcasts() {
+fn policy_validates_received_broadcasts() {
     for config in configs() {
-        let mut stage = stage(&config, 4);
+        let mut fixture = fixture(&config, 4);
         let gossip = gossip_with(&[&[5, 1], &[5, 0], &[6, 1]]);
-        assert_eq!(stage.tell_packet(&gossip), Ok(()));
+        assert_eq!(fixture.deliver_packet(&gossip), Ok(()));
         let from = |item: &[u8]| (item.to_vec(), Some(id(1)));
-        let received = &stage.node.broadcasts().received;
+        let received = &fixture.node.broadcasts().received;
         assert_eq!(*received, [from(&[5, 1]), from(&[5, 0]), from(&[6, 1])]);
-        assert_eq!(stage.node.stats().broadcasts_malformed, 1);
-        assert_eq!(ack(&mut stage, 2).items, [vec![5, 1], vec![6, 1]]);
-        assert_eq!(stage.tell_packet(&gossip), Ok(()));
-        assert_eq!(ack(&mut stage, 2).items.len(), 2);
-        assert_eq!(ack(&mut stage, 2).items.len(), 2);
+        assert_eq!(fixture.node.stats().broadcasts_malformed, 1);
+        assert_eq!(ack(&mut fixture, 2).items, [vec![5, 1], vec![6, 1]]);
+        assert_eq!(fixture.deliver_packet(&gossip), Ok(()));
+        assert_eq!(ack(&mut fixture, 2).items.len(), 2);
+        assert_eq!(ack(&mut fixture, 2).items.len(), 2);
         assert!(
-            ack(&mut stage, 2).items.is_empty(),
-            "what was known was not queued"
+            ack(&mut fixture, 2).items.is_empty(),
+            "known broadcast should not be requeued"
         );
     }
 }
@@ -120,15 +124,15 @@ fn policy_judges_received_broadcasts() {
 #[test]
 fn broadcast_message_carries_no_members() {
     for config in configs() {
-        let mut stage = stage(&config, 9);
-        stage.node.merge(stage.now, [Member::alive(id(30))]);
-        assert_eq!(broadcast(&mut stage, &[5, 1]), Ok(Accepted::Spread));
-        let said = stage.said();
-        let to: BTreeSet<_> = receivers(&said, |it| *it == Message::Broadcast)
+        let mut fixture = fixture(&config, 9);
+        fixture.node.merge(fixture.now, [Member::alive(id(30))]);
+        assert_eq!(broadcast(&mut fixture, &[5, 1]), Ok(Accepted::Spread));
+        let packets = fixture.drain_sent();
+        let to: BTreeSet<_> = receivers(&packets, |message| *message == Message::Broadcast)
             .into_iter()
             .collect();
-        assert_eq!((said.len(), to.len()), (3, 3));
-        for sent in said {
+        assert_eq!((packets.len(), to.len()), (3, 3));
+        for sent in packets {
             assert_eq!(sent.items, [vec![5, 1]]);
             assert!(sent.members.is_empty());
         }
@@ -141,12 +145,16 @@ fn broadcast_message_carries_no_members() {
 fn sending_stops_when_queue_is_empty() {
     for config in configs() {
         let config = config
-            .with(|it| it.transmissions = 2.into())
-            .expect("valid");
-        let mut stage = stage(&config, 9);
-        assert_eq!(broadcast(&mut stage, &[5, 1]), Ok(Accepted::Spread));
-        assert_eq!(stage.said().len(), 2, "three were meant to hear it");
-        assert_eq!(stage.node.stats().unsendable, 0);
+            .with(|settings| settings.transmissions = 2.into())
+            .expect("valid config");
+        let mut fixture = fixture(&config, 9);
+        assert_eq!(broadcast(&mut fixture, &[5, 1]), Ok(Accepted::Spread));
+        assert_eq!(
+            fixture.drain_sent().len(),
+            2,
+            "third datagram would be empty"
+        );
+        assert_eq!(fixture.node.stats().unsendable, 0);
     }
 }
 
@@ -159,21 +167,24 @@ fn own_broadcast_schedules_gossip() {
             every: millis(200),
             members: 2,
         };
-        let config = config.with(|it| {
-            it.periodic_gossip = Some(gossip);
-            it.probe_period = seconds(60);
-            it.transmissions = 9.into();
+        let config = config.with(|settings| {
+            settings.periodic_gossip = Some(gossip);
+            settings.probe_period = seconds(60);
+            settings.transmissions = 9.into();
         });
-        let mut stage = stage(&config.expect("valid"), 9);
-        stage.pass_in_peace(seconds(5));
-        let due = stage.node.next_timer();
+        let mut fixture = fixture(&config.expect("valid config"), 9);
+        fixture.advance_acking(seconds(5));
+        let due = fixture.node.next_timer();
         assert!(due.is_some_and(|(_, timer)| timer != Timer::Gossip));
-        assert_eq!(broadcast(&mut stage, &[5, 1]), Ok(Accepted::Spread));
-        let (at, timer) = stage.node.next_timer().expect("a timer");
+        assert_eq!(broadcast(&mut fixture, &[5, 1]), Ok(Accepted::Spread));
+        let (at, timer) = fixture.node.next_timer().expect("timer is armed");
         assert_eq!(timer, Timer::Gossip);
-        assert!(at <= stage.now + gossip.every);
-        let said = stage.pass(gossip.every);
-        assert!(said.iter().any(|it| it.header.message == Message::Gossip));
+        assert!(at <= fixture.now + gossip.every);
+        let sent = fixture.advance(gossip.every);
+        assert!(
+            sent.iter()
+                .any(|packet| packet.header.message == Message::Gossip)
+        );
     }
 }
 
@@ -183,16 +194,16 @@ fn own_broadcast_schedules_gossip() {
 fn unwanted_broadcasts_are_not_sent() {
     for config in configs() {
         let mut policy = Policy::versions();
-        policy.refusing.push(id(1));
-        let mut stage = Stage::with_broadcasts(&config, policy, 2);
-        stage.node.merge(stage.now, [Member::alive(id(30))]);
-        assert_eq!(broadcast(&mut stage, &[5, 1]), Ok(Accepted::Spread));
-        let said = stage.said();
-        assert!(!receivers(&said, |it| *it == Message::Broadcast).contains(&1));
-        let to_refusing = ack(&mut stage, 1);
-        assert!(to_refusing.items.is_empty());
-        assert_eq!(to_refusing.members.len(), 1);
-        assert_eq!(ack(&mut stage, 2).items.len(), 1);
+        policy.opted_out.push(id(1));
+        let mut fixture = Fixture::with_broadcasts(&config, policy, 2);
+        fixture.node.merge(fixture.now, [Member::alive(id(30))]);
+        assert_eq!(broadcast(&mut fixture, &[5, 1]), Ok(Accepted::Spread));
+        let sent = fixture.drain_sent();
+        assert!(!receivers(&sent, |message| *message == Message::Broadcast).contains(&1));
+        let to_opted_out = ack(&mut fixture, 1);
+        assert!(to_opted_out.items.is_empty());
+        assert_eq!(to_opted_out.members.len(), 1);
+        assert_eq!(ack(&mut fixture, 2).items.len(), 1);
     }
 }
 
@@ -201,15 +212,15 @@ fn unwanted_broadcasts_are_not_sent() {
 #[test]
 fn broadcast_is_sent_limited_times() {
     for config in configs() {
-        let mut stage = stage(&config, 2);
+        let mut fixture = fixture(&config, 2);
         let gossip = gossip_with(&[&[1, 1]]);
-        assert_eq!(stage.tell_packet(&gossip), Ok(()));
-        assert_eq!(ack(&mut stage, 2).items, [vec![1, 1]]);
-        assert_eq!(stage.tell_packet(&gossip_with(&[&[2, 1]])), Ok(()));
-        assert_eq!(ack(&mut stage, 2).items, [vec![2, 1], vec![1, 1]]);
-        assert_eq!(ack(&mut stage, 2).items, [vec![2, 1], vec![1, 1]]);
-        assert_eq!(ack(&mut stage, 2).items, [vec![2, 1]]);
-        assert!(ack(&mut stage, 2).items.is_empty());
+        assert_eq!(fixture.deliver_packet(&gossip), Ok(()));
+        assert_eq!(ack(&mut fixture, 2).items, [vec![1, 1]]);
+        assert_eq!(fixture.deliver_packet(&gossip_with(&[&[2, 1]])), Ok(()));
+        assert_eq!(ack(&mut fixture, 2).items, [vec![2, 1], vec![1, 1]]);
+        assert_eq!(ack(&mut fixture, 2).items, [vec![2, 1], vec![1, 1]]);
+        assert_eq!(ack(&mut fixture, 2).items, [vec![2, 1]]);
+        assert!(ack(&mut fixture, 2).items.is_empty());
     }
 }
 
@@ -219,24 +230,24 @@ fn broadcast_is_sent_limited_times() {
 fn broadcast_waits_for_room() {
     for config in configs() {
         let config = config
-            .with(|it| it.datagram_bytes_max = 150)
-            .expect("valid");
-        let mut stage = stage(&config, 2).acquainted();
+            .with(|settings| settings.datagram_bytes_max = 150)
+            .expect("valid config");
+        let mut fixture = fixture(&config, 2).with_verified_peers();
         let mut item = vec![7; 80];
         item[..2].copy_from_slice(&[5, 1]);
-        assert_eq!(stage.tell_packet(&gossip_with(&[&item])), Ok(()));
-        stage
+        assert_eq!(fixture.deliver_packet(&gossip_with(&[&item])), Ok(()));
+        fixture
             .node
-            .merge(stage.now, (40..48).map(|n| Member::alive(id(n))));
+            .merge(fixture.now, (40..48).map(|n| Member::alive(id(n))));
         for _ in 0..3 {
-            let said = ack(&mut stage, 2);
-            assert!(said.items.is_empty() && !said.members.is_empty());
+            let sent = ack(&mut fixture, 2);
+            assert!(sent.items.is_empty() && !sent.members.is_empty());
         }
         for _ in 0..3 {
-            assert_eq!(ack(&mut stage, 2).items, [item.as_slice()]);
+            assert_eq!(ack(&mut fixture, 2).items, [item.as_slice()]);
         }
-        assert!(ack(&mut stage, 2).items.is_empty());
-        assert_eq!(stage.node.stats().broadcasts_unfit, 0);
+        assert!(ack(&mut fixture, 2).items.is_empty());
+        assert_eq!(fixture.node.stats().broadcasts_unfit, 0);
     }
 }
 
@@ -246,18 +257,18 @@ fn broadcast_waits_for_room() {
 fn small_broadcast_overtakes_large_one() {
     for config in configs() {
         let config = config
-            .with(|it| it.datagram_bytes_max = 150)
-            .expect("valid");
-        let mut stage = stage(&config, 2).acquainted();
+            .with(|settings| settings.datagram_bytes_max = 150)
+            .expect("valid config");
+        let mut fixture = fixture(&config, 2).with_verified_peers();
         let mut large = vec![7; 80];
         large[..2].copy_from_slice(&[5, 1]);
-        assert_eq!(stage.tell_packet(&gossip_with(&[&large])), Ok(()));
-        assert_eq!(stage.tell_packet(&gossip_with(&[&[6, 1]])), Ok(()));
-        let news = (40..45).map(|n| Member::alive(id(n)));
-        stage.node.merge(stage.now, news);
-        let said = ack(&mut stage, 2);
-        assert_eq!(said.items, [vec![6, 1]]);
-        assert_eq!(said.members.len(), 5);
+        assert_eq!(fixture.deliver_packet(&gossip_with(&[&large])), Ok(()));
+        assert_eq!(fixture.deliver_packet(&gossip_with(&[&[6, 1]])), Ok(()));
+        let updates = (40..45).map(|n| Member::alive(id(n)));
+        fixture.node.merge(fixture.now, updates);
+        let sent = ack(&mut fixture, 2);
+        assert_eq!(sent.items, [vec![6, 1]]);
+        assert_eq!(sent.members.len(), 5);
     }
 }
 
@@ -265,33 +276,33 @@ fn small_broadcast_overtakes_large_one() {
 /// bytes of a datagram.
 /// Rule: ITEM-3
 #[test]
-fn oversized_broadcast_is_refused() {
+fn oversized_broadcast_is_rejected() {
     for config in configs() {
-        let mut stage = stage(&config, 9);
-        let mut refused = vec![1; config.datagram_bytes_max];
+        let mut fixture = fixture(&config, 9);
+        let mut rejected = vec![1; config.datagram_bytes_max];
         let longest = loop {
-            refused.pop();
-            let before = stage.node.broadcasts().received.len();
-            match broadcast(&mut stage, &refused) {
+            rejected.pop();
+            let before = fixture.node.broadcasts().received.len();
+            match broadcast(&mut fixture, &rejected) {
                 Ok(accepted) => break accepted,
                 Err(error) => assert_eq!(error, BroadcastError::TooLong),
             }
-            assert_eq!(stage.node.broadcasts().received.len(), before);
-            assert_eq!(stage.said(), []);
+            assert_eq!(fixture.node.broadcasts().received.len(), before);
+            assert_eq!(fixture.drain_sent(), []);
         };
         assert_eq!(longest, Accepted::Spread);
-        let said = transmits(&mut stage.node, stage.now);
-        assert_eq!(said.len(), 3, "the longest that is taken is sent");
-        for (_, bytes) in said {
+        let sent = transmits(&mut fixture.node, fixture.now);
+        assert_eq!(sent.len(), 3, "largest accepted broadcast should be sent");
+        for (_, bytes) in sent {
             let spare = config.datagram_bytes_max - bytes.len();
-            assert!(spare <= 16, "{spare} bytes could have been used");
+            assert!(spare <= 16, "{spare} bytes unused");
         }
     }
 }
 
 /// Rule: ITEM-3
 #[test]
-fn longest_broadcast_reaches_all() {
+fn largest_broadcast_reaches_all_members() {
     for config in on_both_wires(&Config::lan()) {
         let mut network: Cluster = Network::new(3);
         for n in 0..8 {
@@ -322,34 +333,41 @@ fn longest_broadcast_reaches_all() {
 /// attempts.
 /// Rule: ITEM-3
 #[test]
-fn unfit_broadcast_is_given_up() {
+fn unsendable_broadcast_is_dropped() {
     use std::net::SocketAddr;
     let peer: SocketAddr = "[2001:db8:ffff:ffff:ffff:ffff:ffff:ffff]:60000"
         .parse()
-        .expect("an address");
+        .expect("valid address");
     let peer = Id {
         addr: peer,
-        life: u16::MAX,
+        generation: u16::MAX,
     };
     for config in configs() {
-        let mut stage = stage(&config, 0);
-        stage.node.restore(stage.now, [Member::alive(peer)]);
-        let mut stage = stage.acquainted();
+        let mut fixture = fixture(&config, 0);
+        fixture.node.restore(fixture.now, [Member::alive(peer)]);
+        let mut fixture = fixture.with_verified_peers();
         let mut item = vec![1; config.datagram_bytes_max];
-        while broadcast(&mut stage, &item) == Err(BroadcastError::TooLong) {
+        while broadcast(&mut fixture, &item) == Err(BroadcastError::TooLong) {
             item.pop();
         }
-        assert_eq!(transmits(&mut stage.node, stage.now), [], "it does not fit");
+        assert_eq!(
+            transmits(&mut fixture.node, fixture.now),
+            [],
+            "broadcast should not fit"
+        );
         let ping = packet(peer, id(0), Message::Ping { number: 1 });
         for _ in 0..3 {
-            assert_eq!(stage.tell_packet(&ping), Ok(()));
-            let sent = transmits(&mut stage.node, stage.now);
-            assert!(sent[0].1.len() < 100, "it went without the item");
+            assert_eq!(fixture.deliver_packet(&ping), Ok(()));
+            let sent = transmits(&mut fixture.node, fixture.now);
+            assert!(sent[0].1.len() < 100, "ack should omit the broadcast");
         }
-        assert_eq!(stage.node.stats().broadcasts_unfit, 3);
-        stage.node.restore(stage.now, [Member::alive(id(1))]);
-        let mut stage = stage.acquainted();
-        assert!(ack(&mut stage, 1).items.is_empty(), "it was given up");
+        assert_eq!(fixture.node.stats().broadcasts_unfit, 3);
+        fixture.node.restore(fixture.now, [Member::alive(id(1))]);
+        let mut fixture = fixture.with_verified_peers();
+        assert!(
+            ack(&mut fixture, 1).items.is_empty(),
+            "broadcast should have been dropped"
+        );
     }
 }
 
@@ -357,14 +375,16 @@ fn unfit_broadcast_is_given_up() {
 #[test]
 fn full_queue_drops_most_sent_broadcast() {
     for config in configs() {
-        let config = config.with(|it| it.broadcasts_max = 3).expect("valid");
-        let mut stage = stage(&config, 2);
-        assert_eq!(stage.tell_packet(&gossip_with(&[&[1, 1]])), Ok(()));
-        ack(&mut stage, 2);
+        let config = config
+            .with(|settings| settings.broadcasts_max = 3)
+            .expect("valid config");
+        let mut fixture = fixture(&config, 2);
+        assert_eq!(fixture.deliver_packet(&gossip_with(&[&[1, 1]])), Ok(()));
+        ack(&mut fixture, 2);
         let more = gossip_with(&[&[2, 1], &[3, 1], &[4, 1]]);
-        assert_eq!(stage.tell_packet(&more), Ok(()));
-        assert_eq!(stage.node.stats().broadcasts_dropped, 1);
-        let items = ack(&mut stage, 2).items;
+        assert_eq!(fixture.deliver_packet(&more), Ok(()));
+        assert_eq!(fixture.node.stats().broadcasts_dropped, 1);
+        let items = ack(&mut fixture, 2).items;
         assert_eq!(items, [vec![2, 1], vec![3, 1], vec![4, 1]]);
     }
 }
@@ -372,30 +392,33 @@ fn full_queue_drops_most_sent_broadcast() {
 /// Broadcasts are ignored if an update in the same datagram makes the node defunct.
 /// Rule: ID-12
 #[test]
-fn defunct_node_takes_no_broadcasts() {
+fn defunct_node_ignores_broadcasts() {
     let config = Config::simple().foca2();
-    let mut stage = stage(&config, 2);
-    let last = life(0, u16::MAX);
-    assert_eq!(stage.node.set_identity(stage.now, last), Ok(()));
+    let mut fixture = fixture(&config, 2);
+    let last = id_gen(0, u16::MAX);
+    assert_eq!(fixture.node.set_identity(fixture.now, last), Ok(()));
     let suspicion = Member {
         id: last,
         incarnation: 65_535,
         state: State::Suspect,
     };
     let gossip = packet(id(1), last, Message::Gossip).members([suspicion]);
-    assert_eq!(stage.tell_packet(&gossip.items(&[&[5, 1]])), Ok(()));
-    assert_eq!(stage.node.status(), Status::Defunct);
-    assert!(stage.node.broadcasts().received.is_empty());
+    assert_eq!(fixture.deliver_packet(&gossip.items(&[&[5, 1]])), Ok(()));
+    assert_eq!(fixture.node.status(), Status::Defunct);
+    assert!(fixture.node.broadcasts().received.is_empty());
 }
 
 /// Rule: ID-12
 #[test]
-fn after_leave_broadcast_is_refused() {
+fn broadcast_after_leave_is_rejected() {
     for config in configs() {
-        let mut stage = stage(&config, 2);
-        stage.node.leave(stage.now);
-        assert_eq!(broadcast(&mut stage, &[5, 1]), Err(BroadcastError::Stopped));
-        assert!(stage.node.broadcasts().received.is_empty());
+        let mut fixture = fixture(&config, 2);
+        fixture.node.leave(fixture.now);
+        assert_eq!(
+            broadcast(&mut fixture, &[5, 1]),
+            Err(BroadcastError::Stopped)
+        );
+        assert!(fixture.node.broadcasts().received.is_empty());
     }
 }
 
@@ -403,19 +426,19 @@ fn after_leave_broadcast_is_refused() {
 #[test]
 fn small_buffer_keeps_broadcast() {
     for config in configs() {
-        let mut stage = stage(&config, 1);
+        let mut fixture = fixture(&config, 1);
         assert_eq!(
-            stage.tell_packet(&gossip_with(&[&[5, 1, 7, 7, 7, 7]])),
+            fixture.deliver_packet(&gossip_with(&[&[5, 1, 7, 7, 7, 7]])),
             Ok(())
         );
-        assert_eq!(stage.tell(1, Message::Ping { number: 9 }), Ok(()));
+        assert_eq!(fixture.deliver(1, Message::Ping { number: 9 }), Ok(()));
         let mut out = [0; 44];
-        let len = stage
+        let len = fixture
             .node
             .poll_transmit(Instant::ZERO, &mut out)
-            .map(|it| it.len)
-            .expect("an answer that fits without the item");
+            .map(|transmit| transmit.len)
+            .expect("ack fits without the broadcast");
         assert!(len <= 44);
-        assert_eq!(ack(&mut stage, 1).items.len(), 1);
+        assert_eq!(ack(&mut fixture, 1).items.len(), 1);
     }
 }

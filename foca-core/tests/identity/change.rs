@@ -9,7 +9,8 @@ use foca_core::{
 };
 use support::wire::{exchange, next_ping, packet, receive, sent};
 use support::{
-    addr, at, both_wires, id, knowing, life, member, node, on_both_wires, seconds, told,
+    addr, at, both_wires, drain_events, id, id_gen, member, node, node_with_members, on_both_wires,
+    seconds,
 };
 
 use State::{Alive, Down, Left, Suspect};
@@ -32,14 +33,17 @@ fn new_node_is_alone_and_silent() {
 /// Rule: ID-2
 #[test]
 fn first_active_member_starts_tasks() {
-    let announcing = Config::lan().with(|it| it.reconciliation = None);
-    for config in on_both_wires(&announcing.expect("valid")) {
+    let announcing = Config::lan().with(|settings| settings.reconciliation = None);
+    for config in on_both_wires(&announcing.expect("valid config")) {
         let mut node = node(id(0), config, 1);
         node.merge(NOW, [member(1, 0, Down)]);
         assert_eq!(node.status(), Status::Alone);
         node.merge(NOW, [member(2, 0, Alive)]);
         assert_eq!(node.status(), Status::Joined);
-        assert_eq!(told(&mut node), [Event::MemberUp(id(2)), Event::Joined]);
+        assert_eq!(
+            drain_events(&mut node),
+            [Event::MemberUp(id(2)), Event::Joined]
+        );
         let mut timers = BTreeSet::new();
         let mut kinds = BTreeSet::new();
         let until = at(66);
@@ -96,11 +100,14 @@ const fn kind<T>(message: &Message<T>) -> &'static str {
 #[test]
 fn losing_last_member_ends_probe() {
     for config in on_both_wires(&Config::lan()) {
-        let mut node = knowing(config, [member(1, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 0, Alive)]);
         let (now, _, number) = next_ping(&mut node);
         node.merge(now, [member(1, 0, Down)]);
         assert_eq!(node.status(), Status::Alone);
-        assert_eq!(told(&mut node), [Event::MemberDown(id(1)), Event::Alone]);
+        assert_eq!(
+            drain_events(&mut node),
+            [Event::MemberDown(id(1)), Event::Alone]
+        );
         let until = now + seconds(600);
         let mut announced = 0;
         while let Some((now, timer)) = node.next_timer().filter(|(at, _)| *at <= until) {
@@ -111,14 +118,14 @@ fn losing_last_member_ends_probe() {
         assert!(announced >= 20, "{announced} attempts in ten minutes");
         assert_eq!(node.stats().probes_failed, 0);
 
-        let back = packet(life(1, 1), id(0), Message::Ack { number });
+        let back = packet(id_gen(1, 1), id(0), Message::Ack { number });
         assert_eq!(receive(&mut node, until, &back), Ok(()));
-        node.merge(until, [Member::alive(life(1, 1))]);
+        node.merge(until, [Member::alive(id_gen(1, 1))]);
         assert_eq!(node.status(), Status::Joined);
         assert_eq!(
             next_ping(&mut node).1,
-            life(1, 1),
-            "and probing begins anew"
+            id_gen(1, 1),
+            "probing should resume"
         );
     }
 }
@@ -127,35 +134,35 @@ fn losing_last_member_ends_probe() {
 /// generation.
 /// Rule: ID-4
 #[test]
-fn earlier_generation_is_refused() {
+fn earlier_generation_is_rejected() {
     for config in both_wires() {
-        let mut node = node(life(0, 5), config, 1);
-        for refused in [life(0, 5), life(0, 4)] {
-            let result = node.set_identity(NOW, refused);
+        let mut node = node(id_gen(0, 5), config, 1);
+        for rejected in [id_gen(0, 5), id_gen(0, 4)] {
+            let result = node.set_identity(NOW, rejected);
             assert_eq!(result, Err(IdentityError::NotLater));
         }
-        assert_eq!(node.identity(), &life(0, 5));
+        assert_eq!(node.identity(), &id_gen(0, 5));
         assert_eq!(sent(&mut node, NOW), []);
-        assert_eq!(node.set_identity(NOW, life(0, 9)), Ok(()));
-        assert_eq!(node.set_identity(NOW, life(7, 0)), Ok(()));
-        assert_eq!(node.identity(), &life(7, 0));
+        assert_eq!(node.set_identity(NOW, id_gen(0, 9)), Ok(()));
+        assert_eq!(node.set_identity(NOW, id_gen(7, 0)), Ok(()));
+        assert_eq!(node.identity(), &id_gen(7, 0));
     }
 }
 
 /// Rule: ID-4
 #[test]
-fn oversized_identity_is_refused() {
+fn oversized_identity_is_rejected() {
     let small = Config::simple().with(|settings| settings.datagram_bytes_max = 100);
-    let mut node = node(wide(0, 1), small.expect("valid settings"), 1);
-    let refused = node.set_identity(NOW, wide(9, 60));
-    assert_eq!(refused, Err(IdentityError::DoesNotFit));
-    assert_eq!(node.identity(), &wide(0, 1));
+    let mut node = node(var_len_id(0, 1), small.expect("valid config"), 1);
+    let rejected = node.set_identity(NOW, var_len_id(9, 60));
+    assert_eq!(rejected, Err(IdentityError::DoesNotFit));
+    assert_eq!(node.identity(), &var_len_id(0, 1));
 }
 
-fn wide(n: u8, bytes: usize) -> support::Wide {
-    support::Wide {
+fn var_len_id(n: u8, bytes: usize) -> support::VarLenId {
+    support::VarLenId {
         addr: addr(n.into()),
-        life: n,
+        generation: n,
         name: "x".repeat(bytes),
     }
 }
@@ -165,36 +172,43 @@ fn wide(n: u8, bytes: usize) -> support::Wide {
 #[test]
 fn new_generation_starts_at_zero() {
     for config in both_wires() {
-        let mut node = knowing(config, (1..=5).map(|n| member(n, 0, Alive)));
+        let mut node = node_with_members(config, (1..=5).map(|n| member(n, 0, Alive)));
         node.merge(NOW, [member(0, 6, Suspect)]);
         assert_eq!(node.incarnation(), 7);
         sent(&mut node, NOW);
-        assert_eq!(node.set_identity(NOW, life(0, 3)), Ok(()));
+        assert_eq!(node.set_identity(NOW, id_gen(0, 3)), Ok(()));
         assert_eq!(node.incarnation(), 0);
         assert_eq!(node.status(), Status::Joined);
         let sent = sent(&mut node, NOW);
         let to: BTreeSet<_> = sent.iter().map(|(to, _)| to).collect();
-        assert_eq!(to.len(), node.config().indirect_probes, "distinct members");
+        assert_eq!(
+            to.len(),
+            node.config().indirect_probes,
+            "recipients should be distinct"
+        );
         for (_, sent) in &sent {
-            assert_eq!((sent.header.src, sent.header.incarnation), (life(0, 3), 0));
-            assert_eq!(sent.members[0], Member::alive(life(0, 3)));
+            assert_eq!(
+                (sent.header.src, sent.header.incarnation),
+                (id_gen(0, 3), 0)
+            );
+            assert_eq!(sent.members[0], Member::alive(id_gen(0, 3)));
         }
-        assert_eq!(node.members().len(), 5, "who is known stays known");
+        assert_eq!(node.members().len(), 5, "member table should be kept");
     }
 }
 
 /// Rule: ID-6
 #[test]
 fn moved_node_leaves_old_address() {
-    for (config, farewell) in both_wires().into_iter().zip([Left, Down]) {
-        let mut node = knowing(config, [member(1, 0, Alive)]);
+    for (config, leave_state) in both_wires().into_iter().zip([Left, Down]) {
+        let mut node = node_with_members(config, [member(1, 0, Alive)]);
         node.merge(NOW, [member(0, 6, Suspect)]);
         sent(&mut node, NOW);
         assert_eq!(node.set_identity(NOW, id(9)), Ok(()));
         let sent = sent(&mut node, NOW);
         assert_eq!(sent[0].1.header.src, id(9));
         assert!(sent[0].1.members.contains(&Member::alive(id(9))));
-        assert!(sent[0].1.members.contains(&member(0, 7, farewell)));
+        assert!(sent[0].1.members.contains(&member(0, 7, leave_state)));
     }
 }
 
@@ -203,8 +217,8 @@ fn moved_node_leaves_old_address() {
 #[test]
 fn record_of_new_address_is_dropped() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Alive), member(9, 4, Alive)]);
-        assert_eq!(node.set_identity(NOW, life(9, 1)), Ok(()));
+        let mut node = node_with_members(config, [member(1, 0, Alive), member(9, 4, Alive)]);
+        assert_eq!(node.set_identity(NOW, id_gen(9, 1)), Ok(()));
         assert_eq!(node.member(&addr(9)), None);
         assert_eq!(node.members().len(), 1);
     }
@@ -214,13 +228,14 @@ fn record_of_new_address_is_dropped() {
 /// member.
 /// Rule: ID-5
 #[test]
-fn replaced_active_member_is_down_event() {
+fn taking_over_address_emits_member_down() {
     for config in both_wires() {
         for state in [Alive, Suspect, Down] {
-            let mut node = knowing(config.clone(), [member(1, 0, Alive), member(9, 4, state)]);
-            assert_eq!(node.set_identity(NOW, life(9, 1)), Ok(()));
+            let mut node =
+                node_with_members(config.clone(), [member(1, 0, Alive), member(9, 4, state)]);
+            assert_eq!(node.set_identity(NOW, id_gen(9, 1)), Ok(()));
             let lost = state.is_active().then_some(Event::MemberDown(id(9)));
-            assert_eq!(told(&mut node), Vec::from_iter(lost), "{state:?}");
+            assert_eq!(drain_events(&mut node), Vec::from_iter(lost), "{state:?}");
         }
     }
 }
@@ -228,11 +243,11 @@ fn replaced_active_member_is_down_event() {
 /// A datagram addressed to the node's previous identity is rejected.
 /// Rule: ID-7
 #[test]
-fn former_identity_is_not_ours() {
+fn datagram_to_former_identity_is_rejected() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 0, Alive)]);
         let (now, _, number) = next_ping(&mut node);
-        assert_eq!(node.set_identity(now, life(0, 1)), Ok(()));
+        assert_eq!(node.set_identity(now, id_gen(0, 1)), Ok(()));
         let late = packet(id(1), id(0), Message::Ack { number });
         assert_eq!(receive(&mut node, now, &late), Err(Reject::NotForMe));
     }
@@ -241,21 +256,21 @@ fn former_identity_is_not_ours() {
 /// An identity change in any phase of a probe causes no suspicion, and probing continues.
 /// Rule: ID-7
 #[test]
-fn change_during_probe_suspects_nobody() {
+fn change_during_probe_causes_no_suspicion() {
     for config in both_wires() {
         for sends_before in [false, true] {
-            for stages in [1, 2] {
+            for phases in [1, 2] {
                 let members = (1..=4).map(|n| member(n, 0, Alive));
-                let mut node = knowing(config.clone(), members);
+                let mut node = node_with_members(config.clone(), members);
                 let mut now = NOW;
-                for _ in 0..stages {
+                for _ in 0..phases {
                     now = node.poll_timeout().unwrap_or(now);
                     node.handle_timeout(now);
                     if sends_before {
                         sent(&mut node, now);
                     }
                 }
-                assert_eq!(node.set_identity(now, life(0, 1)), Ok(()));
+                assert_eq!(node.set_identity(now, id_gen(0, 1)), Ok(()));
                 sent(&mut node, now);
                 let until = now + seconds(60);
                 let mut pings = 0;
@@ -264,14 +279,14 @@ fn change_during_probe_suspects_nobody() {
                     for (_, sent) in sent(&mut node, now) {
                         if let Message::Ping { number } = sent.header.message {
                             pings += 1;
-                            let dst = life(0, 1);
+                            let dst = id_gen(0, 1);
                             let ack = packet(sent.header.dst, dst, Message::Ack { number });
                             assert_eq!(receive(&mut node, now, &ack), Ok(()));
                         }
                     }
                 }
                 assert!(pings >= 35, "{pings} probes in a minute");
-                assert_eq!(told(&mut node), []);
+                assert_eq!(drain_events(&mut node), []);
                 assert_eq!(node.stats().probes_failed, 0);
             }
         }
@@ -283,22 +298,22 @@ fn change_during_probe_suspects_nobody() {
 #[test]
 fn stopped_node_can_return() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 0, Alive)]);
         node.leave(NOW);
         sent(&mut node, NOW);
         assert_eq!(node.set_identity(NOW, id(0)), Ok(()));
         assert_eq!(node.status(), Status::Joined);
-        assert_eq!(node.incarnation(), 1, "what was said at 0 is overridden");
-        assert!(told(&mut node).contains(&Event::Joined));
+        assert_eq!(node.incarnation(), 1, "rejoin should override the leave");
+        assert!(drain_events(&mut node).contains(&Event::Joined));
         assert!(node.poll_timeout().is_some());
-        let answers = exchange(
+        let responses = exchange(
             &mut node,
             at(1),
             &packet(id(1), id(0), Message::Ping { number: 9 }),
         );
-        let acks = answers
+        let acks = responses
             .iter()
-            .filter(|(_, it)| it.header.message == Message::Ack { number: 9 });
+            .filter(|(_, packet)| packet.header.message == Message::Ack { number: 9 });
         assert_eq!(acks.count(), 1);
     }
 }
@@ -311,12 +326,12 @@ fn stopped_isolated_node_returns_alone() {
         let mut node = node(id(0), config, 1);
         node.leave(NOW);
         assert_eq!(node.status(), Status::Left);
-        assert_eq!(node.set_identity(NOW, life(0, 2)), Ok(()));
+        assert_eq!(node.set_identity(NOW, id_gen(0, 2)), Ok(()));
         assert_eq!(node.status(), Status::Alone);
         assert_eq!(node.announce(NOW, &addr(1)), Ok(()));
         let sent = sent(&mut node, NOW);
         assert_eq!(sent.len(), 1, "{wire:?}");
-        assert_eq!(sent[0].1.header.src, life(0, 2));
+        assert_eq!(sent[0].1.header.src, id_gen(0, 2));
         assert!(wire == Wire::Foca2 || sent[0].1.header.dst == id(1));
     }
 }

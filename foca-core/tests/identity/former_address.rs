@@ -9,11 +9,14 @@ use std::rc::Rc;
 use foca_core::{Config, Event, Member, Message, State};
 use foca_sim_network::cluster::views_complete;
 use support::wire::Packet;
-use support::{Cluster, Id, addr, events, formed, id, life, member, on_both_wires, seconds};
+use support::{
+    Cluster, Id, addr, events, form_cluster, id, id_gen, member, on_both_wires, seconds,
+};
 
 /// Starts capturing the source and destination of every `Announce`.
 fn announces(network: &mut Cluster, config: &Config) -> Rc<RefCell<Vec<(SocketAddr, SocketAddr)>>> {
-    let (seen, wire) = (Rc::new(RefCell::new(Vec::new())), config.wire);
+    let seen = Rc::new(RefCell::new(Vec::new()));
+    let wire = config.wire;
     let log = seen.clone();
     network.tap(move |_, from, to, datagram| {
         let packet = Packet::<Id>::read(wire, datagram);
@@ -28,9 +31,9 @@ fn announces(network: &mut Cluster, config: &Config) -> Rc<RefCell<Vec<(SocketAd
 /// Rule: OWN-4
 #[test]
 fn renewed_node_avoids_itself() {
-    let announcing = Config::lan().with(|it| it.reconciliation = None);
-    for config in on_both_wires(&announcing.expect("valid")) {
-        let mut network = formed(5, &config, 1, id);
+    let announcing = Config::lan().with(|settings| settings.reconciliation = None);
+    for config in on_both_wires(&announcing.expect("valid config")) {
+        let mut network = form_cluster(5, &config, 1, id);
         let announces = announces(&mut network, &config);
         // Nodes 1 to 3 renew after a `Down`, through `set_identity`, and to supersede a later
         // generation.
@@ -41,12 +44,12 @@ fn renewed_node_avoids_itself() {
             };
             node.merge(now, [suspicion]);
         });
-        let changed = network.with(&addr(2), |node, now| node.set_identity(now, life(2, 5)));
+        let changed = network.with(&addr(2), |node, now| node.set_identity(now, id_gen(2, 5)));
         assert_eq!(changed, Some(Ok(())));
         network.with(&addr(3), |node, now| {
-            node.merge(now, [Member::alive(life(3, 4))]);
+            node.merge(now, [Member::alive(id_gen(3, 4))]);
         });
-        assert!(events(&mut network, 3).contains(&Event::Renewed(life(3, 5))));
+        assert!(events(&mut network, 3).contains(&Event::Renewed(id_gen(3, 5))));
         // Updates about their earlier generations are still circulating.
         for n in 1..4 {
             network.with(&addr(n), |node, now| {
@@ -58,7 +61,7 @@ fn renewed_node_avoids_itself() {
         assert!(announces.borrow().len() > 100);
         assert!(announces.borrow().iter().all(|(from, to)| from != to));
         for (own, node) in network.machines() {
-            assert_eq!(node.member(own), None, "nobody is its own member");
+            assert_eq!(node.member(own), None, "node lists itself as a member");
         }
     }
 }
@@ -68,10 +71,10 @@ fn renewed_node_avoids_itself() {
 #[test]
 fn moved_node_avoids_old_address() {
     for config in on_both_wires(&Config::lan()) {
-        let mut network = formed(5, &config, 1, id);
+        let mut network = form_cluster(5, &config, 1, id);
         let announces = announces(&mut network, &config);
         let now = network.now();
-        let mut node = network.remove(&addr(3)).expect("a node");
+        let mut node = network.remove(&addr(3)).expect("node exists");
         assert_eq!(node.set_identity(now, id(103)), Ok(()));
         network.insert(addr(103), node);
         network.run_for(seconds(1_200));
@@ -91,12 +94,12 @@ fn moved_node_avoids_old_address() {
 #[test]
 fn isolated_node_avoids_old_address() {
     for config in on_both_wires(&Config::lan()) {
-        let mut network = formed(2, &config, 1, id);
+        let mut network = form_cluster(2, &config, 1, id);
         network.remove(&addr(1));
         network.run_for(seconds(60));
         let announces = announces(&mut network, &config);
         let now = network.now();
-        let mut node = network.remove(&addr(0)).expect("a node");
+        let mut node = network.remove(&addr(0)).expect("node exists");
         assert_eq!(node.set_identity(now, id(100)), Ok(()));
         network.insert(addr(100), node);
         network.run_for(seconds(1_200));

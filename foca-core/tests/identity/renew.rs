@@ -5,7 +5,10 @@ use crate::support;
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Event, Identity, Instant, Member, Message, Reject, State, Status};
 use support::wire::{Packet, packet, receive, sent};
-use support::{Id, Node, Wide, addr, at, both_wires, id, knowing, life, member, node, told};
+use support::{
+    Id, Node, VarLenId, addr, at, both_wires, drain_events, id, id_gen, member, node,
+    node_with_members,
+};
 
 use State::{Alive, Down, Left, Suspect};
 
@@ -21,14 +24,14 @@ fn foca2() -> Config {
 
 /// Creates a node with a renewable identity and one peer.
 fn joined(config: Config) -> Node {
-    knowing(config, [member(1, 0, Alive)])
+    node_with_members(config, [member(1, 0, Alive)])
 }
 
-fn gossip<I: Identity>(from: I, to: I, news: Member<I>) -> Packet<I>
+fn gossip<I: Identity>(from: I, to: I, update: Member<I>) -> Packet<I>
 where
     PostcardCodec: Codec<I>,
 {
-    packet(from, to, Message::Gossip).members([news])
+    packet(from, to, Message::Gossip).members([update])
 }
 
 /// Rule: ID-9
@@ -37,12 +40,16 @@ fn down_renews_under_foca2_rules() {
     for down in [member(0, 0, Down), member(0, 7, Down), member(0, 0, Left)] {
         let mut node = joined(foca2());
         assert_eq!(receive(&mut node, NOW, &gossip(id(1), id(0), down)), Ok(()));
-        assert_eq!(node.identity(), &life(0, 1));
+        assert_eq!(node.identity(), &id_gen(0, 1));
         assert_eq!((node.incarnation(), node.status()), (0, Status::Joined));
-        assert_eq!(told(&mut node), [Event::Renewed(life(0, 1))]);
+        assert_eq!(drain_events(&mut node), [Event::Renewed(id_gen(0, 1))]);
         let sent = sent(&mut node, NOW);
-        assert_eq!(sent[0].1.header.src, life(0, 1));
-        assert_eq!(node.all_members().count(), 1, "nothing about ourselves");
+        assert_eq!(sent[0].1.header.src, id_gen(0, 1));
+        assert_eq!(
+            node.all_members().count(),
+            1,
+            "own address should not be stored"
+        );
     }
 }
 
@@ -52,13 +59,13 @@ fn turn_undead_renews_once() {
     let mut node = joined(foca2());
     let turn_undead = packet(id(1), id(0), Message::TurnUndead { echo: 0 });
     assert_eq!(receive(&mut node, NOW, &turn_undead), Ok(()));
-    assert_eq!(told(&mut node), [Event::Renewed(life(0, 1))]);
+    assert_eq!(drain_events(&mut node), [Event::Renewed(id_gen(0, 1))]);
     for _ in 0..100 {
         let again = receive(&mut node, NOW, &turn_undead);
         assert_eq!(again, Err(Reject::NotForMe));
     }
-    assert_eq!(node.identity(), &life(0, 1));
-    assert_eq!(told(&mut node), []);
+    assert_eq!(node.identity(), &id_gen(0, 1));
+    assert_eq!(drain_events(&mut node), []);
 }
 
 /// Rule: REF-6
@@ -68,7 +75,7 @@ fn down_is_refuted_under_native_rules() {
         let mut node = joined(native());
         assert_eq!(receive(&mut node, NOW, &gossip(id(1), id(0), down)), Ok(()));
         assert_eq!((node.identity(), node.incarnation()), (&id(0), 5));
-        assert_eq!(told(&mut node), []);
+        assert_eq!(drain_events(&mut node), []);
         let sent = sent(&mut node, NOW);
         assert_eq!(sent[0].1.members[0], member(0, 5, Alive));
     }
@@ -86,8 +93,8 @@ fn plain_address_refutes_down() {
             incarnation: 3,
             state: Down,
         };
-        let news = gossip(addr(1), addr(0), down);
-        assert_eq!(receive(&mut node, NOW, &news), Ok(()));
+        let updates = gossip(addr(1), addr(0), down);
+        assert_eq!(receive(&mut node, NOW, &updates), Ok(()));
         assert_eq!((node.incarnation(), node.status()), (4, Status::Joined));
     }
 }
@@ -118,7 +125,7 @@ fn turn_undead_with_record_counts_once() {
 /// repeats it at any incarnation while it holds the tombstone.
 /// Rule: REF-8
 #[test]
-fn bare_turn_undead_counts_rarely() {
+fn bare_turn_undead_is_rate_limited() {
     let mut node = node(addr(0), foca2(), 1);
     node.restore(NOW, [Member::alive(addr(1))]);
     let turn_undead = packet(addr(1), addr(0), Message::TurnUndead { echo: 0 });
@@ -127,7 +134,11 @@ fn bare_turn_undead_counts_rarely() {
         assert_eq!(receive(&mut node, now, &turn_undead), Ok(()));
         sent(&mut node, now);
     }
-    assert_eq!(node.incarnation(), 4, "twelve seconds of three each");
+    assert_eq!(
+        node.incarnation(),
+        4,
+        "expected one per 3 s suspicion timeout"
+    );
     assert_eq!(node.status(), Status::Joined);
 }
 
@@ -135,25 +146,25 @@ fn bare_turn_undead_counts_rarely() {
 /// Rule: ID-11
 #[test]
 fn invalid_renewal_makes_defunct() {
-    for name in [Wide::MOVES, Wide::STAYS] {
-        let [we, they] = [0, 1].map(|n| Wide {
+    for name in [VarLenId::MOVES, VarLenId::STAYS] {
+        let [local, peer] = [0, 1].map(|n| VarLenId {
             addr: addr(n),
-            life: 0,
+            generation: 0,
             name: name.into(),
         });
-        let mut node = node(we.clone(), foca2(), 1);
-        node.restore(NOW, [Member::alive(they.clone())]);
-        told(&mut node);
+        let mut node = node(local.clone(), foca2(), 1);
+        node.restore(NOW, [Member::alive(peer.clone())]);
+        drain_events(&mut node);
         let down = Member {
-            id: we.clone(),
+            id: local.clone(),
             incarnation: 0,
             state: Down,
         };
-        let news = gossip(they, we.clone(), down);
-        assert_eq!(receive(&mut node, NOW, &news), Ok(()));
-        assert_eq!(node.identity(), &we);
+        let updates = gossip(peer, local.clone(), down);
+        assert_eq!(receive(&mut node, NOW, &updates), Ok(()));
+        assert_eq!(node.identity(), &local);
         assert_eq!(node.status(), Status::Defunct);
-        assert_eq!(told(&mut node), [Event::Defunct]);
+        assert_eq!(drain_events(&mut node), [Event::Defunct]);
     }
 }
 
@@ -164,17 +175,17 @@ fn defunct() -> Node {
 
 /// Creates a defunct node, appending `more` updates to the datagram that makes it defunct.
 fn defunct_by<const N: usize>(more: [Member<Id>; N]) -> Node {
-    let last = life(0, u16::MAX);
+    let last = id_gen(0, u16::MAX);
     let mut node = node(last, foca2(), 1);
     node.restore(NOW, [member(1, 0, Alive)]);
-    told(&mut node);
+    drain_events(&mut node);
     let suspicion = Member {
         id: last,
         incarnation: 65_535,
         state: Suspect,
     };
-    let news = packet(id(1), last, Message::Gossip).members([suspicion].into_iter().chain(more));
-    assert_eq!(receive(&mut node, NOW, &news), Ok(()));
+    let updates = packet(id(1), last, Message::Gossip).members([suspicion].into_iter().chain(more));
+    assert_eq!(receive(&mut node, NOW, &updates), Ok(()));
     assert_eq!(node.status(), Status::Defunct);
     node
 }
@@ -183,21 +194,25 @@ fn defunct_by<const N: usize>(more: [Member<Id>; N]) -> Node {
 #[test]
 fn defunct_node_does_nothing() {
     let mut node = defunct();
-    assert_eq!(told(&mut node), [Event::Defunct]);
-    let us = *node.identity();
+    assert_eq!(drain_events(&mut node), [Event::Defunct]);
+    let local = *node.identity();
     for message in [
         Message::Ping { number: 1 },
         Message::Announce { nonce: 0, proof: 0 },
         Message::TurnUndead { echo: 0 },
         Message::Gossip,
     ] {
-        let result = receive(&mut node, NOW, &packet(id(2), us, message));
+        let result = receive(&mut node, NOW, &packet(id(2), local, message));
         assert_eq!(result, Err(Reject::Stopped));
     }
     assert_eq!(sent(&mut node, NOW), []);
     assert_eq!(node.poll_timeout(), None);
     assert_eq!(node.member(&addr(2)), None);
-    assert_eq!(told(&mut node), [], "it is told once");
+    assert_eq!(
+        drain_events(&mut node),
+        [],
+        "Defunct should be reported once"
+    );
     assert_eq!(node.stats().datagrams_rejected.of(Reject::Stopped), 4);
 }
 
@@ -206,7 +221,7 @@ fn defunct_node_does_nothing() {
 #[test]
 fn updates_after_defunct_are_ignored() {
     let mut node = defunct_by([member(1, 0, Suspect), member(2, 0, Alive)]);
-    assert_eq!(told(&mut node), [Event::Defunct]);
+    assert_eq!(drain_events(&mut node), [Event::Defunct]);
     assert!(node.all_members().eq([&member(1, 0, Alive)]));
 }
 
@@ -215,34 +230,37 @@ fn updates_after_defunct_are_ignored() {
 #[test]
 fn defunct_node_can_return() {
     let mut node = defunct();
-    told(&mut node);
+    drain_events(&mut node);
     assert_eq!(node.set_identity(at(1), id(5)), Ok(()));
     assert_eq!(node.status(), Status::Joined);
-    assert_eq!(told(&mut node)[0], Event::Joined);
+    assert_eq!(drain_events(&mut node)[0], Event::Joined);
     let sent = sent(&mut node, at(1));
     assert_eq!(sent[0].1.header.src, id(5));
 }
 
 /// Rule: ID-16
 #[test]
-fn own_updates_are_no_member_events() {
+fn own_updates_emit_no_member_events() {
     for config in both_wires() {
         let mut node: Node = joined(config);
         for state in [Alive, Suspect, Down, Left, Suspect, Down] {
-            let us = *node.identity();
-            let news = Member {
-                id: us,
+            let local = *node.identity();
+            let updates = Member {
+                id: local,
                 incarnation: node.incarnation(),
                 state,
             };
-            assert_eq!(receive(&mut node, NOW, &gossip(id(1), us, news)), Ok(()));
+            assert_eq!(
+                receive(&mut node, NOW, &gossip(id(1), local, updates)),
+                Ok(())
+            );
         }
         let about_members =
             |event: &Event<Id>| !matches!(event, Event::Renewed(_) | Event::Defunct);
         assert_eq!(
-            told(&mut node)
+            drain_events(&mut node)
                 .iter()
-                .filter(|it| about_members(it))
+                .filter(|event| about_members(event))
                 .count(),
             0
         );

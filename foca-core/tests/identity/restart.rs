@@ -4,11 +4,11 @@ use crate::support;
 
 use foca_core::{Config, Event, Instant, Member, Message, Rules, State};
 use foca_sim_network::cluster::views_complete;
-use support::fixture::Stage;
+use support::fixture::Fixture;
 use support::wire::{packet, receive};
 use support::{
-    Id, Node, addr, announce, events, formed, id, knowing, life, member, node, on_both_wires,
-    seconds,
+    Id, Node, addr, announce, events, form_cluster, id, id_gen, member, node, node_with_members,
+    on_both_wires, seconds,
 };
 
 use State::{Alive, Suspect};
@@ -21,8 +21,8 @@ fn native() -> Config {
     Config::lan()
 }
 
-fn node_with_members(config: &Config) -> Node {
-    knowing(config.clone(), (1..=5).map(|n| member(n, 0, Alive)))
+fn joined(config: &Config) -> Node {
+    node_with_members(config.clone(), (1..=5).map(|n| member(n, 0, Alive)))
 }
 
 fn own_record(incarnation: u32) -> support::wire::Packet<Id> {
@@ -33,11 +33,13 @@ fn own_record(incarnation: u32) -> support::wire::Packet<Id> {
 /// failed.
 /// Rule: REF-12
 #[test]
-fn leave_after_restart_is_believed() {
+fn leave_after_restart_is_accepted() {
     // Anti-entropy would be another way for the node to learn its old incarnation.
-    let config = native().with(|it| it.reconciliation = None).expect("valid");
+    let config = native()
+        .with(|settings| settings.reconciliation = None)
+        .expect("valid config");
     for seed in 0..4 {
-        let mut network = formed(8, &config, seed, id);
+        let mut network = form_cluster(8, &config, seed, id);
         let suspect = |node: &mut Node, now| node.merge(now, [member(5, 4, Suspect)]);
         network.with(&addr(5), suspect);
         network.run_for(seconds(60));
@@ -64,7 +66,7 @@ fn leave_after_restart_is_believed() {
 #[test]
 fn plain_address_resumes_incarnation() {
     for config in on_both_wires(&native()) {
-        let mut network = formed(5, &config, 3, addr);
+        let mut network = form_cluster(5, &config, 3, addr);
         let suspicion = Member {
             id: addr(4),
             incarnation: 7,
@@ -76,7 +78,7 @@ fn plain_address_resumes_incarnation() {
         network.insert(addr(4), node(addr(4), config.clone(), 99));
         announce(&mut network, 4, 0);
         network.run_for(seconds(10));
-        let returned = network.machine(&addr(4)).expect("a node");
+        let returned = network.machine(&addr(4)).expect("node exists");
         assert_eq!(returned.incarnation(), 9);
         assert_eq!(returned.stats().incarnations_resumed, 1);
     }
@@ -87,45 +89,48 @@ fn plain_address_resumes_incarnation() {
 /// Rule: REF-12
 #[test]
 fn lower_incarnation_is_reminded() {
-    let mut stage = Stage::new(&native(), 5);
-    stage
+    let mut fixture = Fixture::new(&native(), 5);
+    fixture
         .node
         .merge(NOW, [member(1, 7, Alive), member(2, 3, Alive)]);
-    let heard = |stage: &mut Stage, message, incarnation| {
-        let said = packet(id(1), id(0), message).incarnation(incarnation);
-        assert_eq!(stage.tell_packet(&said), Ok(()));
-        let said = stage.said();
-        let to_it = said.into_iter().filter(|it| it.header.dst == id(1));
-        to_it
-            .filter(|it| it.header.message == Message::Gossip)
+    let reminders_for = |fixture: &mut Fixture, message, incarnation| {
+        let sent = packet(id(1), id(0), message).incarnation(incarnation);
+        assert_eq!(fixture.deliver_packet(&sent), Ok(()));
+        let sent = fixture.drain_sent();
+        let to_peer = sent.into_iter().filter(|packet| packet.header.dst == id(1));
+        to_peer
+            .filter(|packet| packet.header.message == Message::Gossip)
             .collect::<Vec<_>>()
     };
-    let unproven = heard(&mut stage, Message::Ping { number: 0 }, 6);
-    assert_eq!(unproven, [], "the answer may take all the bytes there are");
-    let mut stage = stage.acquainted();
-    stage.node.merge(stage.now, [member(9, 0, Alive)]);
-    let before = stage.node.stats().members_reminded;
-    let told = heard(&mut stage, Message::Ping { number: 1 }, 6);
-    assert_eq!(told.len(), 1);
-    assert_eq!(told[0].members, [member(1, 7, Alive)]);
-    assert_eq!(stage.node.stats().members_reminded, before + 1);
-    assert_eq!(heard(&mut stage, Message::Ping { number: 2 }, 7), []);
+    let unverified = reminders_for(&mut fixture, Message::Ping { number: 0 }, 6);
+    assert_eq!(unverified, [], "unverified peer should get no reminder");
+    let mut fixture = fixture.with_verified_peers();
+    fixture.node.merge(fixture.now, [member(9, 0, Alive)]);
+    let before = fixture.node.stats().members_reminded;
+    let reminders = reminders_for(&mut fixture, Message::Ping { number: 1 }, 6);
+    assert_eq!(reminders.len(), 1);
+    assert_eq!(reminders[0].members, [member(1, 7, Alive)]);
+    assert_eq!(fixture.node.stats().members_reminded, before + 1);
+    assert_eq!(
+        reminders_for(&mut fixture, Message::Ping { number: 2 }, 7),
+        []
+    );
     let proof = 0;
     let announce = Message::Announce { nonce: 1, proof };
-    assert_eq!(heard(&mut stage, announce, 0), []);
-    assert_eq!(stage.node.stats().members_reminded, before + 1);
+    assert_eq!(reminders_for(&mut fixture, announce, 0), []);
+    assert_eq!(fixture.node.stats().members_reminded, before + 1);
 }
 
 /// `Rules::Foca2` sends no incarnation reminders, because it accepts renewable identities at any
 /// incarnation.
 /// Rule: REF-12
 #[test]
-fn foca2_rules_remind_nobody() {
-    for (config, told) in on_both_wires(&native()).into_iter().zip([1, 0]) {
-        let mut stage = Stage::new(&config, 5).acquainted();
-        stage.node.merge(stage.now, [member(1, 7, Alive)]);
-        stage.ask(1, Message::Ping { number: 1 });
-        assert_eq!(stage.node.stats().members_reminded, told);
+fn foca2_rules_send_no_reminders() {
+    for (config, reminders) in on_both_wires(&native()).into_iter().zip([1, 0]) {
+        let mut fixture = Fixture::new(&config, 5).with_verified_peers();
+        fixture.node.merge(fixture.now, [member(1, 7, Alive)]);
+        fixture.exchange(1, Message::Ping { number: 1 });
+        assert_eq!(fixture.node.stats().members_reminded, reminders);
     }
 }
 
@@ -133,28 +138,31 @@ fn foca2_rules_remind_nobody() {
 /// Rule: REF-12
 #[test]
 fn reminders_are_bounded() {
-    let mut stage = Stage::new(&native(), 5).acquainted();
-    stage.node.merge(stage.now, [member(1, u32::MAX, Alive)]);
-    stage.pass_in_peace(seconds(20));
-    let before = stage.node.stats();
+    let mut fixture = Fixture::new(&native(), 5).with_verified_peers();
+    fixture
+        .node
+        .merge(fixture.now, [member(1, u32::MAX, Alive)]);
+    fixture.advance_acking(seconds(20));
+    let before = fixture.node.stats();
     let gossip = packet(id(1), id(0), Message::Gossip);
-    let mut told = vec![];
+    let mut reminders = vec![];
     for _ in 0..1_000 {
-        assert_eq!(stage.tell_packet(&gossip), Ok(()));
-        told.extend(stage.said());
+        assert_eq!(fixture.deliver_packet(&gossip), Ok(()));
+        reminders.extend(fixture.drain_sent());
     }
     // A quarter of the reply budget is reserved for small replies.
-    let most = usize::from(stage.node.config().replies_max) * 3 / 4 / 8;
-    assert_eq!(told.len(), most);
-    let bytes = |packet: &support::wire::Packet<Id>| packet.bytes(stage.wire()).len();
-    assert!(told.iter().all(|it| bytes(it) <= 3 * bytes(&gossip)));
-    let after = stage.node.stats();
-    assert_eq!(
-        after.members_reminded - before.members_reminded,
-        most as u64
+    let max = usize::from(fixture.node.config().replies_max) * 3 / 4 / 8;
+    assert_eq!(reminders.len(), max);
+    let bytes = |packet: &support::wire::Packet<Id>| packet.bytes(fixture.wire()).len();
+    assert!(
+        reminders
+            .iter()
+            .all(|format| bytes(format) <= 3 * bytes(&gossip))
     );
+    let after = fixture.node.stats();
+    assert_eq!(after.members_reminded - before.members_reminded, max as u64);
     let limited = after.replies_limited - before.replies_limited;
-    assert_eq!(limited, 1_000 - most as u64);
+    assert_eq!(limited, 1_000 - max as u64);
 }
 
 /// An `Alive` record of the local node at a higher incarnation raises the incarnation past it,
@@ -163,7 +171,7 @@ fn reminders_are_bounded() {
 #[test]
 fn higher_own_incarnation_is_resumed() {
     for (config, last) in on_both_wires(&native()).into_iter().zip([u32::MAX, 65_535]) {
-        let mut node = node_with_members(&config);
+        let mut node = joined(&config);
         let steps = [(9, 10), (10, 10), (11, 12), (last - 1, last), (last, last)];
         for (claimed, raised) in steps {
             assert_eq!(receive(&mut node, NOW, &own_record(claimed)), Ok(()));
@@ -171,10 +179,10 @@ fn higher_own_incarnation_is_resumed() {
         }
         assert_eq!(node.stats().incarnations_resumed, 3);
         assert_eq!(node.stats().refutations, 0);
-        let mut node = node_with_members(&config);
+        let mut node = joined(&config);
         assert_eq!(receive(&mut node, NOW, &own_record(last)), Ok(()));
         assert_eq!((node.identity(), node.incarnation()), (&id(0), last));
-        let earlier = packet(id(1), id(0), Message::Gossip).members([Member::alive(life(0, 0))]);
+        let earlier = packet(id(1), id(0), Message::Gossip).members([Member::alive(id_gen(0, 0))]);
         assert_eq!(receive(&mut node, NOW, &earlier), Ok(()));
         assert_eq!(node.incarnation(), last);
     }
@@ -184,9 +192,11 @@ fn higher_own_incarnation_is_resumed() {
 /// maximum.
 /// Rule: REF-11
 #[test]
-fn own_incarnation_never_falls() {
-    let config = native().with(|it| it.rules = Rules::Foca2).expect("valid");
-    let mut node = node_with_members(&config);
+fn own_incarnation_never_decreases() {
+    let config = native()
+        .with(|settings| settings.rules = Rules::Foca2)
+        .expect("valid config");
+    let mut node = joined(&config);
     assert_eq!(receive(&mut node, NOW, &own_record(65_535)), Ok(()));
     node.leave(NOW);
     assert_eq!(node.set_identity(NOW, id(0)), Ok(()));
@@ -197,7 +207,7 @@ fn own_incarnation_never_falls() {
 
 /// Rule: REF-12
 #[test]
-fn defunct_node_reminds_nobody() {
+fn defunct_node_sends_no_reminders() {
     let mut node = node(addr(0), native(), 7);
     let known = Member {
         incarnation: 7,

@@ -7,7 +7,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Identity, Instant, Member, Message, State, Wire};
 use support::wire::{Packet, exchange, packet, receive, sent};
 use support::{
-    Id, Node, Policy, Wide, addr, at, id, life, member, millis, node, node_with, seconds,
+    Id, Node, Policy, VarLenId, addr, at, id, id_gen, member, millis, node, node_with, seconds,
 };
 
 use State::{Alive, Down, Suspect};
@@ -15,20 +15,23 @@ use State::{Alive, Down, Suspect};
 const NOW: Instant = Instant::ZERO;
 
 /// Creates a node with enough members, updates and broadcasts to fill its datagrams.
-fn talkative<I: Identity>(name: impl Fn(u16) -> I) -> Node<I>
+fn busy_node<I: Identity>(name: impl Fn(u16) -> I) -> Node<I>
 where
     PostcardCodec: Codec<I>,
 {
     let mut node = node_with(name(0), Config::lan(), Policy::everything(), 1);
     for n in 0..30 {
-        node.broadcast(NOW, &[n; 30]).expect("an item that fits");
+        node.broadcast(NOW, &[n; 30])
+            .expect("broadcast fits a datagram");
     }
     node.merge(NOW, (1..50).map(|n| Member::alive(name(n))));
     node
 }
 
 fn every_kind<I: Clone>(third: &I) -> Vec<Message<I>> {
-    let (target, origin, number) = (third.clone(), third.clone(), 5);
+    let target = third.clone();
+    let origin = third.clone();
+    let number = 5;
     vec![
         Message::Ping { number },
         Message::Ack { number },
@@ -73,22 +76,25 @@ where
 {
     let victim = name(999);
     for message in every_kind(&name(3)) {
-        let mut node = talkative(&name);
+        let mut node = busy_node(&name);
         let spoofed = packet(victim.clone(), name(0), message.clone());
-        let spent = spoofed.bytes(node.config().wire).len();
+        let received_bytes = spoofed.bytes(node.config().wire).len();
         assert_eq!(receive(&mut node, NOW, &spoofed), Ok(()));
-        let mut heard = 0;
+        let mut sent_bytes = 0;
         let mut now = NOW;
         while now <= at(600) {
             for (to, sent) in sent(&mut node, now) {
                 if to == *victim.addr() {
-                    heard += sent.bytes(node.config().wire).len();
+                    sent_bytes += sent.bytes(node.config().wire).len();
                 }
             }
-            now = node.poll_timeout().expect("a joined node has deadlines");
+            now = node.poll_timeout().expect("joined node has a timer");
             node.handle_timeout(now);
         }
-        assert!(heard <= 3 * spent, "{message:?}: {heard} for {spent} bytes");
+        assert!(
+            sent_bytes <= 3 * received_bytes,
+            "{message:?}: sent {sent_bytes} bytes for {received_bytes}"
+        );
         assert_eq!(node.member(victim.addr()), None);
     }
 }
@@ -97,22 +103,22 @@ where
 /// minutes.
 /// Rule: ADDR-2
 #[test]
-fn stranger_gets_triple_bytes() {
+fn unknown_sender_amplification_limit() {
     check_amplification(addr);
     check_amplification(id);
-    check_amplification(|n| wide(n, 100));
+    check_amplification(|n| var_len_id(n, 100));
 }
 
 /// Rule: ADDR-1
 #[test]
-fn ping_of_stranger_gets_bare_ack() {
-    let mut node = talkative(id);
+fn unknown_sender_gets_bare_ack() {
+    let mut node = busy_node(id);
     let ping = packet(id(999), id(0), Message::Ping { number: 5 });
     assert_eq!(receive(&mut node, NOW, &ping), Ok(()));
-    let mut answers = sent(&mut node, NOW);
-    answers.retain(|(to, _)| *to == addr(999));
-    let [(_, ack), (_, challenge)] = &answers[..] else {
-        panic!("{answers:?}");
+    let mut responses = sent(&mut node, NOW);
+    responses.retain(|(to, _)| *to == addr(999));
+    let [(_, ack), (_, challenge)] = &responses[..] else {
+        panic!("{responses:?}");
     };
     assert_eq!(ack.header.message, Message::Ack { number: 5 });
     assert_eq!((ack.members.len(), ack.items.len()), (0, 0));
@@ -125,34 +131,38 @@ fn ping_of_stranger_gets_bare_ack() {
 /// The address of a down member is subject to the anti-amplification limit.
 /// Rule: ADDR-2
 #[test]
-fn down_member_gets_triple_bytes() {
+fn down_member_amplification_limit() {
     for message in every_kind(&id(3)) {
-        let mut node = talkative(id);
+        let mut node = busy_node(id);
         node.merge(NOW, [member(999, 70_000, Down)]);
         sent(&mut node, NOW);
         let spoofed = packet(id(999), id(0), message);
-        let spent = spoofed.bytes(node.config().wire).len();
-        let heard: usize = exchange(&mut node, NOW, &spoofed)
+        let received_bytes = spoofed.bytes(node.config().wire).len();
+        let sent_bytes: usize = exchange(&mut node, NOW, &spoofed)
             .iter()
             .filter(|(to, _)| *to == addr(999))
             .map(|(_, sent)| sent.bytes(node.config().wire).len())
             .sum();
-        assert!(heard <= 3 * spent, "{heard} for {spent} bytes");
+        assert!(
+            sent_bytes <= 3 * received_bytes,
+            "sent {sent_bytes} bytes for {received_bytes}"
+        );
     }
 }
 
 /// A member known only through gossip is subject to the anti-amplification limit.
 /// Rule: ADDR-13
 #[test]
-fn second_hand_member_gets_triple_bytes() {
+fn unverified_member_amplification_limit() {
     for state in [Alive, Suspect] {
         for wire in [Wire::Native, Wire::Foca2] {
             for message in every_kind(&id(3)) {
-                let ours = matches!(message, Message::Challenge { .. } | Message::Nack { .. });
-                if wire == Wire::Foca2 && ours {
+                let native_only =
+                    matches!(message, Message::Challenge { .. } | Message::Nack { .. });
+                if wire == Wire::Foca2 && native_only {
                     continue;
                 }
-                let mut node = talkative(id);
+                let mut node = busy_node(id);
                 let config = match wire {
                     Wire::Native => node.config().clone(),
                     Wire::Foca2 => node.config().foca2(),
@@ -161,15 +171,15 @@ fn second_hand_member_gets_triple_bytes() {
                 node.merge(NOW, [member(9, 0, state)]);
                 sent(&mut node, NOW);
                 let spoofed = packet(id(9), id(0), message.clone());
-                let spent = spoofed.bytes(wire).len();
-                let heard: usize = exchange(&mut node, NOW, &spoofed)
+                let received_bytes = spoofed.bytes(wire).len();
+                let sent_bytes: usize = exchange(&mut node, NOW, &spoofed)
                     .iter()
                     .filter(|(to, _)| *to == addr(9))
                     .map(|(_, sent)| sent.bytes(wire).len())
                     .sum();
                 assert!(
-                    heard <= 3 * spent,
-                    "{state:?} {message:?}: {heard} for {spent}"
+                    sent_bytes <= 3 * received_bytes,
+                    "{state:?} {message:?}: sent {sent_bytes} bytes for {received_bytes}"
                 );
             }
         }
@@ -180,69 +190,76 @@ fn second_hand_member_gets_triple_bytes() {
 /// verified.
 /// Rule: ADDR-13
 #[test]
-fn relayed_answer_to_a_second_hand_member_gets_triple_bytes() {
-    let mut node = talkative(id);
-    let asked = challenge(&mut node, NOW, &id(60)).header.message;
-    let Message::Challenge { cookie, .. } = asked else {
-        panic!("a challenge: {asked:?}")
+fn forwarded_ack_amplification_limit() {
+    let mut node = busy_node(id);
+    let message = challenge(&mut node, NOW, &id(60)).header.message;
+    let Message::Challenge { cookie, .. } = message else {
+        panic!("expected Challenge, got {message:?}")
     };
     let announce = Message::Announce {
         nonce: 5,
         proof: cookie,
     };
     exchange(&mut node, NOW, &packet(id(60), id(0), announce));
-    let (target, number) = (id(9), 5);
-    let answer = packet(id(60), id(0), Message::IndirectAck { target, number });
-    let said = exchange(&mut node, NOW, &answer);
-    let heard = said.iter().filter(|(to, _)| *to == addr(9));
-    let heard: Vec<_> = heard.map(|(_, it)| it.bytes(Wire::Native).len()).collect();
-    assert_eq!(heard.len(), 1);
+    let target = id(9);
+    let number = 5;
+    let response = packet(id(60), id(0), Message::IndirectAck { target, number });
+    let sent = exchange(&mut node, NOW, &response);
+    let sent_bytes: Vec<_> = sent
+        .iter()
+        .filter(|(to, _)| *to == addr(9))
+        .map(|(_, packet)| packet.bytes(Wire::Native).len())
+        .collect();
+    assert_eq!(sent_bytes.len(), 1);
     assert!(
-        heard[0] <= 3 * answer.bytes(Wire::Native).len(),
-        "{heard:?}"
+        sent_bytes[0] <= 3 * response.bytes(Wire::Native).len(),
+        "{sent_bytes:?}"
     );
 }
 
 /// Delivers an `Announce` from an unknown sender and returns the resulting `Challenge`.
-fn challenge<I: Identity>(node: &mut Node<I>, now: Instant, stranger: &I) -> Packet<I>
+fn challenge<I: Identity>(node: &mut Node<I>, now: Instant, unverified: &I) -> Packet<I>
 where
     PostcardCodec: Codec<I>,
 {
     let announce = Message::Announce { nonce: 5, proof: 0 };
-    let announce = packet(stranger.clone(), node.identity().clone(), announce);
-    let answers = exchange(node, now, &announce);
-    assert_eq!(answers.len(), 1, "a challenge");
-    answers[0].1.clone()
+    let announce = packet(unverified.clone(), node.identity().clone(), announce);
+    let responses = exchange(node, now, &announce);
+    assert_eq!(responses.len(), 1, "challenge");
+    responses[0].1.clone()
 }
 
-fn cookie(node: &mut Node, now: Instant, stranger: Id) -> u32 {
-    let message = challenge(node, now, &stranger).header.message;
+fn cookie(node: &mut Node, now: Instant, unverified: Id) -> u32 {
+    let message = challenge(node, now, &unverified).header.message;
     let Message::Challenge { echo: 5, cookie } = message else {
-        panic!("{message:?} is no answer to an announce");
+        panic!("expected Challenge, got {message:?}");
     };
     cookie
 }
 
 /// Delivers an `Announce` with the token `proof` and returns whether the sender was admitted.
-fn joins(node: &mut Node, now: Instant, stranger: Id, proof: u32) -> bool {
+fn joins(node: &mut Node, now: Instant, unverified: Id, proof: u32) -> bool {
     let announce = Message::Announce { nonce: 5, proof };
-    let answers = exchange(node, now, &packet(stranger, id(0), announce));
-    let fed = answers
+    let responses = exchange(node, now, &packet(unverified, id(0), announce));
+    let got_feed = responses
         .iter()
-        .any(|(_, it)| it.header.message == Message::Feed { echo: 5 });
-    assert_eq!(fed, node.member(&stranger.addr).is_some());
-    fed
+        .any(|(_, packet)| packet.header.message == Message::Feed { echo: 5 });
+    assert_eq!(got_feed, node.member(&unverified.addr).is_some());
+    got_feed
 }
 
 /// Rule: ADDR-5
 #[test]
-fn token_joins_its_own_address_only() {
+fn token_is_bound_to_address() {
     let mut node = node(id(0), Config::simple(), 1);
     let proof = cookie(&mut node, NOW, id(8));
     assert!(!joins(&mut node, NOW, id(9), proof));
     assert!(!joins(&mut node, NOW, id(8), proof ^ 1));
     assert!(!joins(&mut node, NOW, id(8), 0));
-    assert!(joins(&mut node, NOW, life(8, 3), proof), "any of its lives");
+    assert!(
+        joins(&mut node, NOW, id_gen(8, 3), proof),
+        "token should be valid for any generation"
+    );
 }
 
 /// An address validation token is valid for between one and two minutes.
@@ -265,7 +282,7 @@ fn token_lasts_one_to_two_minutes() {
 
 /// Rule: ADDR-5
 #[test]
-fn token_of_another_node_proves_nothing() {
+fn token_from_other_node_is_invalid() {
     let [mut one, mut other] = [1, 2].map(|seed| node(id(0), Config::simple(), seed));
     let proof = cookie(&mut other, NOW, id(8));
     assert!(!joins(&mut one, NOW, id(8), proof));
@@ -275,8 +292,8 @@ fn token_of_another_node_proves_nothing() {
 /// nonce.
 /// Rule: ADDR-4
 #[test]
-fn echoed_nonce_proves_sender() {
-    for answer in [
+fn echoed_nonce_verifies_sender() {
+    for response in [
         |echo| Message::Feed { echo },
         |echo| Message::TurnUndead { echo },
         |echo| Message::Challenge { echo, cookie: 1 },
@@ -284,20 +301,20 @@ fn echoed_nonce_proves_sender() {
         let mut node = node(id(0), Config::simple(), 1);
         assert_eq!(node.announce(NOW, &addr(9)), Ok(()));
         let Message::Announce { nonce, .. } = sent(&mut node, NOW)[0].1.header.message else {
-            panic!("no announce");
+            panic!("expected Announce");
         };
-        for (from, echo, proves) in [(9, nonce ^ 1, false), (8, nonce, false), (9, nonce, true)] {
-            let answer = packet(id(from), id(0), answer(echo));
-            assert_eq!(receive(&mut node, at(1), &answer), Ok(()));
-            assert_eq!(node.member(&addr(from)).is_some(), proves);
+        for (from, echo, verifies) in [(9, nonce ^ 1, false), (8, nonce, false), (9, nonce, true)] {
+            let response = packet(id(from), id(0), response(echo));
+            assert_eq!(receive(&mut node, at(1), &response), Ok(()));
+            assert_eq!(node.member(&addr(from)).is_some(), verifies);
         }
     }
 }
 
-fn wide(n: u16, bytes: usize) -> Wide {
-    Wide {
+fn var_len_id(n: u16, bytes: usize) -> VarLenId {
+    VarLenId {
         addr: addr(n),
-        life: 0,
+        generation: 0,
         name: "x".repeat(bytes),
     }
 }
@@ -308,8 +325,8 @@ fn wide(n: u16, bytes: usize) -> Wide {
 #[test]
 fn identities_of_any_length_can_join() {
     for bytes in (0..=275).step_by(25) {
-        let mut seed = node(wide(0, bytes), Config::simple(), 1);
-        let mut joiner = node(wide(9, bytes), Config::simple(), 2);
+        let mut seed = node(var_len_id(0, bytes), Config::simple(), 1);
+        let mut joiner = node(var_len_id(9, bytes), Config::simple(), 2);
         assert_eq!(joiner.announce(NOW, &addr(0)), Ok(()));
         for _ in 0..2 {
             for (_, sent) in sent(&mut joiner, NOW) {
@@ -319,7 +336,7 @@ fn identities_of_any_length_can_join() {
                 assert_eq!(receive(&mut joiner, NOW, &sent), Ok(()));
             }
         }
-        assert!(seed.member(&addr(9)).is_some(), "a name of {bytes} bytes");
+        assert!(seed.member(&addr(9)).is_some(), "name of {bytes} bytes");
         assert!(joiner.member(&addr(0)).is_some());
     }
 }
@@ -327,7 +344,7 @@ fn identities_of_any_length_can_join() {
 /// One spoofed datagram must not start an endless exchange of challenges between two nodes.
 /// Rule: ADDR-8
 #[test]
-fn mutual_challenges_end() {
+fn mutual_challenges_terminate() {
     for message in [Message::Gossip, Message::Ping { number: 5 }] {
         let mut network = foca_sim_network::Network::new(1);
         for n in 0..2 {
@@ -337,28 +354,28 @@ fn mutual_challenges_end() {
         network.inject(&addr(0), &spoofed.bytes(Wire::Native));
         network.run_for(seconds(1));
         let sent = network.stats().datagrams_sent;
-        assert!(sent <= 6, "{sent} datagrams in a second for one");
+        assert!(sent <= 6, "one spoofed datagram caused {sent}");
     }
 }
 
 /// Responses to unknown senders cannot fill the outbox and crowd out responses to members.
 /// Rule: ADDR-10
 #[test]
-fn strangers_leave_room_for_members() {
+fn unknown_senders_cannot_fill_outbox() {
     let config = Config::simple().with(|settings| settings.outbox_max = 20);
-    let mut node = node(id(0), config.expect("valid settings"), 1);
+    let mut node = node(id(0), config.expect("valid config"), 1);
     node.restore(NOW, [member(1, 0, Alive)]);
     for n in 100..300 {
-        let stranger = packet(id(n), id(0), Message::Ping { number: 5 });
-        assert_eq!(receive(&mut node, NOW, &stranger), Ok(()));
+        let unverified = packet(id(n), id(0), Message::Ping { number: 5 });
+        assert_eq!(receive(&mut node, NOW, &unverified), Ok(()));
     }
     let ping = packet(id(1), id(0), Message::Ping { number: 6 });
     assert_eq!(receive(&mut node, NOW, &ping), Ok(()));
-    let answers = sent(&mut node, NOW);
+    let responses = sent(&mut node, NOW);
     let ack = Message::Ack { number: 6 };
-    let answered = |(to, it): &(_, Packet<Id>)| *to == addr(1) && it.header.message == ack;
-    assert!(answers.iter().any(answered));
-    assert!(answers.len() <= 20);
+    let is_ack = |(to, packet): &(_, Packet<Id>)| *to == addr(1) && packet.header.message == ack;
+    assert!(responses.iter().any(is_ack));
+    assert!(responses.len() <= 20);
     assert!(node.stats().challenges_dropped > 150);
     assert_eq!(node.stats().outbox_full, 0);
 }
@@ -368,7 +385,7 @@ fn strangers_leave_room_for_members() {
 #[test]
 fn restarted_member_is_found() {
     for (seed, config) in (0..6).zip(support::on_both_wires(&Config::local()).into_iter().cycle()) {
-        let mut network = support::formed(4, &config, seed, addr);
+        let mut network = support::form_cluster(4, &config, seed, addr);
         network.remove(&addr(3));
         network.run_for(seconds(60));
         assert_eq!(support::state(&network, 0, 3), Some(Down));
@@ -380,7 +397,7 @@ fn restarted_member_is_found() {
     }
 }
 
-/// A `Challenge` from a down member is answered with its token, which verifies our address to that
+/// A `Challenge` from a down member is is_ack with its token, which verifies our address to that
 /// member.
 /// Rule: ADDR-9
 #[test]
@@ -388,40 +405,40 @@ fn challenge_of_down_member_is_answered() {
     let mut node = node(id(0), Config::simple(), 1);
     node.restore(NOW, [member(9, 3, Down)]);
     let challenge = Message::Challenge { echo: 0, cookie: 7 };
-    let answers = exchange(&mut node, NOW, &packet(id(9), id(0), challenge));
-    let said_back = answers.iter().any(|(to, it)| {
-        let message = &it.header.message;
+    let responses = exchange(&mut node, NOW, &packet(id(9), id(0), challenge));
+    let echoed = responses.iter().any(|(to, packet)| {
+        let message = &packet.header.message;
         *to == addr(9)
             && matches!(
                 message,
                 Message::TurnUndead { echo: 7 } | Message::Announce { proof: 7, .. }
             )
     });
-    assert!(said_back, "{answers:?}");
+    assert!(echoed, "{responses:?}");
 }
 
 /// Rule: ADDR-6
 #[test]
-fn second_hand_member_is_challenged() {
+fn unverified_member_is_challenged() {
     let mut node = node(id(0), Config::simple(), 1);
     node.merge(NOW, [member(9, 0, Alive)]);
     let proof = cookie(&mut node, NOW, id(9));
     let announce = packet(id(9), id(0), Message::Announce { nonce: 3, proof });
-    let answers = exchange(&mut node, NOW, &announce);
-    assert_eq!(answers[0].1.header.message, Message::Feed { echo: 3 });
+    let responses = exchange(&mut node, NOW, &announce);
+    assert_eq!(responses[0].1.header.message, Message::Feed { echo: 3 });
 }
 
 /// A member returning from `Down` must validate its address again, or a node that can only send
 /// would rejoin.
 /// Rule: ADDR-1
 #[test]
-fn returning_member_needs_new_proof() {
-    let config = support::credulous(&Config::simple());
-    for (proven, back) in [(true, id(9)), (true, life(9, 1)), (false, id(9))] {
+fn returning_member_is_revalidated() {
+    let config = support::without_down_grace(&Config::simple());
+    for (verified, back) in [(true, id(9)), (true, id_gen(9, 1)), (false, id(9))] {
         let mut node = node(id(0), config.clone(), 1);
         node.restore(NOW, [member(9, 0, Alive)]);
         let (now, target, number) = support::wire::next_ping(&mut node);
-        if proven {
+        if verified {
             let ack = packet(target, id(0), Message::Ack { number });
             assert_eq!(receive(&mut node, now, &ack), Ok(()));
         }
@@ -429,21 +446,21 @@ fn returning_member_needs_new_proof() {
         let gossip = packet(back, id(0), Message::Gossip).incarnation(1);
         assert_eq!(receive(&mut node, now, &gossip), Ok(()));
         assert_eq!(node.stats().challenges, 1);
-        let state = node.member(&addr(9)).map(|it| it.state);
+        let state = node.member(&addr(9)).map(|member| member.state);
         assert_eq!(state, Some(Down));
     }
 }
 
 /// Rule: ADDR-6
 #[test]
-fn answered_probe_proves_address() {
+fn acked_probe_verifies_address() {
     let mut node = node(id(0), Config::simple(), 1);
     node.restore(NOW, [member(9, 0, Alive), member(8, 0, Down)]);
     let (now, target, number) = support::wire::next_ping(&mut node);
     let ack = packet(target, id(0), Message::Ack { number });
     assert_eq!(receive(&mut node, now, &ack), Ok(()));
     let announce = packet(target, id(0), Message::Announce { nonce: 3, proof: 0 });
-    let answers = exchange(&mut node, now + millis(1), &announce);
-    assert_eq!(answers[0].1.header.message, Message::Feed { echo: 3 });
+    let responses = exchange(&mut node, now + millis(1), &announce);
+    assert_eq!(responses[0].1.header.message, Message::Feed { echo: 3 });
     assert_eq!(node.stats().challenges, 0);
 }

@@ -6,7 +6,7 @@ use foca_core::{
     AnnounceError, Config, Event, Instant, Member, Message, Reject, State, Status, Wire,
 };
 use support::wire::{Packet, exchange, packet, receive, sent};
-use support::{Id, addr, both_wires, id, knowing, life, member, node, told};
+use support::{Id, addr, both_wires, drain_events, id, id_gen, member, node, node_with_members};
 
 use State::{Alive, Down};
 
@@ -15,7 +15,9 @@ const NOW: Instant = Instant::ZERO;
 /// Returns one message of each type except anti-entropy, naming an unknown third party where
 /// needed.
 fn every_kind() -> [Message<Id>; 13] {
-    let (target, origin, number) = (id(77), id(77), 5);
+    let target = id(77);
+    let origin = id(77);
+    let number = 5;
     [
         Message::Ping { number },
         Message::Ack { number },
@@ -34,9 +36,10 @@ fn every_kind() -> [Message<Id>; 13] {
 }
 
 fn kinds_of(wire: Wire) -> impl Iterator<Item = Message<Id>> {
-    let ours = |it: &Message<Id>| matches!(it, Message::Challenge { .. } | Message::Nack { .. });
-    let spoken = move |it: &Message<Id>| wire == Wire::Native || !ours(it);
-    every_kind().into_iter().filter(spoken)
+    let native_only =
+        |message: &Message<Id>| matches!(message, Message::Challenge { .. } | Message::Nack { .. });
+    let supported = move |message: &Message<Id>| wire == Wire::Native || !native_only(message);
+    every_kind().into_iter().filter(supported)
 }
 
 /// An `Announce` carries no updates and does not change the sender's member table.
@@ -60,16 +63,20 @@ fn announce_is_header_only() {
         let bare = packet(id(0), id(9), announce.header.message.clone());
         assert_eq!(*announce, bare);
         assert_eq!(node.member(&addr(9)), None);
-        assert_eq!((node.status(), told(&mut node)), (Status::Alone, vec![]));
+        assert_eq!(
+            (node.status(), drain_events(&mut node)),
+            (Status::Alone, vec![])
+        );
 
         node.restore(NOW, [member(1, 0, Alive)]);
         let ping = packet(id(1), id(0), Message::Ping { number: 1 });
-        let news = (0..20).filter(|_| !exchange(&mut node, NOW, &ping)[0].1.members.is_empty());
-        let news = news.count();
+        let updates = (0..20)
+            .filter(|_| !exchange(&mut node, NOW, &ping)[0].1.members.is_empty())
+            .count();
         assert_eq!(
-            news,
+            updates,
             usize::from(node.pace().transmissions),
-            "no send was spent on it"
+            "no transmission should be used up"
         );
     }
 }
@@ -79,7 +86,7 @@ fn announce_is_header_only() {
 /// Rule: JOIN-4
 #[test]
 fn native_join_takes_two_round_trips() {
-    let mut seed = knowing(Config::simple(), [member(5, 0, Alive)]);
+    let mut seed = node_with_members(Config::simple(), [member(5, 0, Alive)]);
     let mut joiner = node(id(9), Config::simple(), 2);
     assert_eq!(joiner.announce(NOW, &addr(0)), Ok(()));
     let announce = sent(&mut joiner, NOW).remove(0).1;
@@ -93,8 +100,8 @@ fn native_join_takes_two_round_trips() {
     };
     assert_eq!(echo, nonce);
     assert_ne!(cookie, 0);
-    assert_eq!(seed.member(&addr(9)), None, "nobody is taken in unproven");
-    assert_eq!(told(&mut seed), []);
+    assert_eq!(seed.member(&addr(9)), None, "unverified sender was added");
+    assert_eq!(drain_events(&mut seed), []);
 
     let proof = exchange(&mut joiner, NOW, &challenge).remove(0).1;
     assert_eq!(
@@ -104,28 +111,31 @@ fn native_join_takes_two_round_trips() {
             proof: cookie
         }
     );
-    assert_eq!(told(&mut joiner), [Event::MemberUp(id(0)), Event::Joined]);
+    assert_eq!(
+        drain_events(&mut joiner),
+        [Event::MemberUp(id(0)), Event::Joined]
+    );
 
-    let answers = exchange(&mut seed, NOW, &proof);
-    assert_eq!(told(&mut seed), [Event::MemberUp(id(9))]);
-    let feed = &answers[0].1;
+    let responses = exchange(&mut seed, NOW, &proof);
+    assert_eq!(drain_events(&mut seed), [Event::MemberUp(id(9))]);
+    let feed = &responses[0].1;
     assert_eq!(feed.header.message, Message::Feed { echo: nonce });
     assert_eq!(feed.members, [member(5, 0, Alive)]);
 
     assert_eq!(receive(&mut joiner, NOW, feed), Ok(()));
-    assert_eq!(told(&mut joiner), [Event::MemberUp(id(5))]);
+    assert_eq!(drain_events(&mut joiner), [Event::MemberUp(id(5))]);
 }
 
 /// Rule: JOIN-3
 #[test]
 fn foca2_join_takes_one_round_trip() {
     let config = Config::simple().foca2();
-    let mut seed = knowing(config.clone(), [member(5, 0, Alive)]);
+    let mut seed = node_with_members(config.clone(), [member(5, 0, Alive)]);
     let mut joiner = node(id(9), config, 2);
     assert_eq!(joiner.announce(NOW, &addr(0)), Ok(()));
     let announce = sent(&mut joiner, NOW).remove(0).1;
     let feed = exchange(&mut seed, NOW, &announce).remove(0).1;
-    assert_eq!(told(&mut seed), [Event::MemberUp(id(9))]);
+    assert_eq!(drain_events(&mut seed), [Event::MemberUp(id(9))]);
     assert_eq!(feed.header.message, Message::Feed { echo: 0 });
     assert_eq!(receive(&mut joiner, NOW, &feed), Ok(()));
     let expected = [
@@ -133,16 +143,16 @@ fn foca2_join_takes_one_round_trip() {
         Event::MemberUp(id(5)),
         Event::Joined,
     ];
-    assert_eq!(told(&mut joiner), expected);
+    assert_eq!(drain_events(&mut joiner), expected);
 }
 
 /// Rule: JOIN-3
 #[test]
-fn foca2_datagram_of_stranger_adds_it() {
+fn foca2_adds_unknown_sender() {
     for message in kinds_of(Wire::Foca2) {
-        let mut node = knowing(Config::simple().foca2(), [member(5, 0, Alive)]);
-        let stranger = packet(id(9), id(0), message.clone()).incarnation(3);
-        assert_eq!(receive(&mut node, NOW, &stranger), Ok(()));
+        let mut node = node_with_members(Config::simple().foca2(), [member(5, 0, Alive)]);
+        let unverified = packet(id(9), id(0), message.clone()).incarnation(3);
+        assert_eq!(receive(&mut node, NOW, &unverified), Ok(()));
         assert_eq!(
             node.member(&addr(9)),
             Some(&member(9, 3, Alive)),
@@ -153,24 +163,24 @@ fn foca2_datagram_of_stranger_adds_it() {
 
 /// Rule: ADDR-1
 #[test]
-fn native_datagram_of_stranger_is_ignored() {
+fn native_ignores_unknown_sender() {
     for message in kinds_of(Wire::Native) {
-        let mut node = knowing(Config::simple(), [member(5, 0, Alive)]);
-        let mut stranger = packet(id(9), id(0), message.clone());
-        let carries_news = !matches!(
+        let mut node = node_with_members(Config::simple(), [member(5, 0, Alive)]);
+        let mut unverified = packet(id(9), id(0), message.clone());
+        let carries_updates = !matches!(
             message,
             Message::Announce { .. } | Message::Challenge { .. } | Message::Broadcast
         );
-        if carries_news {
-            stranger = stranger.members([member(5, 0, Down), member(6, 0, Alive)]);
+        if carries_updates {
+            unverified = unverified.members([member(5, 0, Down), member(6, 0, Alive)]);
         }
-        assert_eq!(receive(&mut node, NOW, &stranger), Ok(()));
+        assert_eq!(receive(&mut node, NOW, &unverified), Ok(()));
         assert_eq!(
             node.all_members().collect::<Vec<_>>(),
             [&member(5, 0, Alive)],
             "{message:?}"
         );
-        assert_eq!(told(&mut node), []);
+        assert_eq!(drain_events(&mut node), []);
     }
 }
 
@@ -178,13 +188,13 @@ fn native_datagram_of_stranger_is_ignored() {
 #[test]
 fn announce_matches_any_generation() {
     for config in both_wires() {
-        for dst in [id(0), life(0, 5), life(0, 9)] {
-            let mut node = node(life(0, 5), config.clone(), 1);
+        for dst in [id(0), id_gen(0, 5), id_gen(0, 9)] {
+            let mut node = node(id_gen(0, 5), config.clone(), 1);
             let announce = packet(id(9), dst, Message::Announce { nonce: 0, proof: 0 });
-            let answers = exchange(&mut node, NOW, &announce);
-            assert!(!answers.is_empty());
-            for (to, answer) in answers {
-                assert_eq!((to, answer.header.src), (addr(9), life(0, 5)));
+            let responses = exchange(&mut node, NOW, &announce);
+            assert!(!responses.is_empty());
+            for (to, response) in responses {
+                assert_eq!((to, response.header.src), (addr(9), id_gen(0, 5)));
             }
         }
     }
@@ -197,11 +207,11 @@ fn other_messages_match_one_identity() {
         for message in kinds_of(config.wire) {
             let announce = matches!(message, Message::Announce { .. });
             let ping = matches!(message, Message::Ping { .. });
-            for dst in [life(0, 4), life(0, 6), id(3)] {
-                if (announce && dst != id(3)) || (ping && dst == life(0, 4)) {
+            for dst in [id_gen(0, 4), id_gen(0, 6), id(3)] {
+                if (announce && dst != id(3)) || (ping && dst == id_gen(0, 4)) {
                     continue;
                 }
-                let mut node = node(life(0, 5), config.clone(), 1);
+                let mut node = node(id_gen(0, 5), config.clone(), 1);
                 let result = receive(&mut node, NOW, &packet(id(9), dst, message.clone()));
                 assert_eq!(result, Err(Reject::NotForMe), "{message:?} for {dst:?}");
                 assert_eq!(node.all_members().count(), 0);
@@ -216,27 +226,27 @@ fn other_messages_match_one_identity() {
 #[test]
 fn ping_to_old_generation_gets_announce() {
     for config in both_wires() {
-        let mut node = node(life(0, 5), config, 1);
+        let mut node = node(id_gen(0, 5), config, 1);
         node.restore(NOW, [member(1, 0, Alive), member(2, 0, Down)]);
-        told(&mut node);
+        drain_events(&mut node);
         for n in [1, 2, 9] {
-            let ping = packet(id(n), life(0, 4), Message::Ping { number: 5 })
+            let ping = packet(id(n), id_gen(0, 4), Message::Ping { number: 5 })
                 .incarnation(7)
                 .members([member(4, 0, Alive)]);
-            let answers = exchange(&mut node, NOW, &ping);
-            assert_eq!(answers.len(), 1, "{n}");
-            for (to, answer) in answers {
-                assert_eq!((to, answer.header.src), (addr(n), life(0, 5)));
-                assert!(matches!(answer.header.message, Message::Announce { .. }));
+            let responses = exchange(&mut node, NOW, &ping);
+            assert_eq!(responses.len(), 1, "{n}");
+            for (to, response) in responses {
+                assert_eq!((to, response.header.src), (addr(n), id_gen(0, 5)));
+                assert!(matches!(response.header.message, Message::Announce { .. }));
             }
         }
-        let known = node.all_members().map(|it| it.incarnation);
+        let known = node.all_members().map(|member| member.incarnation);
         assert_eq!(
             known.collect::<Vec<_>>(),
             [0, 0],
-            "nothing else of it counts"
+            "ping should not change the member table"
         );
-        assert_eq!(told(&mut node), []);
+        assert_eq!(drain_events(&mut node), []);
     }
 }
 
@@ -262,13 +272,17 @@ fn foreign_datagram_is_not_decoded() {
 #[test]
 fn node_does_not_join_itself() {
     for config in both_wires() {
-        let mut node = node(life(0, 5), config, 1);
+        let mut node = node(id_gen(0, 5), config, 1);
         assert_eq!(node.announce(NOW, &addr(0)), Err(AnnounceError::Myself));
-        for ours in [life(0, 5), life(0, 2)] {
-            for dst in [life(0, 5), id(3)] {
+        for native_only in [id_gen(0, 5), id_gen(0, 2)] {
+            for dst in [id_gen(0, 5), id(3)] {
                 let announce = Message::Announce { nonce: 0, proof: 0 };
-                let result = receive(&mut node, NOW, &packet(ours, dst, announce));
-                assert_eq!(result, Err(Reject::FromMyself), "checked before {dst:?}");
+                let result = receive(&mut node, NOW, &packet(native_only, dst, announce));
+                assert_eq!(
+                    result,
+                    Err(Reject::FromMyself),
+                    "source should be checked before {dst:?}"
+                );
             }
         }
     }
@@ -277,27 +291,35 @@ fn node_does_not_join_itself() {
 /// A node at `members_max` rejects new members but keeps responding to known members.
 /// Rule: JOIN-7
 #[test]
-fn members_max_refuses_new_members() {
+fn members_max_rejects_new_members() {
     for config in both_wires() {
         let config = config.with(|settings| settings.members_max = 2);
         let known = [member(1, 0, Alive), member(2, 0, Down)];
-        let mut node = knowing(config.expect("valid settings"), known);
+        let mut node = node_with_members(config.expect("valid config"), known);
         node.merge(NOW, [member(3, 0, Alive)]);
-        let news = Packet::members(
+        let updates = Packet::members(
             packet(id(1), id(0), Message::Gossip),
             (4..9).map(|n| Member::alive(id(n))),
         );
-        assert_eq!(receive(&mut node, NOW, &news), Ok(()));
+        assert_eq!(receive(&mut node, NOW, &updates), Ok(()));
         if node.config().wire == Wire::Foca2 {
-            let stranger = packet(id(9), id(0), Message::Ping { number: 1 });
-            let said = exchange(&mut node, NOW, &stranger);
-            let answer = packet(id(0), id(9), Message::Ack { number: 1 });
-            assert_eq!(said, [(addr(9), answer)], "but it is no member");
+            let unverified = packet(id(9), id(0), Message::Ping { number: 1 });
+            let sent = exchange(&mut node, NOW, &unverified);
+            let response = packet(id(0), id(9), Message::Ack { number: 1 });
+            assert_eq!(
+                sent,
+                [(addr(9), response)],
+                "ping should be acked without admitting its sender"
+            );
         }
         assert_eq!(node.all_members().count(), 2);
         assert!(node.stats().members_refused >= 6);
-        node.merge(NOW, [Member::alive(life(2, 1))]);
-        assert_eq!(node.members().len(), 2, "a later life needs no more room");
+        node.merge(NOW, [Member::alive(id_gen(2, 1))]);
+        assert_eq!(
+            node.members().len(),
+            2,
+            "later generation should reuse its slot"
+        );
         let ping = packet(id(1), id(0), Message::Ping { number: 1 });
         assert_eq!(exchange(&mut node, NOW, &ping).len(), 1);
     }
@@ -305,11 +327,13 @@ fn members_max_refuses_new_members() {
 
 /// Rule: PROBE-3
 #[test]
-fn full_node_still_answers_probes() {
+fn full_node_still_acks_probes() {
     for config in both_wires() {
-        let config = config.with(|it| it.members_max = 1).expect("valid");
+        let config = config
+            .with(|settings| settings.members_max = 1)
+            .expect("valid config");
         let wire = config.wire;
-        let mut node = knowing(config, [member(1, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 0, Alive)]);
         let probes = [
             (Message::Ping { number: 9 }, Message::Ack { number: 9 }),
             (
@@ -323,15 +347,15 @@ fn full_node_still_answers_probes() {
                 },
             ),
         ];
-        for (probe, answer) in probes {
-            let said = exchange(&mut node, NOW, &packet(id(5), id(0), probe));
-            assert_eq!(said[0], (addr(5), packet(id(0), id(5), answer)));
+        for (probe, response) in probes {
+            let sent = exchange(&mut node, NOW, &packet(id(5), id(0), probe));
+            assert_eq!(sent[0], (addr(5), packet(id(0), id(5), response)));
             // `Wire::Native` also sends a `Challenge`.
-            assert_eq!(said.len(), if wire == Wire::Native { 2 } else { 1 });
+            assert_eq!(sent.len(), if wire == Wire::Native { 2 } else { 1 });
         }
         let gossip = packet(id(5), id(0), Message::Gossip);
-        let said = exchange(&mut node, NOW, &gossip.members([Member::alive(id(6))]));
-        assert_eq!(said.len(), usize::from(wire == Wire::Native));
+        let sent = exchange(&mut node, NOW, &gossip.members([Member::alive(id(6))]));
+        assert_eq!(sent.len(), usize::from(wire == Wire::Native));
         assert_eq!(node.all_members().count(), 1);
     }
 }

@@ -30,10 +30,10 @@ fn deliver(from: &mut Node, to: &mut Node) -> usize {
 
 /// Rule: JOIN-9
 #[test]
-fn announce_to_an_alias_gets_a_redirect_that_verifies_nobody() {
+fn announce_to_alias_gets_redirect_without_verification() {
     let mut seed = signalling(0);
     let mut joiner = signalling(1);
-    joiner.announce(NOW, &addr(ALIAS)).expect("room");
+    joiner.announce(NOW, &addr(ALIAS)).expect("fits a datagram");
     let request = deliver(&mut joiner, &mut seed);
     let misaddressed = JoinSignal::Misaddressed {
         from: id(1),
@@ -44,7 +44,7 @@ fn announce_to_an_alias_gets_a_redirect_that_verifies_nobody() {
     assert_eq!(seed.stats().redirects_sent, 1);
 
     let Some(JoinSignal::Redirect { from, nonce }) = joiner.take_join_signal() else {
-        panic!("no redirect");
+        panic!("expected Redirect");
     };
     assert_eq!(from, id(0));
     assert!(joiner.is_nonce_for(NOW, &addr(ALIAS), nonce));
@@ -69,7 +69,7 @@ fn only_an_announce_gets_a_redirect() {
 fn redirect_is_ignored_without_join_signals() {
     let mut seed = signalling(0);
     let mut joiner = node(id(1), Config::lan(), 1);
-    joiner.announce(NOW, &addr(ALIAS)).expect("room");
+    joiner.announce(NOW, &addr(ALIAS)).expect("fits a datagram");
     deliver(&mut joiner, &mut seed);
     deliver(&mut seed, &mut joiner);
     assert_eq!(joiner.all_members().count(), 0);
@@ -84,7 +84,7 @@ fn own_announce_is_recognised_by_its_nonce() {
     assert_eq!(receive(&mut node, NOW, &forged), Err(Reject::FromMyself));
     assert_eq!(node.take_join_signal(), None);
 
-    node.announce(NOW, &addr(ALIAS)).expect("room");
+    node.announce(NOW, &addr(ALIAS)).expect("fits a datagram");
     let (_, announce) = sent(&mut node, NOW).remove(0);
     assert_eq!(exchange(&mut node, NOW, &announce), []);
     let looped = JoinSignal::Looped { to: addr(ALIAS) };
@@ -99,7 +99,7 @@ fn feed_shows_whether_its_sender_is_a_newcomer() {
         seed.restore(NOW, [Member::alive(id(2))]);
         seed.set_newcomer(is_newcomer);
         let mut joiner = signalling(1);
-        joiner.announce(NOW, &addr(0)).expect("room");
+        joiner.announce(NOW, &addr(0)).expect("fits a datagram");
         deliver(&mut joiner, &mut seed);
         deliver(&mut seed, &mut joiner);
         deliver(&mut joiner, &mut seed);

@@ -3,10 +3,10 @@
 use crate::support;
 
 use foca_core::{Config, Event, Message, State};
-use support::anti_entropy::{EVERYWHERE, Entry, FULL, compare, gone};
-use support::fixture::Stage;
+use support::anti_entropy::{Entry, FULL, FULL_RANGE, compare, tombstone};
+use support::fixture::Fixture;
 use support::wire::{exchange, packet};
-use support::{Node, addr, at, both_wires, id, knowing, member, seconds, told};
+use support::{Node, addr, at, both_wires, drain_events, id, member, node_with_members, seconds};
 
 use State::{Alive, Down, Left, Suspect};
 
@@ -14,12 +14,12 @@ use State::{Alive, Down, Left, Suspect};
 const KEPT_SECONDS: u64 = 40;
 
 /// Creates a node whose table is full with one live member and tombstones from 1 s, 2 s and 3 s.
-fn full_of_the_dead(config: &Config) -> Node {
-    let config = config.with(|it| {
-        it.suspicion = seconds(4).into();
-        it.members_max = 4;
+fn full_of_tombstones(config: &Config) -> Node {
+    let config = config.with(|settings| {
+        settings.suspicion = seconds(4).into();
+        settings.members_max = 4;
     });
-    let mut node = knowing(config.expect("valid"), [member(1, 0, Alive)]);
+    let mut node = node_with_members(config.expect("valid config"), [member(1, 0, Alive)]);
     for (second, state) in [(1, Left), (2, Down), (3, Left)] {
         node.merge(at(second), [member(second as u16 + 1, 0, state)]);
     }
@@ -27,15 +27,16 @@ fn full_of_the_dead(config: &Config) -> Node {
 }
 
 fn known(node: &Node) -> Vec<u16> {
-    let known = (0..100).filter(|n| node.member(&addr(*n)).is_some());
-    known.collect()
+    (0..100)
+        .filter(|n| node.member(&addr(*n)).is_some())
+        .collect()
 }
 
 /// Rule: JOIN-7
 #[test]
-fn new_member_displaces_longest_gone() {
+fn new_member_evicts_oldest_tombstone() {
     for config in both_wires() {
-        let mut node = full_of_the_dead(&config);
+        let mut node = full_of_tombstones(&config);
         for (second, newcomer, expected) in [
             (1, member(5, 0, Alive), [1, 3, 4, 5]),
             (2, member(6, 0, Suspect), [1, 4, 5, 6]),
@@ -43,11 +44,15 @@ fn new_member_displaces_longest_gone() {
         ] {
             let now = at(KEPT_SECONDS + second);
             node.merge(now, [newcomer, member(50, 0, Alive)]);
-            assert_eq!(known(&node), expected, "and nobody else goes for the next");
+            assert_eq!(
+                known(&node),
+                expected,
+                "exactly one tombstone should be evicted"
+            );
         }
         let stats = node.stats();
         assert_eq!((stats.members_displaced, stats.members_refused), (3, 3));
-        let up = told(&mut node);
+        let up = drain_events(&mut node);
         assert!(up.contains(&Event::MemberUp(id(5))) && up.contains(&Event::MemberUp(id(6))));
     }
 }
@@ -56,14 +61,14 @@ fn new_member_displaces_longest_gone() {
 /// dead member.
 /// Rule: JOIN-7
 #[test]
-fn recently_gone_member_stays() {
+fn recent_tombstone_is_not_evicted() {
     for config in both_wires() {
-        let mut node = full_of_the_dead(&config);
+        let mut node = full_of_tombstones(&config);
         for second in 4..=KEPT_SECONDS {
             for state in [Alive, Suspect, Down, Left] {
                 let invented = (10..40).map(|n| member(n, 9, state));
-                let news = packet(id(1), id(0), Message::Gossip).members(invented);
-                exchange(&mut node, at(second), &news);
+                let updates = packet(id(1), id(0), Message::Gossip).members(invented);
+                exchange(&mut node, at(second), &updates);
             }
             exchange(
                 &mut node,
@@ -79,9 +84,9 @@ fn recently_gone_member_stays() {
 /// records forever.
 /// Rule: JOIN-7
 #[test]
-fn dead_displaces_only_sooner_forgotten() {
-    let mut stage = Stage {
-        node: full_of_the_dead(&Config::lan()),
+fn tombstone_evicts_only_earlier_expiry() {
+    let mut fixture = Fixture {
+        node: full_of_tombstones(&Config::lan()),
         now: at(KEPT_SECONDS + 10),
     };
     let day = 24 * 60 * 60;
@@ -89,13 +94,13 @@ fn dead_displaces_only_sooner_forgotten() {
         (day - KEPT_SECONDS - 10, [1, 2, 3, 4]),
         (day - KEPT_SECONDS - 8, [1, 3, 4, 9]),
     ] {
-        let death = gone(id(9), 0, Down, remembered as u32);
-        let told = [Entry::Members(EVERYWHERE, vec![death])];
+        let record = tombstone(id(9), 0, Down, remembered as u32);
+        let entries = [Entry::Members(FULL_RANGE, vec![record])];
         assert_eq!(
-            stage.tell_packet(&compare(id(1), id(0), (0, 7), &told)),
+            fixture.deliver_packet(&compare(id(1), id(0), (0, 7), &entries)),
             Ok(())
         );
-        assert_eq!(known(&stage.node), expected);
+        assert_eq!(known(&fixture.node), expected);
     }
 }
 
@@ -103,28 +108,32 @@ fn dead_displaces_only_sooner_forgotten() {
 /// members.
 /// Rule: REC-14
 #[test]
-fn table_full_of_long_gone_is_not_full() {
-    let mut stage = Stage {
-        node: full_of_the_dead(&Config::lan()),
+fn evictable_table_is_not_full() {
+    let mut fixture = Fixture {
+        node: full_of_tombstones(&Config::lan()),
         now: at(4),
     };
     for (now, flags) in [(at(4), FULL), (at(KEPT_SECONDS + 1), 0)] {
-        stage.now = now;
-        let question = compare(id(1), id(0), (0, 7), &[Entry::All(1)]);
-        assert_eq!(stage.tell_packet(&question), Ok(()));
-        let said = stage.said();
-        let answer = said
+        fixture.now = now;
+        let request = compare(id(1), id(0), (0, 7), &[Entry::All(1)]);
+        assert_eq!(fixture.deliver_packet(&request), Ok(()));
+        let sent = fixture.drain_sent();
+        let response = sent
             .iter()
-            .find(|it| matches!(it.header.message, Message::Differences { .. }));
-        assert_eq!(answer.expect("an answer").body().flags, flags);
+            .find(|packet| matches!(packet.header.message, Message::Differences { .. }));
+        assert_eq!(response.expect("response").body().flags, flags);
     }
 }
 
 /// Rule: JOIN-7
 #[test]
-fn endless_memory_displaces_nobody() {
+fn permanent_tombstones_are_not_evicted() {
     for config in both_wires() {
-        let mut node = full_of_the_dead(&config.with(|it| it.forget_after = None).expect("valid"));
+        let mut node = full_of_tombstones(
+            &config
+                .with(|settings| settings.forget_after = None)
+                .expect("valid config"),
+        );
         node.merge(at(1_000_000), [member(5, 0, Alive)]);
         assert_eq!(known(&node), [1, 2, 3, 4]);
     }
@@ -133,15 +142,15 @@ fn endless_memory_displaces_nobody() {
 /// With `talks_to_the_down`, a down member whose own update evicts it gets no response.
 /// Rule: JOIN-7
 #[test]
-fn displaced_sender_gets_no_answer() {
-    let config = Config::simple().with(|it| it.detector.talks_to_the_down = true);
-    let mut node = full_of_the_dead(&config.expect("valid"));
+fn evicted_sender_gets_no_response() {
+    let config = Config::simple().with(|settings| settings.detector.talks_to_the_down = true);
+    let mut node = full_of_tombstones(&config.expect("valid config"));
     let ping = packet(id(2), id(0), Message::Ping { number: 1 });
-    let said = exchange(
+    let sent = exchange(
         &mut node,
         at(KEPT_SECONDS + 1),
         &ping.members([member(5, 0, Alive)]),
     );
     assert_eq!(known(&node), [1, 3, 4, 5]);
-    assert_eq!(said, []);
+    assert_eq!(sent, []);
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use foca_core::{Config, Damping, Event, Member, Message, State};
 use foca_sim_network::Access;
-use support::anti_entropy::{Entry, compare, gone};
-use support::fixture::Stage;
-use support::{addr, announce, events, formed, id, life, member, node, seconds, state};
+use support::anti_entropy::{Entry, compare, tombstone};
+use support::fixture::Fixture;
+use support::{addr, announce, events, form_cluster, id, id_gen, member, node, seconds, state};
 
 const REFUTATIONS_MAX: u32 = 2;
 const FORGIVEN_EVERY: Duration = seconds(100);
@@ -23,39 +23,40 @@ fn damping() -> Damping {
 }
 
 fn config() -> Config {
-    let config = Config::simple().with(|it| it.detector.damping = Some(damping()));
-    config.expect("valid")
+    Config::simple()
+        .with(|settings| settings.detector.damping = Some(damping()))
+        .expect("valid config")
 }
 
-fn stage() -> Stage {
-    Stage::new(&config(), 8).acquainted()
+fn fixture() -> Fixture {
+    Fixture::new(&config(), 8).with_verified_peers()
 }
 
-fn hear(stage: &mut Stage, news: Member<support::Id>) {
-    assert_eq!(stage.tell_with(1, Message::Gossip, &[news]), Ok(()));
-    stage.said();
+fn gossip_record(fixture: &mut Fixture, update: Member<support::Id>) {
+    assert_eq!(fixture.deliver_with(1, Message::Gossip, &[update]), Ok(()));
+    fixture.drain_sent();
 }
 
 /// Delivers `times` refutations by a member, two seconds apart, starting at incarnation `from`.
-fn refute(stage: &mut Stage, name: u16, from: u32, times: u32) {
+fn refute(fixture: &mut Fixture, index: u16, from: u32, times: u32) {
     for incarnation in from..from + times {
-        hear(stage, member(name, incarnation, State::Alive));
-        stage.pass_in_peace(seconds(2));
+        gossip_record(fixture, member(index, incarnation, State::Alive));
+        fixture.advance_acking(seconds(2));
     }
 }
 
 /// Creates a node that has suppressed `id(2)` at incarnation 3.
-fn put_out() -> Stage {
-    let mut stage = stage();
-    refute(&mut stage, 2, 1, REFUTATIONS_MAX + 1);
-    assert_eq!(stage.state(2), Some(State::Down));
-    while stage.node.poll_event().is_some() {}
-    stage
+fn suppressed() -> Fixture {
+    let mut fixture = fixture();
+    refute(&mut fixture, 2, 1, REFUTATIONS_MAX + 1);
+    assert_eq!(fixture.state(2), Some(State::Down));
+    while fixture.node.poll_event().is_some() {}
+    fixture
 }
 
 /// Rule: DAMP-1, DAMP-2
 #[test]
-fn no_preset_damps_members() {
+fn damping_is_off_by_default() {
     for config in [
         Config::simple(),
         Config::lan(),
@@ -64,28 +65,31 @@ fn no_preset_damps_members() {
     ] {
         assert_eq!(config.detector.damping, None);
     }
-    let mut stage = Stage::new(&Config::simple(), 8).acquainted();
-    refute(&mut stage, 2, 1, 50);
-    assert_eq!(stage.state(2), Some(State::Alive));
+    let mut fixture = Fixture::new(&Config::simple(), 8).with_verified_peers();
+    refute(&mut fixture, 2, 1, 50);
+    assert_eq!(fixture.state(2), Some(State::Alive));
 }
 
 /// A member that refutes more than `refutations_max` times is declared down.
 /// Rule: DAMP-1, DAMP-2
 #[test]
 fn too_many_refutations_suppress_member() {
-    let mut stage = stage();
-    refute(&mut stage, 2, 1, REFUTATIONS_MAX);
-    assert_eq!(stage.state(2), Some(State::Alive));
-    while stage.node.poll_event().is_some() {}
-    hear(&mut stage, member(2, 3, State::Suspect));
-    assert_eq!(stage.state(2), Some(State::Down));
-    let told: Vec<_> = std::iter::from_fn(|| stage.node.poll_event()).collect();
+    let mut fixture = fixture();
+    refute(&mut fixture, 2, 1, REFUTATIONS_MAX);
+    assert_eq!(fixture.state(2), Some(State::Alive));
+    while fixture.node.poll_event().is_some() {}
+    gossip_record(&mut fixture, member(2, 3, State::Suspect));
+    assert_eq!(fixture.state(2), Some(State::Down));
+    let events: Vec<_> = std::iter::from_fn(|| fixture.node.poll_event()).collect();
     assert_eq!(
-        told,
+        events,
         [Event::MemberSuspect(id(2)), Event::MemberDown(id(2))]
     );
-    assert_eq!(stage.node.stats().members_damped, 1);
-    let known = stage.node.member(&addr(2)).map(|it| it.incarnation);
+    assert_eq!(fixture.node.stats().members_damped, 1);
+    let known = fixture
+        .node
+        .member(&addr(2))
+        .map(|member| member.incarnation);
     assert_eq!(known, Some(3));
 }
 
@@ -93,57 +97,57 @@ fn too_many_refutations_suppress_member() {
 /// Rule: DAMP-2
 #[test]
 fn refutation_of_down_counts_too() {
-    let mut stage = stage();
-    refute(&mut stage, 2, 1, REFUTATIONS_MAX);
-    hear(&mut stage, member(2, 3, State::Down));
-    hear(&mut stage, member(2, 4, State::Alive));
-    assert_eq!(stage.state(2), Some(State::Down));
+    let mut fixture = fixture();
+    refute(&mut fixture, 2, 1, REFUTATIONS_MAX);
+    gossip_record(&mut fixture, member(2, 3, State::Down));
+    gossip_record(&mut fixture, member(2, 4, State::Alive));
+    assert_eq!(fixture.state(2), Some(State::Down));
 }
 
 /// Refutations spaced by `forgiven_every` never add up, and a burst of refutations counts as one.
 /// Rule: DAMP-1, DAMP-2
 #[test]
 fn rare_refutations_are_forgiven() {
-    let mut stage = stage();
+    let mut fixture = fixture();
     for incarnation in 1..20 {
-        hear(&mut stage, member(2, incarnation, State::Alive));
-        stage.pass_in_peace(FORGIVEN_EVERY);
+        gossip_record(&mut fixture, member(2, incarnation, State::Alive));
+        fixture.advance_acking(FORGIVEN_EVERY);
     }
     // Skipped incarnations may be old, and many peers suspect a member at once after a partition.
     for incarnation in [1_000, 1_001, 1_002, 9_000] {
-        hear(&mut stage, member(3, incarnation, State::Alive));
+        gossip_record(&mut fixture, member(3, incarnation, State::Alive));
     }
-    assert_eq!([2, 3].map(|it| stage.state(it)), [Some(State::Alive); 2]);
+    assert_eq!([2, 3].map(|n| fixture.state(n)), [Some(State::Alive); 2]);
 }
 
 /// A suppressed member stays down at any incarnation until the suppression expires.
 /// Rule: DAMP-3
 #[test]
 fn suppressed_member_stays_down() {
-    let mut stage = put_out();
-    hear(&mut stage, member(2, 9, State::Alive));
-    assert_eq!(stage.tell(2, Message::Gossip), Ok(()));
-    stage.pass_in_peace(OUT - seconds(5));
-    hear(&mut stage, member(2, 10, State::Suspect));
-    assert_eq!(stage.state(2), Some(State::Down));
-    assert_eq!(stage.node.stats().damped_ignored, 3);
-    stage.pass_in_peace(seconds(5));
-    assert_eq!(stage.state(2), Some(State::Down));
+    let mut fixture = suppressed();
+    gossip_record(&mut fixture, member(2, 9, State::Alive));
+    assert_eq!(fixture.deliver(2, Message::Gossip), Ok(()));
+    fixture.advance_acking(OUT - seconds(5));
+    gossip_record(&mut fixture, member(2, 10, State::Suspect));
+    assert_eq!(fixture.state(2), Some(State::Down));
+    assert_eq!(fixture.node.stats().damped_ignored, 3);
+    fixture.advance_acking(seconds(5));
+    assert_eq!(fixture.state(2), Some(State::Down));
     // The member has to exceed the incarnation that it reached while suppressed.
-    hear(&mut stage, member(2, 10, State::Alive));
-    assert_eq!(stage.state(2), Some(State::Down));
-    hear(&mut stage, member(2, 11, State::Alive));
-    assert_eq!(stage.state(2), Some(State::Alive));
+    gossip_record(&mut fixture, member(2, 10, State::Alive));
+    assert_eq!(fixture.state(2), Some(State::Down));
+    gossip_record(&mut fixture, member(2, 11, State::Alive));
+    assert_eq!(fixture.state(2), Some(State::Alive));
 }
 
 /// Rule: DAMP-4
 #[test]
 fn suppressed_member_gets_ack_only() {
-    let mut stage = put_out();
-    hear(&mut stage, member(4, 1, State::Suspect));
-    let said = stage.ask(2, Message::Ping { number: 5 });
-    let [ack] = &said[..] else {
-        panic!("an `Ack` and nothing else: {said:?}");
+    let mut fixture = suppressed();
+    gossip_record(&mut fixture, member(4, 1, State::Suspect));
+    let sent = fixture.exchange(2, Message::Ping { number: 5 });
+    let [ack] = &sent[..] else {
+        panic!("expected a single Ack, got {sent:?}");
     };
     assert_eq!(ack.header.message, Message::Ack { number: 5 });
     assert_eq!(ack.members, []);
@@ -155,40 +159,44 @@ fn suppressed_member_gets_ack_only() {
             number: 6,
         },
     ] {
-        assert_eq!(stage.ask(2, message), []);
+        assert_eq!(fixture.exchange(2, message), []);
     }
 }
 
 /// Updates and `TurnUndead` messages from a suppressed member are ignored.
 /// Rule: DAMP-4
 #[test]
-fn suppressed_member_is_not_heard() {
-    let mut stage = put_out();
-    let news = [member(3, 0, State::Down), member(0, 7, State::Suspect)];
-    assert_eq!(stage.tell_with(2, Message::Gossip, &news), Ok(()));
-    let told = Message::TurnUndead { echo: 0 };
+fn suppressed_member_is_ignored() {
+    let mut fixture = suppressed();
+    let updates = [member(3, 0, State::Down), member(0, 7, State::Suspect)];
+    assert_eq!(fixture.deliver_with(2, Message::Gossip, &updates), Ok(()));
+    let records = Message::TurnUndead { echo: 0 };
     let suspicion = [member(0, 7, State::Down)];
-    assert_eq!(stage.tell_with(2, told, &suspicion), Ok(()));
-    assert_eq!(stage.state(3), Some(State::Alive));
-    assert_eq!(stage.node.incarnation(), 0);
+    assert_eq!(fixture.deliver_with(2, records, &suspicion), Ok(()));
+    assert_eq!(fixture.state(3), Some(State::Alive));
+    assert_eq!(fixture.node.incarnation(), 0);
 }
 
 /// The datagram that triggers a suppression is itself handled as coming from a suppressed member.
 /// Rule: DAMP-4
 #[test]
 fn suppressing_datagram_gets_ack_only() {
-    let mut stage = stage();
-    refute(&mut stage, 2, 1, REFUTATIONS_MAX);
+    let mut fixture = fixture();
+    refute(&mut fixture, 2, 1, REFUTATIONS_MAX);
     let last = Message::Ping { number: 5 };
-    let last = support::wire::packet(id(2), id(0), last).incarnation(REFUTATIONS_MAX + 1);
-    let last = last.members([member(3, 0, State::Suspect)]);
-    assert_eq!(stage.tell_packet(&last), Ok(()));
-    assert_eq!(stage.state(2), Some(State::Down));
-    assert_eq!(stage.state(3), Some(State::Alive));
-    let said = stage.said();
-    let to_it: Vec<_> = said.iter().filter(|it| it.header.dst == id(2)).collect();
-    let [ack] = &to_it[..] else {
-        panic!("an `Ack` and nothing else: {to_it:?}");
+    let last = support::wire::packet(id(2), id(0), last)
+        .incarnation(REFUTATIONS_MAX + 1)
+        .members([member(3, 0, State::Suspect)]);
+    assert_eq!(fixture.deliver_packet(&last), Ok(()));
+    assert_eq!(fixture.state(2), Some(State::Down));
+    assert_eq!(fixture.state(3), Some(State::Alive));
+    let sent = fixture.drain_sent();
+    let to_suppressed: Vec<_> = sent
+        .iter()
+        .filter(|packet| packet.header.dst == id(2))
+        .collect();
+    let [ack] = &to_suppressed[..] else {
+        panic!("expected a single Ack, got {to_suppressed:?}");
     };
     assert_eq!(ack.header.message, Message::Ack { number: 5 });
     assert_eq!(ack.members, []);
@@ -198,45 +206,45 @@ fn suppressing_datagram_gets_ack_only() {
 /// Rule: DAMP-5
 #[test]
 fn suppressed_member_can_leave() {
-    let mut stage = put_out();
-    let kept = config().forget_after.expect("some time");
+    let mut fixture = suppressed();
+    let kept = config().forget_after.expect("`forget_after` is set");
     assert!(kept > OUT);
-    hear(&mut stage, member(2, 3, State::Left));
-    stage.pass_in_peace(OUT + seconds(10));
-    assert_eq!(stage.state(2), Some(State::Left));
+    gossip_record(&mut fixture, member(2, 3, State::Left));
+    fixture.advance_acking(OUT + seconds(10));
+    assert_eq!(fixture.state(2), Some(State::Left));
 }
 
 /// A suppressed member's tombstone does not adopt a peer's shorter lifetime, or the member could
 /// rejoin as new.
 /// Rule: DAMP-5
 #[test]
-fn suppressed_member_is_not_forgotten_with_others() {
-    let mut stage = put_out();
-    let news = vec![gone(id(2), 9, State::Down, 5)];
-    let question = compare(id(1), id(0), (0, 9), &[Entry::Members((0, 0), news)]);
-    assert_eq!(stage.tell_packet(&question), Ok(()));
-    stage.pass_in_peace(seconds(10));
-    assert_eq!(stage.state(2), Some(State::Down));
+fn suppression_outlives_peer_tombstone() {
+    let mut fixture = suppressed();
+    let updates = vec![tombstone(id(2), 9, State::Down, 5)];
+    let request = compare(id(1), id(0), (0, 9), &[Entry::Members((0, 0), updates)]);
+    assert_eq!(fixture.deliver_packet(&request), Ok(()));
+    fixture.advance_acking(seconds(10));
+    assert_eq!(fixture.state(2), Some(State::Down));
 }
 
 /// Rule: DAMP-3
 #[test]
 fn new_generation_ends_suppression() {
-    let mut stage = put_out();
-    hear(&mut stage, Member::alive(life(2, 1)));
-    assert_eq!(stage.state(2), Some(State::Alive));
-    refute(&mut stage, 2, 1, 1);
-    assert_eq!(stage.state(2), Some(State::Alive));
+    let mut fixture = suppressed();
+    gossip_record(&mut fixture, Member::alive(id_gen(2, 1)));
+    assert_eq!(fixture.state(2), Some(State::Alive));
+    refute(&mut fixture, 2, 1, 1);
+    assert_eq!(fixture.state(2), Some(State::Alive));
 }
 
 /// Rule: DAMP-5
 #[test]
 fn suppression_ends_without_the_setting() {
-    let mut stage = put_out();
+    let mut fixture = suppressed();
     let without = Config::simple();
-    assert_eq!(stage.node.set_config(stage.now, without), Ok(()));
-    hear(&mut stage, member(2, 4, State::Alive));
-    assert_eq!(stage.state(2), Some(State::Alive));
+    assert_eq!(fixture.node.set_config(fixture.now, without), Ok(()));
+    gossip_record(&mut fixture, member(2, 4, State::Alive));
+    assert_eq!(fixture.state(2), Some(State::Alive));
 }
 
 /// The refutation by which a suppressed member returns does not suppress it again, but the next
@@ -244,34 +252,38 @@ fn suppression_ends_without_the_setting() {
 /// Rule: DAMP-5
 #[test]
 fn return_after_suppression_is_allowed() {
-    let config = config().with(|it| {
-        let damping = it.detector.damping.as_mut().expect("switched on");
+    let config = config().with(|settings| {
+        let damping = settings
+            .detector
+            .damping
+            .as_mut()
+            .expect("damping is enabled");
         damping.forgiven_every = OUT * 100;
     });
-    let mut stage = Stage::new(&config.expect("valid"), 8).acquainted();
-    refute(&mut stage, 2, 1, REFUTATIONS_MAX + 1);
-    stage.pass_in_peace(OUT);
-    refute(&mut stage, 2, 4, 1);
-    assert_eq!(stage.state(2), Some(State::Alive));
-    refute(&mut stage, 2, 5, 1);
-    assert_eq!(stage.state(2), Some(State::Down));
+    let mut fixture = Fixture::new(&config.expect("valid config"), 8).with_verified_peers();
+    refute(&mut fixture, 2, 1, REFUTATIONS_MAX + 1);
+    fixture.advance_acking(OUT);
+    refute(&mut fixture, 2, 4, 1);
+    assert_eq!(fixture.state(2), Some(State::Alive));
+    refute(&mut fixture, 2, 5, 1);
+    assert_eq!(fixture.state(2), Some(State::Down));
 }
 
 /// No member is suppressed while many are refuting, because the network is then the likely cause.
 /// Rule: DAMP-6
 #[test]
-fn many_refuting_members_stay() {
-    let mut stage = stage();
+fn widespread_refutations_are_not_damped() {
+    let mut fixture = fixture();
     // The threshold is a quarter of nine members, which rounds down to two.
     for incarnation in 1..20 {
-        for name in [2, 3, 4] {
-            hear(&mut stage, member(name, incarnation, State::Alive));
+        for index in [2, 3, 4] {
+            gossip_record(&mut fixture, member(index, incarnation, State::Alive));
         }
-        stage.pass_in_peace(seconds(2));
+        fixture.advance_acking(seconds(2));
     }
-    let states = [2, 3, 4].map(|it| stage.state(it));
+    let states = [2, 3, 4].map(|n| fixture.state(n));
     assert_eq!(states, [Some(State::Alive); 3]);
-    let stats = stage.node.stats();
+    let stats = fixture.node.stats();
     assert_eq!(
         (stats.members_damped, stats.dampings_refused > 0),
         (0, true)
@@ -280,45 +292,51 @@ fn many_refuting_members_stay() {
 
 /// Rule: DAMP-6
 #[test]
-fn watched_max_bounds_counted_members() {
-    let config = config().with(|it| {
-        let damping = it.detector.damping.as_mut().expect("switched on");
+fn watched_max_limits_counted_members() {
+    let config = config().with(|settings| {
+        let damping = settings
+            .detector
+            .damping
+            .as_mut()
+            .expect("damping is enabled");
         damping.watched_max = 2;
         damping.percent_max = 100;
     });
-    let mut stage = Stage::new(&config.expect("valid"), 8).acquainted();
-    for name in 2..=6 {
-        refute(&mut stage, name, 1, 4);
+    let mut fixture = Fixture::new(&config.expect("valid config"), 8).with_verified_peers();
+    for index in 2..=6 {
+        refute(&mut fixture, index, 1, 4);
     }
     // The first member is suppressed, the second exceeds the limit, and the rest are not tracked.
-    assert_eq!(stage.node.stats().members_damped, 1);
-    assert_eq!(stage.node.stats().dampings_refused, 2);
-    assert_eq!(stage.node.stats().watches_refused, 12);
+    assert_eq!(fixture.node.stats().members_damped, 1);
+    assert_eq!(fixture.node.stats().dampings_refused, 2);
+    assert_eq!(fixture.node.stats().watches_refused, 12);
 }
 
 /// Rule: DAMP-6
 #[test]
 fn last_active_member_is_not_suppressed() {
-    let mut stage = Stage::new(&config(), 1).acquainted();
+    let mut fixture = Fixture::new(&config(), 1).with_verified_peers();
     for incarnation in 1..20 {
-        hear(&mut stage, member(1, incarnation, State::Alive));
-        stage.pass_in_peace(seconds(2));
+        gossip_record(&mut fixture, member(1, incarnation, State::Alive));
+        fixture.advance_acking(seconds(2));
     }
-    assert_eq!(stage.state(1), Some(State::Alive));
+    assert_eq!(fixture.state(1), Some(State::Alive));
 }
 
 /// A node that becomes isolated lifts its suppressions.
 /// Rule: DAMP-7
 #[test]
 fn isolated_node_lifts_suppression() {
-    let mut stage = put_out();
-    for name in [3, 4, 5, 6, 7, 8, 1] {
-        hear(&mut stage, member(name, 0, State::Left));
+    let mut fixture = suppressed();
+    for index in [3, 4, 5, 6, 7, 8, 1] {
+        gossip_record(&mut fixture, member(index, 0, State::Left));
     }
-    assert_eq!(stage.node.members().len(), 0);
+    assert_eq!(fixture.node.members().len(), 0);
     // The node's own `Down` declaration is void, so the same incarnation is accepted.
-    stage.node.merge(stage.now, [member(2, 3, State::Alive)]);
-    assert_eq!(stage.state(2), Some(State::Alive));
+    fixture
+        .node
+        .merge(fixture.now, [member(2, 3, State::Alive)]);
+    assert_eq!(fixture.state(2), Some(State::Alive));
 }
 
 /// A member with 80% inbound loss for twenty minutes is suppressed by all peers, and readmitted
@@ -326,35 +344,42 @@ fn isolated_node_lifts_suppression() {
 /// Rule: DAMP-2, DAMP-3, DAMP-5
 #[test]
 fn all_members_suppress_the_same_member() {
-    let config = Config::lan().with(|it| {
-        let mut damping = Damping::default();
-        damping.out = seconds(1_800);
-        it.detector.damping = Some(damping);
-    });
-    let config = config.expect("valid");
-    let mut network = formed(20, &config, 3, id);
+    let config = Config::lan()
+        .with(|settings| {
+            let mut damping = Damping::default();
+            damping.out = seconds(1_800);
+            settings.detector.damping = Some(damping);
+        })
+        .expect("valid config");
+    let mut network = form_cluster(20, &config, 3, id);
     let lossy = Access {
         loss_in_per_million: 800_000,
         ..Access::default()
     };
     network.set_access(&addr(5), lossy);
     network.run_for(seconds(900));
-    let healthy = || (0..20).filter(|name| *name != 5);
-    let out_at = |network: &support::Cluster, name| state(network, name, 5) == Some(State::Down);
-    assert!(healthy().all(|name| out_at(&network, name)));
+    let healthy = || (0..20).filter(|index| *index != 5);
+    let is_down_at =
+        |network: &support::Cluster, index| state(network, index, 5) == Some(State::Down);
+    assert!(healthy().all(|index| is_down_at(&network, index)));
 
     // A new member has not seen the earlier flapping.
     network.insert(addr(20), node(id(20), config, 99));
     announce(&mut network, 20, 0);
     network.run_for(seconds(300));
-    assert!(healthy().chain([20]).all(|name| out_at(&network, name)));
+    assert!(
+        healthy()
+            .chain([20])
+            .all(|index| is_down_at(&network, index))
+    );
 
     network.set_access(&addr(5), Access::default());
     network.run_for(seconds(2_700));
     assert!(foca_sim_network::cluster::views_complete(&network));
-    for name in healthy().chain([20]) {
-        let told = events(&mut network, name);
-        let is_wrong = |event: &Event<_>| matches!(event, Event::MemberDown(it) if *it != id(5));
-        assert!(!told.iter().any(is_wrong), "{name}");
+    for index in healthy().chain([20]) {
+        let reported = events(&mut network, index);
+        let is_wrong =
+            |event: &Event<_>| matches!(event, Event::MemberDown(peer) if *peer != id(5));
+        assert!(!reported.iter().any(is_wrong), "{index}");
     }
 }

@@ -4,7 +4,7 @@ use crate::support;
 
 use foca_core::{Config, Event, Instant, Member, Message, Rules, State};
 use support::wire::{exchange, packet};
-use support::{Node, addr, both_wires, id, knowing, life, member, node, told};
+use support::{Node, addr, both_wires, drain_events, id, id_gen, member, node, node_with_members};
 
 use State::{Alive, Down, Left, Suspect};
 
@@ -19,25 +19,25 @@ fn foca2() -> Config {
 }
 
 /// Merges `records` about member 1 in order and returns the resulting incarnation and state.
-fn standing(config: &Config, statements: &[(u32, State)]) -> (u32, State) {
+fn merged(config: &Config, records: &[(u32, State)]) -> (u32, State) {
     let mut node = node(id(0), config.clone(), 1);
-    for (incarnation, state) in statements {
+    for (incarnation, state) in records {
         node.merge(NOW, [member(1, *incarnation, *state)]);
     }
-    let stands = node.member(&addr(1)).expect("a member that was told of");
-    (stands.incarnation, stands.state)
+    let stored = node.member(&addr(1)).expect("member is stored");
+    (stored.incarnation, stored.state)
 }
 
 /// A test case: the stored record, the update, and whether the update wins.
 type Case = ((u32, State), (u32, State), bool);
 
 fn check(config: &Config, cases: &[Case]) {
-    for (known, news, replaces) in cases {
-        let expected = if *replaces { news } else { known };
+    for (known, updates, replaces) in cases {
+        let expected = if *replaces { updates } else { known };
         assert_eq!(
-            standing(config, &[*known, *news]),
+            merged(config, &[*known, *updates]),
             *expected,
-            "{:?}: {news:?} after {known:?}",
+            "{:?}: {updates:?} after {known:?}",
             config.rules
         );
     }
@@ -119,7 +119,7 @@ fn foca2_down_is_final() {
     check(&foca2(), &cases);
     // Precedence depends on the rule set, not on the wire format.
     let mixed = native().with(|settings| settings.rules = Rules::Foca2);
-    check(&mixed.expect("native bytes carry either rules"), &cases);
+    check(&mixed.expect("native wire supports both rule sets"), &cases);
 }
 
 /// Rule: PRE-5
@@ -142,7 +142,7 @@ fn native_higher_incarnation_revives() {
 fn plain_address_can_revive() {
     for config in both_wires() {
         let mut node = node(addr(0), config, 1);
-        let mut say = |incarnation, state| {
+        let mut merge = |incarnation, state| {
             let id = addr(1);
             node.merge(
                 NOW,
@@ -152,13 +152,13 @@ fn plain_address_can_revive() {
                     state,
                 }],
             );
-            let stands = node.member(&addr(1)).expect("a member");
-            (stands.incarnation, stands.state)
+            let stored = node.member(&addr(1)).expect("node exists");
+            (stored.incarnation, stored.state)
         };
-        assert_eq!(say(3, Down), (3, Down));
-        assert_eq!(say(3, Alive), (3, Down));
-        assert_eq!(say(4, Alive), (4, Alive));
-        assert_eq!(say(3, Down), (4, Alive), "an old `Down` is refuted already");
+        assert_eq!(merge(3, Down), (3, Down));
+        assert_eq!(merge(3, Alive), (3, Down));
+        assert_eq!(merge(4, Alive), (4, Alive));
+        assert_eq!(merge(3, Down), (4, Alive), "stale Down should be ignored");
     }
 }
 
@@ -170,9 +170,9 @@ fn native_order_is_total() {
         .flat_map(|incarnation| [Alive, Suspect, Down, Left].map(|state| (incarnation, state)))
         .collect();
     for (low, known) in ascending.iter().enumerate() {
-        for (high, news) in ascending.iter().enumerate() {
+        for (high, updates) in ascending.iter().enumerate() {
             let winner = ascending[low.max(high)];
-            assert_eq!(standing(&native(), &[*known, *news]), winner);
+            assert_eq!(merged(&native(), &[*known, *updates]), winner);
         }
     }
 }
@@ -180,8 +180,8 @@ fn native_order_is_total() {
 /// Rule: PRE-9
 #[test]
 fn foca2_stores_left_as_down() {
-    assert_eq!(standing(&foca2(), &[(1, Left)]), (1, Down));
-    assert_eq!(standing(&native(), &[(1, Left)]), (1, Left));
+    assert_eq!(merged(&foca2(), &[(1, Left)]), (1, Down));
+    assert_eq!(merged(&native(), &[(1, Left)]), (1, Left));
 }
 
 /// Rule: PRE-10
@@ -196,7 +196,7 @@ fn new_suspect_counts_as_active() {
             Event::MemberSuspect(id(1)),
             Event::Joined,
         ];
-        assert_eq!(told(&mut node), expected);
+        assert_eq!(drain_events(&mut node), expected);
     }
 }
 
@@ -221,17 +221,17 @@ fn only_active_members_are_counted() {
 #[test]
 fn unknown_down_member_is_stored() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(2, 0, Alive)]);
+        let mut node = node_with_members(config, [member(2, 0, Alive)]);
         node.merge(NOW, [member(1, 4, Down)]);
         assert_eq!(node.member(&addr(1)), Some(&member(1, 4, Down)));
         assert_eq!(node.stats().updates_applied, 2);
-        assert_eq!(told(&mut node), []);
-        let answers = exchange(
+        assert_eq!(drain_events(&mut node), []);
+        let responses = exchange(
             &mut node,
             NOW,
             &packet(id(2), id(0), Message::Ping { number: 1 }),
         );
-        assert_eq!(answers[0].1.members, [member(1, 4, Down)]);
+        assert_eq!(responses[0].1.members, [member(1, 4, Down)]);
     }
 }
 
@@ -242,22 +242,22 @@ fn later_generation_replaces_record() {
     for config in both_wires() {
         for before in [Alive, Suspect, Down] {
             for after in [Alive, Suspect, Down] {
-                let mut node = knowing(config.clone(), [member(1, 9, before)]);
+                let mut node = node_with_members(config.clone(), [member(1, 9, before)]);
                 let later = Member {
-                    id: life(1, 1),
+                    id: id_gen(1, 1),
                     incarnation: 2,
                     state: after,
                 };
                 node.merge(NOW, [later]);
                 assert_eq!(node.all_members().collect::<Vec<_>>(), [&later]);
-                let told = told(&mut node);
+                let events = drain_events(&mut node);
                 let renamed = Event::Renamed {
                     from: id(1),
-                    to: life(1, 1),
+                    to: id_gen(1, 1),
                 };
-                assert_eq!(told[0], renamed);
-                let ups = told.contains(&Event::MemberUp(life(1, 1)));
-                let downs = told.contains(&Event::MemberDown(life(1, 1)));
+                assert_eq!(events[0], renamed);
+                let ups = events.contains(&Event::MemberUp(id_gen(1, 1)));
+                let downs = events.contains(&Event::MemberDown(id_gen(1, 1)));
                 assert_eq!(ups, !before.is_active() && after.is_active());
                 assert_eq!(downs, before.is_active() && !after.is_active());
             }
@@ -270,14 +270,14 @@ fn later_generation_replaces_record() {
 fn earlier_generation_changes_nothing() {
     for config in both_wires() {
         let known = Member {
-            id: life(1, 5),
+            id: id_gen(1, 5),
             incarnation: 1,
             state: Alive,
         };
-        let mut node = knowing(config, [known]);
+        let mut node = node_with_members(config, [known]);
         for state in [Alive, Suspect, Down, Left].repeat(2) {
             for earlier in [0, 4] {
-                let id = life(1, earlier);
+                let id = id_gen(1, earlier);
                 let incarnation = 99;
                 node.merge(
                     NOW,
@@ -290,7 +290,7 @@ fn earlier_generation_changes_nothing() {
             }
         }
         assert_eq!(node.all_members().collect::<Vec<_>>(), [&known]);
-        assert_eq!(told(&mut node), []);
+        assert_eq!(drain_events(&mut node), []);
         assert_eq!(node.stats().updates_ignored, 16);
     }
 }
@@ -299,10 +299,13 @@ fn earlier_generation_changes_nothing() {
 #[test]
 fn later_generation_wins_in_any_order() {
     for config in both_wires() {
-        for lives in [[3, 7], [7, 3]] {
+        for generations in [[3, 7], [7, 3]] {
             let mut node = node(id(0), config.clone(), 1);
-            node.merge(NOW, lives.map(|it| Member::alive(life(1, it))));
-            assert_eq!(node.member(&addr(1)), Some(&Member::alive(life(1, 7))));
+            node.merge(
+                NOW,
+                generations.map(|generation| Member::alive(id_gen(1, generation))),
+            );
+            assert_eq!(node.member(&addr(1)), Some(&Member::alive(id_gen(1, 7))));
         }
     }
 }
@@ -310,33 +313,37 @@ fn later_generation_wins_in_any_order() {
 /// Restored records never revive a down member, because a snapshot predates anything learned since.
 /// Rule: PRE-16
 #[test]
-fn restored_state_revives_nobody() {
+fn restore_does_not_revive_members() {
     for config in both_wires() {
         let mut node = node(id(0), config, 1);
         node.merge(NOW, [member(1, 3, Down), member(2, 3, Alive)]);
-        told(&mut node);
+        drain_events(&mut node);
         let revived = [4, 9].map(|incarnation| member(1, incarnation, Alive));
-        let later = Member::alive(life(1, 1));
+        let later = Member::alive(id_gen(1, 1));
         node.restore(NOW, revived.into_iter().chain([later]));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 3, Down)));
         node.restore(NOW, [member(2, 4, Alive), member(3, 0, Alive)]);
         assert_eq!(node.member(&addr(2)), Some(&member(2, 4, Alive)));
-        assert_eq!(told(&mut node), [Event::MemberUp(id(3))]);
+        assert_eq!(drain_events(&mut node), [Event::MemberUp(id(3))]);
         node.merge(NOW, [later]);
-        assert_eq!(node.member(&addr(1)), Some(&later), "merging does");
+        assert_eq!(
+            node.member(&addr(1)),
+            Some(&later),
+            "merge should revive the member"
+        );
     }
 }
 
 /// Rule: PRE-12
 #[test]
-fn only_dead_members_are_forgotten() {
+fn only_tombstones_expire() {
     for config in both_wires() {
         let forget_after = Some(support::seconds(10));
         let config = config.with(|settings| settings.forget_after = forget_after);
-        let mut node = node(id(0), config.expect("valid settings"), 1);
+        let mut node = node(id(0), config.expect("valid config"), 1);
         let [down, back, alive] = [member(1, 0, Down), member(2, 0, Down), member(3, 0, Alive)];
         node.merge(NOW, [down, back, alive]);
-        let back = Member::alive(life(2, 1));
+        let back = Member::alive(id_gen(2, 1));
         node.merge(support::at(5), [back]);
         run_quietly(&mut node, support::at(9));
         assert_eq!(node.all_members().count(), 3);
@@ -350,13 +357,13 @@ fn only_dead_members_are_forgotten() {
 /// A tombstone for a later generation restarts the expiry timer.
 /// Rule: PRE-12
 #[test]
-fn later_generation_that_is_gone_is_remembered_as_long() {
+fn later_generation_restarts_tombstone_expiry() {
     for config in both_wires() {
         let config = config.with(|settings| settings.forget_after = Some(support::seconds(10)));
-        let mut node = knowing(config.expect("valid settings"), [member(1, 0, Down)]);
+        let mut node = node_with_members(config.expect("valid config"), [member(1, 0, Down)]);
         node.merge(NOW, [member(2, 0, Alive)]);
         let later = Member {
-            id: life(1, 1),
+            id: id_gen(1, 1),
             ..member(1, 0, Down)
         };
         node.merge(support::at(9), [later]);
@@ -370,10 +377,10 @@ fn later_generation_that_is_gone_is_remembered_as_long() {
 /// An isolated node keeps expired tombstones, because they are its only way to rejoin.
 /// Rule: PRE-12
 #[test]
-fn isolated_node_keeps_dead_members() {
+fn isolated_node_keeps_tombstones() {
     for config in both_wires() {
         let config = config.with(|settings| settings.forget_after = Some(support::seconds(10)));
-        let mut node = knowing(config.expect("valid settings"), [member(1, 0, Down)]);
+        let mut node = node_with_members(config.expect("valid config"), [member(1, 0, Down)]);
         run_quietly(&mut node, support::at(60));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 0, Down)));
         node.merge(support::at(60), [member(2, 0, Alive)]);
@@ -385,19 +392,20 @@ fn isolated_node_keeps_dead_members() {
 /// Tombstones that expired during isolation are removed soon after the node rejoins.
 /// Rule: PRE-12
 #[test]
-fn overdue_dead_are_forgotten_soon() {
+fn overdue_tombstones_expire_after_rejoin() {
     for config in both_wires() {
-        let config = config.with(|settings| settings.forget_after = Some(support::seconds(100)));
-        let config = config.expect("valid settings");
+        let config = config
+            .with(|settings| settings.forget_after = Some(support::seconds(100)))
+            .expect("valid config");
         let soon = config.lonely_retry_max;
-        let mut node = knowing(config, (1..40).map(|n| member(n, 0, Down)));
+        let mut node = node_with_members(config, (1..40).map(|n| member(n, 0, Down)));
         let mut turns = 0;
         while let Some(now) = node.poll_timeout().filter(|now| *now <= support::at(950)) {
             node.handle_timeout(now);
             turns += 1;
         }
         assert_eq!(node.all_members().count(), 39);
-        assert!(turns < 100, "{turns}: keeping them is no reason to wake up");
+        assert!(turns < 100, "too many wakeups: {turns}");
         node.merge(support::at(950), [member(50, 0, Alive)]);
         run_quietly(&mut node, support::at(950) + soon);
         assert_eq!(

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 
 use foca_core::{Config, Instant, Member, Message, Periodic, Settings, State, Status};
 use support::wire::{Packet, packet, receive, sent};
-use support::{Id, Node, addr, both_wires, id, knowing, member, millis, seconds, told};
+use support::{
+    Id, Node, addr, both_wires, drain_events, id, member, millis, node_with_members, seconds,
+};
 
 use State::{Alive, Down, Left, Suspect};
 
@@ -16,7 +18,7 @@ type Sent = (std::net::SocketAddr, Packet<Id>);
 fn probed(node: &mut Node, probes: usize) -> Vec<Id> {
     let mut probed = vec![];
     while probed.len() < probes {
-        let now = node.poll_timeout().expect("probing goes on");
+        let now = node.poll_timeout().expect("probe timer is armed");
         node.handle_timeout(now);
         for (_, sent) in sent(node, now) {
             if let Message::Ping { number } = sent.header.message {
@@ -40,9 +42,9 @@ fn sent_within(node: &mut Node, until: Instant) -> Vec<(Instant, Vec<Sent>)> {
     while let Some(now) = node.poll_timeout().filter(|at| *at <= until) {
         node.handle_timeout(now);
         let mut sent = sent(node, now);
-        sent.retain(|(_, it)| {
+        sent.retain(|(_, packet)| {
             let probe = matches!(
-                it.header.message,
+                packet.header.message,
                 Message::Ping { .. } | Message::PingReq { .. }
             );
             !probe
@@ -56,17 +58,19 @@ fn sent_within(node: &mut Node, until: Instant) -> Vec<(Instant, Vec<Sent>)> {
 /// Members that join or fail during a probe round do not make other members miss their turn.
 /// Rule: PRE-13
 #[test]
-fn churn_keeps_turns_of_others() {
+fn churn_preserves_round_robin() {
     for config in both_wires() {
-        let mut node = knowing(config, (1..=6).map(|n| member(n, 0, Alive)));
+        let mut node = node_with_members(config, (1..=6).map(|n| member(n, 0, Alive)));
         let mut round = probed(&mut node, 3);
-        let goes = (1..=6).map(id).find(|id| !round.contains(id));
-        let goes = goes.expect("three have yet to be probed");
+        let failed = (1..=6)
+            .map(id)
+            .find(|id| !round.contains(id))
+            .expect("three members are not probed yet");
         node.merge(
             Instant::ZERO,
             [
                 Member {
-                    id: goes,
+                    id: failed,
                     incarnation: 0,
                     state: Down,
                 },
@@ -74,11 +78,11 @@ fn churn_keeps_turns_of_others() {
             ],
         );
         round.extend(probed(&mut node, 3));
-        let expected: BTreeSet<_> = (1..=7).map(id).filter(|id| *id != goes).collect();
+        let expected: BTreeSet<_> = (1..=7).map(id).filter(|id| *id != failed).collect();
         assert_eq!(
             set(&round),
             expected,
-            "the newcomer has the turn of the one that went"
+            "new member should take the vacated turn"
         );
         let next = probed(&mut node, 6);
         assert_eq!(next.len(), set(&next).len());
@@ -90,19 +94,19 @@ fn churn_keeps_turns_of_others() {
 #[test]
 fn only_member_is_probed_each_time() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Down), member(2, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 0, Down), member(2, 0, Alive)]);
         assert_eq!(probed(&mut node, 5), [id(2); 5]);
     }
 }
 
 /// Rule: PRE-14
 #[test]
-fn isolated_node_probes_nobody() {
+fn isolated_node_sends_no_probes() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Down), member(2, 0, Left)]);
+        let mut node = node_with_members(config, [member(1, 0, Down), member(2, 0, Left)]);
         assert_eq!(node.status(), Status::Alone);
         for _ in 0..20 {
-            let now = node.poll_timeout().expect("a lonely node keeps looking");
+            let now = node.poll_timeout().expect("rejoin timer is armed");
             node.handle_timeout(now);
             for (_, sent) in sent(&mut node, now) {
                 assert!(matches!(sent.header.message, Message::Announce { .. }));
@@ -116,8 +120,8 @@ fn periodic(every: std::time::Duration, members: usize) -> Option<Periodic> {
 }
 
 /// Creates a node with eight active and four inactive members, applying `change` to its settings.
-fn crowd(config: &Config, change: impl FnOnce(&mut Settings)) -> Node {
-    let config = config.with(change).expect("valid settings");
+fn populated(config: &Config, change: impl FnOnce(&mut Settings)) -> Node {
+    let config = config.with(change).expect("valid config");
     let active = (1..=8).map(|n| member(n, 0, if n % 2 == 0 { Alive } else { Suspect }));
     let inactive = [
         member(11, 0, Down),
@@ -125,8 +129,8 @@ fn crowd(config: &Config, change: impl FnOnce(&mut Settings)) -> Node {
         member(13, 0, Down),
         member(14, 0, Down),
     ];
-    let mut node = knowing(config, active.chain(inactive));
-    assert!(told(&mut node).is_empty());
+    let mut node = node_with_members(config, active.chain(inactive));
+    assert!(drain_events(&mut node).is_empty());
     node
 }
 
@@ -135,7 +139,7 @@ fn crowd(config: &Config, change: impl FnOnce(&mut Settings)) -> Node {
 fn random_selection_is_distinct() {
     for config in both_wires() {
         for wanted in [1, 3, 8, 9, 255] {
-            let mut node = crowd(&config, |settings| {
+            let mut node = populated(&config, |settings| {
                 settings.suspicion = seconds(3_600).into();
                 settings.periodic_announce = periodic(millis(700), wanted);
             });
@@ -144,12 +148,12 @@ fn random_selection_is_distinct() {
             let mut chosen = BTreeSet::new();
             for (at, round) in rounds {
                 let to: BTreeSet<_> = round.iter().map(|(to, _)| *to).collect();
-                assert_eq!(to.len(), round.len(), "distinct at {at}");
+                assert_eq!(to.len(), round.len(), "duplicate recipient at {at}");
                 assert_eq!(to.len(), wanted.min(8));
                 chosen.extend(to);
             }
             let active: BTreeSet<_> = (1..=8).map(addr).collect();
-            assert_eq!(chosen, active, "each active member is chosen at some time");
+            assert_eq!(chosen, active, "every active member should be selected");
         }
     }
 }
@@ -158,7 +162,7 @@ fn random_selection_is_distinct() {
 #[test]
 fn random_down_members_are_down() {
     for config in both_wires() {
-        let mut node = crowd(&config, |settings| {
+        let mut node = populated(&config, |settings| {
             settings.suspicion = seconds(3_600).into();
             settings.periodic_announce_to_down = periodic(millis(700), 2);
         });
@@ -180,9 +184,9 @@ fn random_down_members_are_down() {
 /// A fanout of `usize::MAX` selects all eligible members.
 /// Rule: PRE-15
 #[test]
-fn selection_beyond_size_takes_all() {
+fn oversized_fanout_selects_all() {
     for config in both_wires() {
-        let mut node = crowd(&config, |settings| {
+        let mut node = populated(&config, |settings| {
             settings.suspicion = seconds(3_600).into();
             settings.periodic_announce = periodic(seconds(1), usize::MAX);
             settings.periodic_announce_to_down = periodic(seconds(1), usize::MAX);

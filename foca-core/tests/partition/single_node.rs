@@ -8,7 +8,7 @@ use std::time::Duration;
 use foca_codec::PostcardCodec;
 use foca_core::{Codec, Config, Event, Identity, Rules, State, Status};
 use foca_sim_network::cluster::views_complete;
-use support::{Cluster, addr, events, formed, id, on_both_wires, seconds, state};
+use support::{Cluster, addr, events, form_cluster, id, on_both_wires, seconds, state};
 
 /// The node that is cut off.
 const LOST: u16 = 3;
@@ -29,7 +29,7 @@ where
     I: Identity<Addr = SocketAddr>,
     PostcardCodec: Codec<I>,
 {
-    let mut network = formed(members, config, seed, name);
+    let mut network = form_cluster(members, config, seed, name);
     network.partition(|from, to| (*from == addr(LOST)) != (*to == addr(LOST)));
     network.run_for(duration);
     network.heal();
@@ -45,7 +45,7 @@ where
 
 /// Asserts that no node other than `LOST` changed its identity or was declared down, up to a minute
 /// after healing.
-fn assert_only_one_suffered<I>(mut network: Cluster<I>, members: u16, name: fn(u16) -> I)
+fn assert_peers_undisturbed<I>(mut network: Cluster<I>, members: u16, name: fn(u16) -> I)
 where
     I: Identity<Addr = SocketAddr>,
     PostcardCodec: Codec<I>,
@@ -53,11 +53,11 @@ where
     network.run_for(seconds(60));
     assert!(views_complete(&network));
     for n in (0..members).filter(|n| *n != LOST) {
-        let node = network.machine(&addr(n)).expect("a node");
-        assert_eq!(*node.identity(), name(n), "it kept its name");
+        let node = network.machine(&addr(n)).expect("node exists");
+        assert_eq!(*node.identity(), name(n), "identity changed");
         for event in events(&mut network, n) {
             assert!(!matches!(event, Event::Alone | Event::Defunct), "{n}");
-            if let Some(about) = comings_and_goings(&event) {
+            if let Some(about) = event_subject(&event) {
                 assert_eq!(*about.addr(), addr(LOST), "{n}: {event:?}");
             }
         }
@@ -65,7 +65,7 @@ where
 }
 
 /// Returns the subject of an up, down or rename event.
-fn comings_and_goings<I>(event: &Event<I>) -> Option<&I> {
+fn event_subject<I>(event: &Event<I>) -> Option<&I> {
     if let Event::MemberDown(id) | Event::MemberUp(id) | Event::Renamed { from: id, .. } = event {
         Some(id)
     } else {
@@ -77,17 +77,17 @@ fn comings_and_goings<I>(event: &Event<I>) -> Option<&I> {
 /// down.
 /// Rule: SUS-5
 #[test]
-fn long_isolation_renames_nobody() {
+fn long_isolation_does_not_disrupt_peers() {
     for config in on_both_wires(&Config::lan()) {
         for seed in 0..6 {
             let network = cut_off_for(seconds(180), 16, &config, seed, id);
-            assert_only_one_suffered(network, 16, id);
+            assert_peers_undisturbed(network, 16, id);
         }
     }
     for config in on_both_wires(&Config::lan()) {
         for seed in 0..2 {
             let network = cut_off_for(seconds(180), 64, &config, seed, id);
-            assert_only_one_suffered(network, 64, id);
+            assert_peers_undisturbed(network, 64, id);
         }
     }
 }
@@ -96,17 +96,17 @@ fn long_isolation_renames_nobody() {
 /// them on its return.
 /// Rule: SUS-5
 #[test]
-fn short_isolation_renames_nobody() {
+fn short_isolation_does_not_disrupt_peers() {
     for config in on_both_wires(&Config::lan()) {
         for seed in 0..4 {
             let network = cut_off_for(seconds(15), 16, &config, seed, id);
-            assert_only_one_suffered(network, 16, id);
+            assert_peers_undisturbed(network, 16, id);
         }
     }
     for config in on_both_wires(&Config::lan()) {
         for cut_off_seconds in [30, 60] {
             let network = cut_off_for(seconds(cut_off_seconds), 64, &config, 1, id);
-            assert_only_one_suffered(network, 64, id);
+            assert_peers_undisturbed(network, 64, id);
         }
     }
 }
@@ -114,11 +114,11 @@ fn short_isolation_renames_nobody() {
 /// No node with a non-renewable identity becomes defunct when one node is cut off.
 /// Rule: SUS-5
 #[test]
-fn isolation_makes_nobody_defunct() {
+fn isolation_leaves_no_node_defunct() {
     for config in on_both_wires(&Config::lan()) {
         for cut_off_seconds in [15, 180] {
             let network = cut_off_for(seconds(cut_off_seconds), 16, &config, 1, addr);
-            assert_only_one_suffered(network, 16, addr);
+            assert_peers_undisturbed(network, 16, addr);
         }
     }
 }
@@ -127,14 +127,15 @@ fn isolation_makes_nobody_defunct() {
 /// generation under `Rules::Foca2`.
 /// Rule: SUS-5
 #[test]
-fn way_of_return_depends_on_rules() {
+fn rejoin_mechanism_depends_on_rules() {
     for config in on_both_wires(&Config::lan()) {
         let network = cut_off_for(seconds(180), 16, &config, 3, id);
-        let lost = network.machine(&addr(LOST)).expect("a node");
-        let (life, incarnation) = (lost.identity().life, lost.incarnation());
+        let lost = network.machine(&addr(LOST)).expect("node exists");
+        let generation = lost.identity().generation;
+        let incarnation = lost.incarnation();
         match config.rules {
-            Rules::Native => assert!(life == 0 && incarnation > 0),
-            Rules::Foca2 => assert!(life == 1),
+            Rules::Native => assert!(generation == 0 && incarnation > 0),
+            Rules::Foca2 => assert!(generation == 1),
         }
         assert_eq!(lost.status(), Status::Joined);
         assert_eq!(state(&network, 0, LOST), Some(State::Alive));

@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 
 use foca_core::{Config, Event, Instant, Member, State, Status};
 use foca_sim_network::cluster::views_complete;
-use support::{Node, addr, both_wires, events, formed, node, on_both_wires, seconds, transmits};
+use support::{
+    Node, addr, both_wires, events, form_cluster, node, on_both_wires, seconds, transmits,
+};
 
 /// The number of datagrams that healing may add to ten minutes of idle traffic.
 const MESSAGES_EXTRA_MAX: u64 = 500;
@@ -18,7 +20,7 @@ fn plain_addresses_merge_cheaply() {
     for config in on_both_wires(&Config::lan()) {
         for seed in 0..8 {
             let scenario = format!("seed {seed}, {:?}", config.wire);
-            let mut network = formed(5, &config, seed, addr);
+            let mut network = form_cluster(5, &config, seed, addr);
             let start = network.stats().datagrams_sent;
             network.run_for(seconds(600));
             let quiet = network.stats().datagrams_sent - start;
@@ -27,7 +29,8 @@ fn plain_addresses_merge_cheaply() {
             network.run_for(seconds(120));
             assert!(!views_complete(&network));
             network.heal();
-            let (start, healed_at) = (network.stats().datagrams_sent, network.now());
+            let start = network.stats().datagrams_sent;
+            let healed_at = network.now();
             let deadline = healed_at + seconds(150);
             let healed = network.run_until_condition(deadline, views_complete);
             assert!(healed, "{scenario}");
@@ -86,7 +89,7 @@ fn mutual_down_is_resolved() {
             assert_eq!(nodes[seeker].announce(now, &other), Ok(()));
             while let Some(exchanged) = exchange(&mut nodes, now) {
                 messages += exchanged;
-                assert!(messages < 60, "they never stop");
+                assert!(messages < 60, "exchange did not terminate");
             }
         }
         for (node, other) in nodes.iter().zip([1, 0]) {

@@ -5,31 +5,32 @@ use crate::support;
 use foca_core::{Config, Event, Instant, Member, Message, Rules, State, Wire};
 use support::wire::{Packet, exchange, packet, receive, sent};
 use support::{
-    Id, Policy, addr, both_wires, id, knowing, life, member, node, node_with, seconds, told,
+    Id, Policy, addr, both_wires, drain_events, id, id_gen, member, node, node_with,
+    node_with_members, seconds,
 };
 
 use State::{Alive, Down, Suspect};
 
 const NOW: Instant = Instant::ZERO;
 
-fn gossip(from: Id, news: impl IntoIterator<Item = Member<Id>>) -> Packet<Id> {
-    packet(from, id(0), Message::Gossip).members(news)
+fn gossip(from: Id, updates: impl IntoIterator<Item = Member<Id>>) -> Packet<Id> {
+    packet(from, id(0), Message::Gossip).members(updates)
 }
 
 /// Rule: RCV-7
 #[test]
-fn header_counts_before_updates() {
+fn header_is_applied_before_updates() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Suspect)]);
-        let news = gossip(id(1), [member(1, 7, Suspect), member(2, 0, Alive)]).incarnation(7);
-        assert_eq!(receive(&mut node, NOW, &news), Ok(()));
+        let mut node = node_with_members(config, [member(1, 0, Suspect)]);
+        let updates = gossip(id(1), [member(1, 7, Suspect), member(2, 0, Alive)]).incarnation(7);
+        assert_eq!(receive(&mut node, NOW, &updates), Ok(()));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 7, Suspect)));
         let expected = [
             Event::MemberRefuted(id(1)),
             Event::MemberSuspect(id(1)),
             Event::MemberUp(id(2)),
         ];
-        assert_eq!(told(&mut node), expected);
+        assert_eq!(drain_events(&mut node), expected);
     }
 }
 
@@ -37,11 +38,11 @@ fn header_counts_before_updates() {
 #[test]
 fn lower_header_incarnation_is_ignored() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 5, Alive)]);
-        let news = gossip(id(1), []).incarnation(4);
-        assert_eq!(receive(&mut node, NOW, &news), Ok(()));
+        let mut node = node_with_members(config, [member(1, 5, Alive)]);
+        let updates = gossip(id(1), []).incarnation(4);
+        assert_eq!(receive(&mut node, NOW, &updates), Ok(()));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 5, Alive)));
-        assert_eq!(told(&mut node), []);
+        assert_eq!(drain_events(&mut node), []);
     }
 }
 
@@ -52,20 +53,21 @@ fn lower_header_incarnation_is_ignored() {
 fn outdated_sender_gets_turn_undead() {
     for config in both_wires() {
         let known = Member {
-            id: life(2, 3),
+            id: id_gen(2, 3),
             incarnation: 4,
             state: Alive,
         };
-        for (from, suspicion) in [(id(1), member(1, 5, Down)), (life(2, 2), known)] {
-            let mut node = knowing(config.clone(), [member(1, 5, Down), known]);
-            let news = [
+        for (from, suspicion) in [(id(1), member(1, 5, Down)), (id_gen(2, 2), known)] {
+            let mut node = node_with_members(config.clone(), [member(1, 5, Down), known]);
+            let updates = [
                 member(2, 9, Down),
                 member(3, 0, Alive),
                 member(0, 0, Suspect),
             ];
-            let question = packet(from, id(0), Message::Ping { number: 1 });
-            let question = question.members(news).incarnation(5);
-            let sent = exchange(&mut node, NOW, &question);
+            let request = packet(from, id(0), Message::Ping { number: 1 })
+                .members(updates)
+                .incarnation(5);
+            let sent = exchange(&mut node, NOW, &request);
             let [(to, turn_undead)] = &sent[..] else {
                 panic!("{sent:?}");
             };
@@ -73,10 +75,10 @@ fn outdated_sender_gets_turn_undead() {
             assert_eq!(turn_undead.header.message, Message::TurnUndead { echo: 0 });
             match config.wire {
                 Wire::Native => assert_eq!(turn_undead.members, [suspicion]),
-                Wire::Foca2 => assert_eq!(turn_undead.members, [], "as peers expect"),
+                Wire::Foca2 => assert_eq!(turn_undead.members, [], "foca 2 peers expect no record"),
             }
             assert_eq!(node.all_members().count(), 2);
-            assert_eq!((node.incarnation(), told(&mut node)), (0, vec![]));
+            assert_eq!((node.incarnation(), drain_events(&mut node)), (0, vec![]));
             assert_eq!(node.stats().senders_outdated, 1);
         }
     }
@@ -86,7 +88,7 @@ fn outdated_sender_gets_turn_undead() {
 /// incarnation to refute.
 /// Rule: REF-7
 #[test]
-fn turn_undead_tells_incarnation() {
+fn turn_undead_carries_incarnation() {
     for config in both_wires() {
         let mut node = node(addr(0), config, 1);
         let suspicion = Member {
@@ -119,9 +121,9 @@ fn outdated_sender_gets_no_other_reply() {
             },
         ] {
             let known = [member(1, 5, Down), member(2, 0, Alive)];
-            let mut node = knowing(config.clone(), known);
-            let said = packet(id(1), id(0), message);
-            assert_eq!(exchange(&mut node, NOW, &said), []);
+            let mut node = node_with_members(config.clone(), known);
+            let sent = packet(id(1), id(0), message);
+            assert_eq!(exchange(&mut node, NOW, &sent), []);
             assert_eq!(node.stats().senders_outdated, 1);
         }
     }
@@ -129,12 +131,11 @@ fn outdated_sender_gets_no_other_reply() {
 
 /// Rule: RCV-9
 #[test]
-fn tell_the_down_can_be_switched_off() {
+fn tell_the_down_can_be_disabled() {
     for config in both_wires() {
         let config = config.with(|settings| settings.tell_the_down = false);
-        let mut node = knowing(config.expect("valid settings"), [member(1, 5, Down)]);
-        let ping = packet(id(1), id(0), Message::Ping { number: 1 });
-        let ping = ping.members([member(3, 0, Alive)]);
+        let mut node = node_with_members(config.expect("valid config"), [member(1, 5, Down)]);
+        let ping = packet(id(1), id(0), Message::Ping { number: 1 }).members([member(3, 0, Alive)]);
         assert_eq!(exchange(&mut node, NOW, &ping), []);
         assert_eq!(node.all_members().count(), 1);
     }
@@ -144,7 +145,7 @@ fn tell_the_down_can_be_switched_off() {
 /// Rule: RCV-9
 #[test]
 fn turn_undead_echoes_nonce_of_announce() {
-    let mut node = knowing(Config::simple(), [member(1, 5, Down)]);
+    let mut node = node_with_members(Config::simple(), [member(1, 5, Down)]);
     let announce = packet(id(1), id(0), Message::Announce { nonce: 9, proof: 0 });
     let sent = exchange(&mut node, NOW, &announce);
     assert_eq!(sent[0].1.header.message, Message::TurnUndead { echo: 9 });
@@ -155,26 +156,26 @@ fn turn_undead_echoes_nonce_of_announce() {
 /// Rule: RCV-10
 #[test]
 fn turn_undead_of_down_member_counts() {
-    for (rules, us) in [(Rules::Foca2, life(0, 1)), (Rules::Native, id(0))] {
+    for (rules, local) in [(Rules::Foca2, id_gen(0, 1)), (Rules::Native, id(0))] {
         let config = match rules {
             Rules::Foca2 => Config::simple().foca2(),
             Rules::Native => Config::simple(),
         };
         let suspicions = (rules == Rules::Native).then_some(member(0, 0, Down));
-        let mut node = knowing(config, [member(1, 5, Down), member(2, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 5, Down), member(2, 0, Alive)]);
         let turn_undead = packet(id(1), id(0), Message::TurnUndead { echo: 0 });
         let sent = exchange(&mut node, NOW, &turn_undead.members(suspicions));
-        assert_eq!(node.identity(), &us);
+        assert_eq!(node.identity(), &local);
         assert_eq!(node.incarnation(), u32::from(rules == Rules::Native));
         assert_eq!(node.member(&addr(1)), Some(&member(1, 5, Down)));
         let back = sent
             .iter()
-            .find(|(_, it)| matches!(it.header.message, Message::Announce { .. }));
-        let (to, back) = back.expect("it hears who we are by now");
-        assert_eq!((to, back.header.src), (&addr(1), us));
-        let ping = packet(id(1), us, Message::Ping { number: 1 });
-        let told = exchange(&mut node, NOW, &ping);
-        assert_eq!(told[0].1.header.message, Message::TurnUndead { echo: 0 });
+            .find(|(_, packet)| matches!(packet.header.message, Message::Announce { .. }));
+        let (to, back) = back.expect("new identity is announced");
+        assert_eq!((to, back.header.src), (&addr(1), local));
+        let ping = packet(id(1), local, Message::Ping { number: 1 });
+        let records = exchange(&mut node, NOW, &ping);
+        assert_eq!(records[0].1.header.message, Message::TurnUndead { echo: 0 });
     }
 }
 
@@ -182,7 +183,7 @@ fn turn_undead_of_down_member_counts() {
 #[test]
 fn turn_undead_about_others_is_ignored() {
     for config in both_wires() {
-        let mut node = knowing(config, [member(1, 0, Alive), member(2, 0, Alive)]);
+        let mut node = node_with_members(config, [member(1, 0, Alive), member(2, 0, Alive)]);
         let turn_undead = packet(id(1), id(0), Message::TurnUndead { echo: 0 })
             .members([member(2, 0, Down), member(3, 0, Alive)]);
         assert_eq!(receive(&mut node, NOW, &turn_undead), Ok(()));
@@ -193,7 +194,7 @@ fn turn_undead_about_others_is_ignored() {
 
 /// Rule: RCV-8
 #[test]
-fn answer_carries_updates_of_question() {
+fn ack_carries_updates_from_ping() {
     for config in both_wires() {
         let mut node = node_with(id(0), config, Policy::versions(), 1);
         node.restore(NOW, [member(1, 0, Alive)]);
@@ -240,13 +241,13 @@ fn outdated_broadcasts_are_ignored() {
         node.restore(NOW, [member(1, 0, Down)]);
         for from in [id(1), id(9)] {
             for message in [Message::Broadcast, Message::Gossip] {
-                let said = packet(from, id(0), message).items(&[b"item"]);
-                assert_eq!(receive(&mut node, NOW, &said), Ok(()));
+                let sent = packet(from, id(0), message).items(&[b"item"]);
+                assert_eq!(receive(&mut node, NOW, &sent), Ok(()));
             }
         }
         let expected = (b"item".to_vec(), Some(id(9)));
         let received = &node.broadcasts().received;
-        assert!(received.iter().all(|it| *it == expected));
+        assert!(received.iter().all(|item| *item == expected));
         assert_eq!(!received.is_empty(), foca2);
     }
 }
@@ -255,11 +256,11 @@ fn outdated_broadcasts_are_ignored() {
 /// still gets acks.
 /// Rule: RCV-12
 #[test]
-fn quarter_of_replies_is_for_small_ones() {
+fn reply_budget_reserves_small_replies() {
     for config in both_wires() {
         for replies_max in [8, 10, 32, 6_000] {
-            let config = config.with(|it| it.replies_max = replies_max);
-            let mut node = knowing(config.expect("valid"), [member(1, 0, Alive)]);
+            let config = config.with(|settings| settings.replies_max = replies_max);
+            let mut node = node_with_members(config.expect("valid config"), [member(1, 0, Alive)]);
             let announce = packet(id(1), id(0), Message::Announce { nonce: 1, proof: 0 });
             let large = (0..900)
                 .filter(|_| !exchange(&mut node, NOW, &announce).is_empty())
@@ -281,7 +282,7 @@ fn replies_are_bounded_per_probe_period() {
     for config in both_wires() {
         let replies_max = usize::from(config.replies_max);
         let big = replies_max * 3 / 4 / 8;
-        for (question, expected) in [
+        for (request, expected) in [
             (Message::Ping { number: 1 }, replies_max),
             (
                 Message::IndirectPing {
@@ -306,20 +307,25 @@ fn replies_are_bounded_per_probe_period() {
             ),
             (Message::Announce { nonce: 0, proof: 0 }, big),
         ] {
-            let mut node = knowing(config.clone(), [member(1, 0, Alive), member(2, 0, Alive)]);
+            let mut node =
+                node_with_members(config.clone(), [member(1, 0, Alive), member(2, 0, Alive)]);
             // A `Feed` and its accompanying `Ping` count as one reply.
             let mut replies = |from, now| -> usize {
-                let question = packet(from, id(0), question.clone());
+                let request = packet(from, id(0), request.clone());
                 (0..200)
-                    .map(|_| exchange(&mut node, now, &question).len().min(1))
+                    .map(|_| exchange(&mut node, now, &request).len().min(1))
                     .sum()
             };
-            assert_eq!(replies(id(1), NOW), expected, "{question:?}");
-            if !matches!(question.third_party(), Some(party) if *party == id(2)) {
-                assert_eq!(replies(id(2), NOW), expected, "others are not affected");
+            assert_eq!(replies(id(1), NOW), expected, "{request:?}");
+            if !matches!(request.third_party(), Some(party) if *party == id(2)) {
+                assert_eq!(replies(id(2), NOW), expected, "limit should be per peer");
             }
             let later = NOW + config.probe_period;
-            assert_eq!(replies(id(1), later), expected, "a new period");
+            assert_eq!(
+                replies(id(1), later),
+                expected,
+                "limit should reset after a probe period"
+            );
             assert!(node.stats().replies_limited >= 2 * (200 - expected) as u64);
         }
     }
@@ -337,7 +343,7 @@ fn outdated_sender_replies_are_bounded() {
             member(3, 0, Suspect),
         ];
         let config = config.with(|settings| settings.suspicion = seconds(600).into());
-        let mut node = knowing(config.expect("valid settings"), known);
+        let mut node = node_with_members(config.expect("valid config"), known);
         for (from, message) in [
             (1, Message::Gossip),
             (1, Message::TurnUndead { echo: 0 }),
@@ -346,16 +352,16 @@ fn outdated_sender_replies_are_bounded() {
         ] {
             let mut replies = 0;
             for _ in 0..200 {
-                let us = *node.identity();
+                let local = *node.identity();
                 let record = Member {
-                    id: us,
+                    id: local,
                     incarnation: node.incarnation(),
                     state: Down,
                 };
                 let turn_undead = matches!(message, Message::TurnUndead { .. });
-                let said =
-                    packet(id(from), us, message.clone()).members(turn_undead.then_some(record));
-                assert_eq!(receive(&mut node, NOW, &said), Ok(()));
+                let packets =
+                    packet(id(from), local, message.clone()).members(turn_undead.then_some(record));
+                assert_eq!(receive(&mut node, NOW, &packets), Ok(()));
                 replies += sent(&mut node, NOW).len();
             }
             assert!(replies <= 4 + 12, "{from} {message:?}: {replies}");

@@ -14,7 +14,7 @@ const NOW: Instant = Instant::ZERO;
 
 /// A `CheckedEnvelope` with extra padding and configurable hooks.
 #[derive(Default)]
-struct Unusual {
+struct TestEnvelope {
     more_bytes: usize,
     everything_is_old: bool,
     sealed_only: bool,
@@ -22,7 +22,7 @@ struct Unusual {
     seals: bool,
 }
 
-impl Envelope for Unusual {
+impl Envelope for TestEnvelope {
     fn prefix_bytes(&self) -> usize {
         CheckedEnvelope::default().prefix_bytes()
     }
@@ -56,7 +56,7 @@ impl Envelope for Unusual {
     }
 }
 
-fn with_envelope(config: Config, envelope: Unusual) -> Result<Node, ConfigError> {
+fn with_envelope(config: Config, envelope: TestEnvelope) -> Result<Node, ConfigError> {
     let setup = Setup {
         identity: id(0),
         config,
@@ -70,18 +70,19 @@ fn with_envelope(config: Config, envelope: Unusual) -> Result<Node, ConfigError>
 
 /// Rule: SEAL-5
 #[test]
-fn old_datagram_is_answered_and_not_believed() {
-    let old = || Unusual {
+fn stale_datagram_is_answered_but_not_applied() {
+    let old = || TestEnvelope {
         everything_is_old: true,
-        ..Unusual::default()
+        ..TestEnvelope::default()
     };
-    let (number, third) = (5, id(3));
+    let number = 5;
+    let third = id(3);
     let ack = Message::Ack { number };
     let indirect_ack = Message::IndirectAck {
         target: third,
         number,
     };
-    for (question, answer) in [
+    for (request, response) in [
         (Message::Ping { number }, Some(ack)),
         (
             Message::IndirectPing {
@@ -103,38 +104,36 @@ fn old_datagram_is_answered_and_not_believed() {
     ] {
         // From a known member and from an unknown sender.
         for sender in [1, 2] {
-            let mut node = with_envelope(Config::lan(), old()).expect("a node");
-            node.restore(
-                NOW,
-                [member(1, 4, State::Alive), member(3, 0, State::Alive)],
-            );
+            let mut node = with_envelope(Config::lan(), old()).expect("valid setup");
+            let peers = [member(1, 4, State::Alive), member(3, 0, State::Alive)];
+            node.restore(NOW, peers);
             while node.poll_event().is_some() {}
             let known: Vec<_> = node.all_members().cloned().collect();
 
-            let news = [member(3, 9, State::Down), member(0, 9, State::Down)];
-            let sent = packet(id(sender), id(0), question.clone()).incarnation(9);
-            let answers = exchange(&mut node, NOW, &sent.members(news));
-            let answers: Vec<Message<Id>> = answers
+            let updates = [member(3, 9, State::Down), member(0, 9, State::Down)];
+            let sent = packet(id(sender), id(0), request.clone()).incarnation(9);
+            let responses = exchange(&mut node, NOW, &sent.members(updates));
+            let responses: Vec<Message<Id>> = responses
                 .into_iter()
-                .map(|(_, it)| it.header.message)
+                .map(|(_, packet)| packet.header.message)
                 .collect();
-            assert_eq!(answers, Vec::from_iter(answer.clone()), "{question:?}");
+            assert_eq!(responses, Vec::from_iter(response.clone()), "{request:?}");
             assert_eq!(node.all_members().cloned().collect::<Vec<_>>(), known);
             assert_eq!((node.poll_event(), node.incarnation()), (None, 0));
             assert_eq!(node.stats().datagrams_old, 1);
         }
     }
     // A stale datagram cannot add a member even with a valid token.
-    let mut node = with_envelope(Config::lan(), old()).expect("a node");
+    let mut node = with_envelope(Config::lan(), old()).expect("valid setup");
     let announce = |proof| packet(id(1), id(0), Message::Announce { nonce: 7, proof });
     let mut proof = 0;
     for _ in 0..2 {
-        let answers = exchange(&mut node, NOW, &announce(proof));
-        let [(_, answer)] = &answers[..] else {
-            panic!("{answers:?}");
+        let responses = exchange(&mut node, NOW, &announce(proof));
+        let [(_, response)] = &responses[..] else {
+            panic!("{responses:?}");
         };
-        let Message::Challenge { cookie, .. } = answer.header.message else {
-            panic!("{answer:?}");
+        let Message::Challenge { cookie, .. } = response.header.message else {
+            panic!("{response:?}");
         };
         proof = cookie;
     }
@@ -142,54 +141,64 @@ fn old_datagram_is_answered_and_not_believed() {
 }
 
 #[test]
-fn waiting_datagrams_leave_in_the_new_envelope() {
+fn queued_datagrams_use_new_envelope() {
     let mut first = node(id(0), Config::lan(), 1);
-    first.announce(NOW, id(1).addr()).expect("room");
+    first.announce(NOW, id(1).addr()).expect("fits a datagram");
     let plain = transmits(&mut first, NOW)[0].1.len();
-    first.announce(at(1), id(1).addr()).expect("room");
-    let longer = Unusual {
+    first
+        .announce(at(1), id(1).addr())
+        .expect("fits a datagram");
+    let longer = TestEnvelope {
         more_bytes: 28,
-        ..Unusual::default()
+        ..TestEnvelope::default()
     };
-    first.set_envelope(Box::new(longer)).expect("it fits");
+    first
+        .set_envelope(Box::new(longer))
+        .expect("envelope fits a datagram");
     assert_eq!(transmits(&mut first, at(1))[0].1.len(), plain + 28);
 
-    let huge = Unusual {
+    let huge = TestEnvelope {
         more_bytes: 1_200,
-        ..Unusual::default()
+        ..TestEnvelope::default()
     };
     assert_eq!(
         first.set_envelope(Box::new(huge)),
         Err(ConfigError::DatagramTooSmallForIdentity)
     );
-    first.announce(at(2), id(1).addr()).expect("room");
+    first
+        .announce(at(2), id(1).addr())
+        .expect("fits a datagram");
     assert_eq!(transmits(&mut first, at(2))[0].1.len(), plain + 28);
 }
 
 #[test]
-fn sealed_node_refuses_the_wire_without_envelope() {
-    let sealed = || Unusual {
+fn sealed_node_rejects_foca2_wire() {
+    let sealed = || TestEnvelope {
         sealed_only: true,
-        ..Unusual::default()
+        ..TestEnvelope::default()
     };
-    let both = Config::lan().with(|it| it.accept = Accept::Both);
-    let both = both.expect("valid");
-    let refused = Err(ConfigError::Unsealed);
-    let seals = || Unusual {
+    let both = Config::lan()
+        .with(|settings| settings.accept = Accept::Both)
+        .expect("valid config");
+    let rejected = Err(ConfigError::Unsealed);
+    let seals = || TestEnvelope {
         seals: true,
-        ..Unusual::default()
+        ..TestEnvelope::default()
     };
     assert!(with_envelope(both.clone(), seals()).is_ok());
     assert_eq!(
         with_envelope(Config::lan().foca2(), seals()).map(|_| ()),
-        refused
+        rejected
     );
     for config in [both, Config::lan().foca2()] {
-        assert_eq!(with_envelope(config.clone(), sealed()).map(|_| ()), refused);
-        let mut node = with_envelope(Config::lan(), sealed()).expect("a node");
-        assert_eq!(node.set_config(NOW, config.clone()), refused);
+        assert_eq!(
+            with_envelope(config.clone(), sealed()).map(|_| ()),
+            rejected
+        );
+        let mut node = with_envelope(Config::lan(), sealed()).expect("valid setup");
+        assert_eq!(node.set_config(NOW, config.clone()), rejected);
         assert_eq!(node.config(), &Config::lan());
-        let mut open = with_envelope(config, Unusual::default()).expect("a node");
-        assert_eq!(open.set_envelope(Box::new(sealed())), refused);
+        let mut open = with_envelope(config, TestEnvelope::default()).expect("valid setup");
+        assert_eq!(open.set_envelope(Box::new(sealed())), rejected);
     }
 }

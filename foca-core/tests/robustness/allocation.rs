@@ -3,11 +3,11 @@
 use crate::support;
 
 use foca_core::{Config, Instant, Member, Message, State, Wire};
-use support::anti_entropy::{EVERYWHERE, Entry, alive, body_bytes, gone};
+use support::anti_entropy::{Entry, FULL_RANGE, alive, body_bytes, tombstone};
 use support::counting::{Heap, measure};
 use support::wire::{packet, sealed};
 use support::{
-    Id, Node, addr, both_wires, id, life, millis, node, on_both_wires, seconds, transmits,
+    Id, Node, addr, both_wires, id, id_gen, millis, node, on_both_wires, seconds, transmits,
 };
 
 /// A local PRNG, so that the inputs are the same on every machine.
@@ -41,17 +41,18 @@ fn in_wire(wire: Wire, payload: &[u8]) -> Vec<u8> {
 }
 
 /// Returns a `Gossip` from a known member with random updates and `changes` corrupted bytes.
-fn damaged(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
+fn corrupted(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
     let states = [State::Alive, State::Suspect, State::Down, State::Left];
-    let news = (0..random.below(40)).map(|_| Member {
-        id: life(10 + random.below(10_000) as u16, random.below(3) as u16),
-        incarnation: random.below(4) as u32,
-        state: states[random.below(4)],
-    });
-    let news: Vec<_> = news.collect();
+    let updates: Vec<_> = (0..random.below(40))
+        .map(|_| Member {
+            id: id_gen(10 + random.below(10_000) as u16, random.below(3) as u16),
+            incarnation: random.below(4) as u32,
+            state: states[random.below(4)],
+        })
+        .collect();
     let from = id(1 + random.below(3) as u16);
     let mut payload = packet(from, id(0), Message::Gossip)
-        .members(news)
+        .members(updates)
         .payload(wire);
     for _ in 0..changes {
         let at = random.below(payload.len());
@@ -61,29 +62,31 @@ fn damaged(random: &mut SplitMix64, wire: Wire, changes: usize) -> Vec<u8> {
 }
 
 /// Returns a nearly full anti-entropy message from a known member with `changes` corrupted bytes.
-fn damaged_comparison(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
-    let (echo, nonce) = (1, 2);
-    let asks = random.below(2) == 0;
-    let message = match asks {
-        true => Message::Compare { echo, nonce },
-        false => Message::Differences { echo, nonce },
+fn corrupted_anti_entropy(random: &mut SplitMix64, changes: usize) -> Vec<u8> {
+    let echo = 1;
+    let nonce = 2;
+    let is_request = random.below(2) == 0;
+    let message = if is_request {
+        Message::Compare { echo, nonce }
+    } else {
+        Message::Differences { echo, nonce }
     };
     let mut packet = packet(id(1 + random.below(3) as u16), id(0), message);
-    let mut statements = || {
+    let mut records = || {
         let one = |_| match random.below(3) {
-            0 => gone(id(10 + random.below(10_000) as u16), 1, State::Down, 900),
+            0 => tombstone(id(10 + random.below(10_000) as u16), 1, State::Down, 900),
             _ => alive(id(10 + random.below(10_000) as u16), 1),
         };
-        Entry::Members(EVERYWHERE, (0..80).map(one).collect())
+        Entry::Members(FULL_RANGE, (0..80).map(one).collect())
     };
-    let entries = match (asks, statements(), nonce + changes as u32) {
-        (true, _, 2) => vec![Entry::Split(EVERYWHERE); 500],
-        (true, _, 3) => vec![Entry::Members(EVERYWHERE, vec![]); 300],
+    let entries = match (is_request, records(), nonce + changes as u32) {
+        (true, _, 2) => vec![Entry::Split(FULL_RANGE); 500],
+        (true, _, 3) => vec![Entry::Members(FULL_RANGE, vec![]); 300],
         (false, _, 2) => vec![Entry::Equal; 1_000],
-        (false, _, 3) => vec![Entry::Sums(EVERYWHERE, vec![7]); 150],
-        (_, statements, _) => vec![statements],
+        (false, _, 3) => vec![Entry::Sums(FULL_RANGE, vec![7]); 150],
+        (_, records, _) => vec![records],
     };
-    packet.comparison = body_bytes(0, (!asks).then_some(0), &entries);
+    packet.comparison = body_bytes(0, (!is_request).then_some(0), &entries);
     let mut payload = packet.payload(Wire::Native);
     for _ in 0..changes {
         let at = random.below(payload.len());
@@ -106,14 +109,14 @@ fn rejected_datagram_allocates_nothing() {
                 match round % 4 {
                     0 => bytes,
                     3 if config.wire == Wire::Native => {
-                        let mut truncated = damaged_comparison(&mut random, 3);
+                        let mut truncated = corrupted_anti_entropy(&mut random, 3);
                         let len = random.below(truncated.len());
                         truncated.truncate(len.max(7));
                         sealed(&truncated[7..])
                     }
                     1 => in_wire(config.wire, &bytes),
                     _ => {
-                        let mut truncated = damaged(&mut random, config.wire, 3);
+                        let mut truncated = corrupted(&mut random, config.wire, 3);
                         let len = random.below(truncated.len());
                         truncated.truncate(len);
                         truncated
@@ -146,13 +149,13 @@ fn datagram_allocation_is_bounded() {
         let mut random = SplitMix64(2);
         for changes in [0, 1, 4, 16] {
             for _ in 0..500 {
-                let datagram = damaged(&mut random, config.wire, changes);
+                let datagram = corrupted(&mut random, config.wire, changes);
                 let mut node = victim(&config);
                 let (_, heap) = measure(|| node.handle_datagram(Instant::ZERO, &datagram));
                 // A member takes 12 bytes on the wire and about 200 across the table, index, queue
                 // and events, each of which may double when it grows.
-                let most = 40 * datagram.len() as isize + 4_096;
-                assert!(heap.peak_bytes <= most, "{heap:?} for {}", datagram.len());
+                let max = 40 * datagram.len() as isize + 4_096;
+                assert!(heap.peak_bytes <= max, "{heap:?} for {}", datagram.len());
             }
         }
     }
@@ -160,26 +163,28 @@ fn datagram_allocation_is_bounded() {
 
 /// Rule: BOUND-1
 #[test]
-fn invented_members_fill_tables_to_bound() {
+fn member_flood_has_bounded_memory() {
     for config in on_both_wires(&Config::local()) {
-        let config = config.with(|it| {
-            it.members_max = 500;
-            it.outbox_max = 100;
-            it.events_max = 100;
-            // Keep the three senders from being probed, because they would not ack.
-            it.probe_period = seconds(3_600);
-        });
-        let config = config.expect("valid");
+        let config = config
+            .with(|settings| {
+                settings.members_max = 500;
+                settings.outbox_max = 100;
+                settings.events_max = 100;
+                // Keep the three senders from being probed, because they would not ack.
+                settings.probe_period = seconds(3_600);
+            })
+            .expect("valid config");
         let mut node = victim(&config);
         let mut random = SplitMix64(3);
         let mut now = Instant::ZERO;
         let mut flood = |node: &mut Node, datagrams: usize| {
             for round in 0..datagrams {
                 let changes = round % 3;
-                let compares = config.wire == Wire::Native && round % 4 == 0;
-                let datagram = match compares {
-                    true => damaged_comparison(&mut random, changes),
-                    false => damaged(&mut random, config.wire, changes),
+                let is_anti_entropy = config.wire == Wire::Native && round % 4 == 0;
+                let datagram = if is_anti_entropy {
+                    corrupted_anti_entropy(&mut random, changes)
+                } else {
+                    corrupted(&mut random, config.wire, changes)
                 };
                 now = now + millis(1);
                 let _ = node.handle_datagram(now, &datagram);
@@ -202,13 +207,13 @@ fn invented_members_fill_tables_to_bound() {
 /// Handling and answering an anti-entropy message allocates at most a small multiple of its length.
 /// Rule: BOUND-3
 #[test]
-fn comparison_allocation_is_bounded() {
+fn anti_entropy_allocation_is_bounded() {
     let config = Config::lan();
     let mut random = SplitMix64(4);
     let mut out = vec![0; 1_400];
     for changes in [0, 1, 4, 16] {
         for _ in 0..500 {
-            let datagram = damaged_comparison(&mut random, changes);
+            let datagram = corrupted_anti_entropy(&mut random, changes);
             assert!(datagram.len() <= config.datagram_bytes_max);
             let mut node = victim(&config);
             let (_, heap) = measure(|| {
@@ -217,8 +222,8 @@ fn comparison_allocation_is_bounded() {
             });
             // A record takes 10 bytes on the wire. An empty entry takes one byte there, but about
             // 30 in memory and twice that while the list grows.
-            let most = 60 * datagram.len() as isize + 4_096;
-            assert!(heap.peak_bytes <= most, "{heap:?} for {}", datagram.len());
+            let max = 60 * datagram.len() as isize + 4_096;
+            assert!(heap.peak_bytes <= max, "{heap:?} for {}", datagram.len());
         }
     }
 }
@@ -227,12 +232,14 @@ fn comparison_allocation_is_bounded() {
 /// Rule: PROBE-11, BOUND-1
 #[test]
 fn relay_memory_is_bounded() {
-    let config = Config::simple().with(|it| (it.relays_max, it.replies_max) = (8, 60_000));
-    let mut node = victim(&config.expect("valid"));
+    let config =
+        Config::simple().with(|settings| (settings.relays_max, settings.replies_max) = (8, 60_000));
+    let mut node = victim(&config.expect("valid config"));
     let mut out = [0; 1_400];
     let mut flood = |node: &mut Node, numbers: std::ops::Range<u32>| {
         for number in numbers {
-            let (target, origin) = (id(2), id(3));
+            let target = id(2);
+            let origin = id(3);
             for message in [
                 Message::PingReq { target, number },
                 Message::Nack { origin, number },
@@ -253,20 +260,20 @@ fn relay_memory_is_bounded() {
 /// The steady-state path, a `Ping` and its `Ack` without updates, does not allocate.
 /// Rule: BOUND-3
 #[test]
-fn ping_answer_allocates_nothing() {
+fn ping_ack_allocates_nothing() {
     for config in both_wires() {
         let mut node = victim(&config);
         let ping = packet(id(1), id(0), Message::<Id>::Ping { number: 7 }).bytes(config.wire);
         let mut out = [0; 1_400];
-        let mut answer = |node: &mut Node, now| {
+        let mut response = |node: &mut Node, now| {
             assert_eq!(node.handle_datagram(now, &ping), Ok(()));
             assert!(node.poll_transmit(now, &mut out).is_some());
         };
-        answer(&mut node, Instant::ZERO);
+        response(&mut node, Instant::ZERO);
         let (_, heap) = measure(|| {
             for second in 1..100 {
                 let now = Instant::ZERO + config.probe_period * second;
-                answer(&mut node, now);
+                response(&mut node, now);
             }
         });
         assert_eq!((heap.allocations, heap.kept_bytes), (0, 0));

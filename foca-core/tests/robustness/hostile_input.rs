@@ -8,10 +8,10 @@ use std::net::SocketAddr;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Codec, Config, Envelope, Header, Identity, Instant, Member, Message, State, Wire};
 use proptest::prelude::*;
-use support::anti_entropy::{BUSY, EVERYWHERE, Entry, Span, Told, body_bytes, compare};
+use support::anti_entropy::{BUSY, Entry, FULL_RANGE, Record, Span, body_bytes, compare};
 use support::wire::{Packet, packet, sealed};
 use support::{
-    Id, Node, Policy, addr, id, life, member, millis, node_with, on_both_wires, transmits,
+    Id, Node, Policy, addr, id, id_gen, member, millis, node_with, on_both_wires, transmits,
 };
 
 const MEMBERS_MAX: usize = 30;
@@ -20,20 +20,20 @@ const EVENTS_MAX: usize = 10;
 
 /// Returns configs with limits low enough for the tests to reach.
 fn configs() -> [Config; 2] {
-    let config = Config::local().with(|it| {
-        it.members_max = MEMBERS_MAX;
-        it.outbox_max = OUTBOX_MAX;
-        it.events_max = EVENTS_MAX;
-        it.broadcasts_max = 5;
-        it.relays_max = 2;
-        it.datagram_bytes_max = 700;
+    let config = Config::local().with(|settings| {
+        settings.members_max = MEMBERS_MAX;
+        settings.outbox_max = OUTBOX_MAX;
+        settings.events_max = EVENTS_MAX;
+        settings.broadcasts_max = 5;
+        settings.relays_max = 2;
+        settings.datagram_bytes_max = 700;
     });
-    on_both_wires(&config.expect("valid"))
+    on_both_wires(&config.expect("valid config"))
 }
 
 fn identity() -> impl Strategy<Value = Id> {
-    let lives = prop_oneof![3 => 0..2_u16, 1 => Just(u16::MAX)];
-    (prop_oneof![4 => 0..8_u16, 1 => 0..500_u16], lives).prop_map(|(n, lived)| life(n, lived))
+    let generations = prop_oneof![3 => 0..2_u16, 1 => Just(u16::MAX)];
+    (prop_oneof![4 => 0..8_u16, 1 => 0..500_u16], generations).prop_map(|(n, nth)| id_gen(n, nth))
 }
 
 fn number() -> impl Strategy<Value = u32> {
@@ -105,30 +105,30 @@ fn span() -> impl Strategy<Value = Span> {
         (at & !below, at | below)
     });
     let any_two = (any::<u32>(), any::<u32>()).prop_map(|(a, b)| (a.min(b), a.max(b)));
-    prop_oneof![Just(EVERYWHERE), prefix, any_two]
+    prop_oneof![Just(FULL_RANGE), prefix, any_two]
 }
 
-fn told() -> BoxedStrategy<Told<Id>> {
-    let told = (member_of_any_state(), number()).prop_map(|(mut member, seconds)| {
+fn record() -> BoxedStrategy<Record<Id>> {
+    let records = (member_of_any_state(), number()).prop_map(|(mut member, seconds)| {
         if member.state == State::Suspect {
             member.state = State::Alive;
         }
-        Told {
+        Record {
             forget_seconds: (member.state != State::Alive).then_some(seconds),
             member,
         }
     });
-    told.boxed()
+    records.boxed()
 }
 
 /// Generates the encoded body of a `Compare` or a `Differences`.
-fn comparison(asks: bool) -> BoxedStrategy<Vec<u8>> {
-    let members = (span(), prop::collection::vec(told(), 0..12));
-    let entry = match asks {
+fn anti_entropy_body(is_request: bool) -> BoxedStrategy<Vec<u8>> {
+    let members = (span(), prop::collection::vec(record(), 0..12));
+    let entry = match is_request {
         true => prop_oneof![
             any::<u64>().prop_map(Entry::All),
             span().prop_map(Entry::Split),
-            members.prop_map(|(span, told)| Entry::Members(span, told)),
+            members.prop_map(|(span, records)| Entry::Members(span, records)),
         ]
         .boxed(),
         false => prop_oneof![
@@ -138,13 +138,13 @@ fn comparison(asks: bool) -> BoxedStrategy<Vec<u8>> {
                 sums.truncate(usize::try_from(positions).unwrap_or(usize::MAX));
                 Entry::Sums(span, sums)
             }),
-            members.prop_map(|(span, told)| Entry::Members(span, told)),
+            members.prop_map(|(span, records)| Entry::Members(span, records)),
         ]
         .boxed(),
     };
-    let taken_in = (!asks).then_some(7);
+    let applied = (!is_request).then_some(7);
     (0..5_u8, prop::collection::vec(entry, 0..10))
-        .prop_map(move |(flags, entries)| body_bytes(flags, taken_in, &entries))
+        .prop_map(move |(flags, entries)| body_bytes(flags, applied, &entries))
         .boxed()
 }
 
@@ -157,14 +157,14 @@ fn member_of_any_state() -> impl Strategy<Value = Member<Id>> {
 }
 
 /// Generates well-formed packets with arbitrary content.
-fn lies() -> BoxedStrategy<Packet<Id>> {
+fn arbitrary_packet() -> BoxedStrategy<Packet<Id>> {
     let member = member_of_any_state();
     let items = prop::collection::vec(prop::collection::vec(any::<u8>(), 1..40), 0..4);
     let dst = prop_oneof![8 => Just(id(0)), 1 => identity()];
     let header = (identity(), number(), dst, message());
-    let bodies = (comparison(true), comparison(false));
+    let bodies = (anti_entropy_body(true), anti_entropy_body(false));
     let parts = (header, prop::collection::vec(member, 0..12), items, bodies);
-    let lies = parts.prop_map(
+    let arbitrary_packet = parts.prop_map(
         |((src, incarnation, dst, message), members, items, bodies)| {
             let comparison = if let Message::Compare { .. } = message {
                 bodies.0
@@ -192,34 +192,36 @@ fn lies() -> BoxedStrategy<Packet<Id>> {
             }
         },
     );
-    lies.boxed()
+    arbitrary_packet.boxed()
 }
 
 /// A packet, the corruption to apply to it, and the delay before its delivery.
 #[derive(Clone, Debug)]
-struct Blow {
+struct Mutation {
     packet: Packet<Id>,
     changes: Vec<(prop::sample::Index, u8)>,
     cut: Option<prop::sample::Index>,
     after_ms: u64,
 }
 
-fn blow() -> impl Strategy<Value = Blow> {
+fn mutation() -> impl Strategy<Value = Mutation> {
     let changes = prop_oneof![
         1 => Just(vec![]),
         1 => prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..5),
     ];
     let cut = prop::option::weighted(0.1, any::<prop::sample::Index>());
     let after_ms = prop_oneof![3 => 0..3_u64, 1 => 0..600_u64];
-    (lies(), changes, cut, after_ms).prop_map(|(packet, changes, cut, after_ms)| Blow {
-        packet,
-        changes,
-        cut,
-        after_ms,
+    (arbitrary_packet(), changes, cut, after_ms).prop_map(|(packet, changes, cut, after_ms)| {
+        Mutation {
+            packet,
+            changes,
+            cut,
+            after_ms,
+        }
     })
 }
 
-impl Blow {
+impl Mutation {
     /// Encodes the packet with a corrupted payload and a valid checksum.
     fn datagram(&self, wire: Wire) -> Vec<u8> {
         let native_only = matches!(
@@ -262,7 +264,7 @@ where
     assert!(node.all_members().count() <= MEMBERS_MAX);
     assert!(
         node.all_members()
-            .all(|it| it.id.addr() != node.identity().addr())
+            .all(|member| member.id.addr() != node.identity().addr())
     );
     assert!(node.poll_timeout().is_none_or(|at| at > now));
     if !poll {
@@ -281,17 +283,14 @@ proptest! {
 
     /// Rule: BOUND-2
     #[test]
-    fn arbitrary_bytes_keep_bounds(
+    fn arbitrary_bytes_stay_within_limits(
         datagrams in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 1..20),
-        dressed in any::<bool>(),
+        with_envelope in any::<bool>(),
     ) {
         for config in configs() {
             let mut node = victim(&config);
             for bytes in &datagrams {
-                let datagram = match dressed && config.wire == Wire::Native {
-                    true => sealed(bytes),
-                    false => bytes.clone(),
-                };
+                let datagram = if with_envelope && config.wire == Wire::Native { sealed(bytes) } else { bytes.clone() };
                 let _ = node.handle_datagram(Instant::ZERO, &datagram);
                 assert_bounds(&mut node, Instant::ZERO, true);
             }
@@ -301,15 +300,16 @@ proptest! {
     /// Limits hold for forged, corrupted and truncated payloads that have a valid checksum.
     /// Rule: BOUND-2
     #[test]
-    fn damaged_payloads_keep_bounds(
-        blows in prop::collection::vec(blow(), 1..60),
+    fn corrupted_payloads_stay_within_limits(
+        mutations in prop::collection::vec(mutation(), 1..60),
         polls in any::<bool>(),
     ) {
         for config in configs() {
-            let (mut node, mut now) = (victim(&config), Instant::ZERO);
-            for blow in &blows {
-                now = now + millis(blow.after_ms);
-                let _ = node.handle_datagram(now, &blow.datagram(config.wire));
+            let mut node = victim(&config);
+let mut now = Instant::ZERO;
+            for mutation in &mutations {
+                now = now + millis(mutation.after_ms);
+                let _ = node.handle_datagram(now, &mutation.datagram(config.wire));
                 node.handle_timeout(now);
                 assert_bounds(&mut node, now, polls);
             }
@@ -320,14 +320,14 @@ proptest! {
     /// An unverified address gets at most three times the bytes received from it.
     /// Rule: ADDR-2, REC-10
     #[test]
-    fn unproven_address_gets_triple_bytes(
-        blows in prop::collection::vec(blow(), 1..8),
+    fn unverified_address_amplification_limit(
+        mutations in prop::collection::vec(mutation(), 1..8),
     ) {
         let [native, _] = configs();
         let mut node = node_with(id(0), native.clone(), Policy::everything(), 3);
         let mut received: BTreeMap<SocketAddr, usize> = BTreeMap::new();
-        for blow in &blows {
-            let datagram = blow.datagram(native.wire);
+        for mutation in &mutations {
+            let datagram = mutation.datagram(native.wire);
             let _ = node.handle_datagram(Instant::ZERO, &datagram);
             let claimed = claimed_source(&datagram);
             if let Some(claimed) = claimed {
@@ -339,7 +339,7 @@ proptest! {
                 prop_assert!(reply.len() <= allowed, "{} of {allowed} to {to}", reply.len());
             }
         }
-        prop_assert_eq!(node.all_members().count(), 0, "nobody got in");
+        prop_assert_eq!(node.all_members().count(), 0, "unverified sender was added");
     }
 }
 
@@ -357,7 +357,8 @@ fn claimed_source(datagram: &[u8]) -> Option<SocketAddr> {
 fn refutation_datagrams_are_bounded() {
     for config in configs() {
         for step in [0, 1] {
-            let (mut node, mut sent) = (victim(&config), 0);
+            let mut node = victim(&config);
+            let mut sent = 0;
             for turn in 0..20 {
                 let suspicions = (0..50).map(|n| member(0, step * (turn * 50 + n), State::Suspect));
                 let gossip = packet(id(1), id(0), Message::Gossip).members(suspicions);
@@ -375,15 +376,17 @@ fn refutation_datagrams_are_bounded() {
 #[test]
 fn replies_to_one_peer_are_bounded() {
     for config in configs() {
-        let config = config.with(|it| it.outbox_max = 4_096).expect("valid");
+        let config = config
+            .with(|settings| settings.outbox_max = 4_096)
+            .expect("valid config");
         let mut node = victim(&config);
         for message in [
             Message::Ping { number: 1 },
             Message::Announce { nonce: 0, proof: 0 },
         ] {
-            let question = packet(id(1), id(0), message);
+            let request = packet(id(1), id(0), message);
             for _ in 0..1_000 {
-                let bytes = question.bytes(config.wire);
+                let bytes = request.bytes(config.wire);
                 assert_eq!(node.handle_datagram(Instant::ZERO, &bytes), Ok(()));
             }
         }
@@ -399,33 +402,39 @@ fn replies_to_one_peer_are_bounded() {
             node.handle_datagram(later, &ping.bytes(config.wire)),
             Ok(())
         );
-        assert_eq!(transmits(&mut node, later).len(), 1, "and forgiven");
+        assert_eq!(
+            transmits(&mut node, later).len(),
+            1,
+            "rate limit should have recovered"
+        );
     }
 }
 
 /// Peers that keep requesting the full range get `BUSY` once the rate limit is reached.
 /// Rule: REC-11
 #[test]
-fn comparison_flood_keeps_byte_budget() {
+fn anti_entropy_flood_is_rate_limited() {
     let rate = 20_000;
     let [native, _] = configs();
-    let config = native.with(|it| {
-        it.reconciliation_bytes_per_second = rate.try_into().expect("not zero");
-        it.probe_period = support::seconds(1);
-        it.members_max = 1_000;
-        it.outbox_max = 1_000;
-    });
-    let config = config.expect("valid");
+    let config = native
+        .with(|settings| {
+            settings.reconciliation_bytes_per_second = rate.try_into().expect("nonzero");
+            settings.probe_period = support::seconds(1);
+            settings.members_max = 1_000;
+            settings.outbox_max = 1_000;
+        })
+        .expect("valid config");
     let mut node = victim(&config);
     node.restore(Instant::ZERO, (4..500).map(|n| Member::alive(id(n))));
-    let everything = [Entry::Members(EVERYWHERE, vec![])];
+    let everything = [Entry::Members(FULL_RANGE, vec![])];
     let padded = [&everything[..], &vec![Entry::Split((1, 2)); 40]].concat();
-    let (mut bytes, mut busy) = (0, 0);
+    let mut bytes = 0;
+    let mut busy = 0;
     for ms in 0..5_000 {
         let now = Instant::ZERO + millis(ms);
-        let asker = id(1 + ms as u16 % 3);
-        let question = compare(asker, id(0), (0, 1), &padded).bytes(config.wire);
-        assert_eq!(node.handle_datagram(now, &question), Ok(()));
+        let initiator = id(1 + ms as u16 % 3);
+        let request = compare(initiator, id(0), (0, 1), &padded).bytes(config.wire);
+        assert_eq!(node.handle_datagram(now, &request), Ok(()));
         for (_, sent) in transmits(&mut node, now) {
             let packet = Packet::<Id>::read(config.wire, &sent);
             if let Message::Differences { .. } = packet.header.message {

@@ -7,87 +7,89 @@ use foca_core::{
     AnnounceError, BroadcastError, Config, ConfigError, IdentityError, Member, Message, Reject,
     State, Stats, VERSION, Wire,
 };
-use support::fixture::Stage;
+use support::fixture::Fixture;
 use support::wire::{Packet, packet, sealed};
-use support::{Id, addr, both_wires, id, life, member, transmits};
+use support::{Id, addr, both_wires, id, id_gen, member, transmits};
 
 /// Creates two identical nodes, each with a running probe, a suspect, and queued updates and
 /// replies.
-fn twins(config: &Config) -> [Stage; 2] {
+fn twins(config: &Config) -> [Fixture; 2] {
     [(); 2].map(|()| {
-        let mut stage = Stage::new(config, 9);
-        stage.next_probe();
-        stage.next();
-        stage.next_probe();
-        stage.node.merge(stage.now, [Member::alive(id(30))]);
-        assert_eq!(stage.tell(2, Message::Ping { number: 5 }), Ok(()));
-        stage
+        let mut fixture = Fixture::new(config, 9);
+        fixture.next_probe();
+        fixture.step();
+        fixture.next_probe();
+        fixture.node.merge(fixture.now, [Member::alive(id(30))]);
+        assert_eq!(fixture.deliver(2, Message::Ping { number: 5 }), Ok(()));
+        fixture
     })
 }
 
 /// Fires 30 timers and returns all observable behaviour: timed datagrams, members, events and
 /// status.
-fn future(mut stage: Stage) -> impl PartialEq + std::fmt::Debug {
-    let mut said = vec![(stage.now, transmits(&mut stage.node, stage.now))];
+fn observe(mut fixture: Fixture) -> impl PartialEq + std::fmt::Debug {
+    let mut sent = vec![(fixture.now, transmits(&mut fixture.node, fixture.now))];
     for _ in 0..30 {
-        stage.serve();
-        said.push((stage.now, transmits(&mut stage.node, stage.now)));
+        fixture.fire_timer();
+        sent.push((fixture.now, transmits(&mut fixture.node, fixture.now)));
     }
-    let members: Vec<_> = stage.node.all_members().copied().collect();
-    let identity = (*stage.node.identity(), stage.node.incarnation());
-    (said, members, stage.events(), identity, stage.node.status())
+    let members: Vec<_> = fixture.node.all_members().copied().collect();
+    let identity = (*fixture.node.identity(), fixture.node.incarnation());
+    (
+        sent,
+        members,
+        fixture.events(),
+        identity,
+        fixture.node.status(),
+    )
 }
 
 /// Returns the node's counters with the rejection counts cleared.
-fn stats_without_rejects(stage: &Stage) -> Stats {
-    let mut stats = stage.node.stats();
+fn stats_without_rejects(fixture: &Fixture) -> Stats {
+    let mut stats = fixture.node.stats();
     stats.datagrams_rejected = Default::default();
     stats
 }
 
 /// Returns invalid datagrams for `id(0)` with their expected rejections. Their updates would be
 /// visible if applied.
-fn hostile(wire: Wire) -> Vec<(Reject, Vec<u8>)> {
-    let me = id(0);
-    let news = [member(2, 9, State::Down), member(0, 0, State::Suspect)];
+fn invalid_datagrams(wire: Wire) -> Vec<(Reject, Vec<u8>)> {
+    let local = id(0);
+    let updates = [member(2, 9, State::Down), member(0, 0, State::Suspect)];
     let gossip = || {
-        packet(id(1), me, Message::Gossip)
+        packet(id(1), local, Message::Gossip)
             .incarnation(7)
-            .members(news)
+            .members(updates)
     };
-    let third = |target| packet(id(1), me, Message::PingReq { target, number: 1 });
+    let from_self = |src| packet(src, local, Message::Gossip).bytes(wire);
+    let third = |target| packet(id(1), local, Message::PingReq { target, number: 1 });
+    let frame = |payload: Vec<u8>| match wire {
+        Wire::Native => sealed(&payload),
+        Wire::Foca2 => payload,
+    };
     let truncated = {
         let mut payload = gossip().payload(wire);
         payload.pop();
-        match wire {
-            Wire::Native => sealed(&payload),
-            Wire::Foca2 => payload,
-        }
+        frame(payload)
     };
     let broken_items = {
         let mut payload = gossip().items(&[b"fine"]).payload(wire);
         payload.extend([0, 0]);
-        match wire {
-            Wire::Native => sealed(&payload),
-            Wire::Foca2 => payload,
-        }
+        frame(payload)
     };
     let bytes = |packet: Packet<Id>| packet.bytes(wire);
     let mut all = vec![
-        (Reject::FromMyself, bytes(packet(me, me, Message::Gossip))),
+        (Reject::FromMyself, from_self(local)),
+        (Reject::FromMyself, from_self(id_gen(0, 4))),
         (
-            Reject::FromMyself,
-            bytes(packet(life(0, 4), me, Message::Gossip)),
+            Reject::NotForMe,
+            bytes(packet(id(1), id(5), Message::Gossip).members(updates)),
         ),
         (
             Reject::NotForMe,
-            bytes(packet(id(1), id(5), Message::Gossip).members(news)),
+            bytes(packet(id(1), id_gen(0, 4), Message::Ping { number: 5 })),
         ),
-        (
-            Reject::NotForMe,
-            bytes(packet(id(1), life(0, 4), Message::Ping { number: 5 })),
-        ),
-        (Reject::NamesMyself, bytes(third(me).members(news))),
+        (Reject::NamesMyself, bytes(third(local).members(updates))),
         (Reject::TooLong, vec![0xF0; 1_401]),
         (Reject::Undecodable, truncated),
         (Reject::Undecodable, broken_items),
@@ -123,66 +125,69 @@ fn hostile(wire: Wire) -> Vec<(Reject, Vec<u8>)> {
 #[test]
 fn rejected_datagram_changes_nothing() {
     for config in both_wires() {
-        for (reject, datagram) in hostile(config.wire) {
-            let [mut stage, twin] = twins(&config);
-            let result = stage.node.handle_datagram(stage.now, &datagram);
+        for (reject, datagram) in invalid_datagrams(config.wire) {
+            let [mut fixture, twin] = twins(&config);
+            let result = fixture.node.handle_datagram(fixture.now, &datagram);
             assert_eq!(result, Err(reject), "{datagram:02x?}");
-            let rejects = stage.node.stats().datagrams_rejected;
+            let rejects = fixture.node.stats().datagrams_rejected;
             assert_eq!((rejects.of(reject), rejects.total()), (1, 1));
-            assert_eq!(stats_without_rejects(&stage), twin.node.stats());
-            assert_eq!(future(stage), future(twin), "after {reject:?}");
+            assert_eq!(stats_without_rejects(&fixture), twin.node.stats());
+            assert_eq!(observe(fixture), observe(twin), "after {reject:?}");
         }
     }
 }
 
 /// Rule: ID-12
 #[test]
-fn after_leave_all_is_rejected() {
+fn datagrams_after_leave_are_rejected() {
     for config in both_wires() {
-        let [stage, twin] = twins(&config).map(|mut stage| {
-            stage.node.leave(stage.now);
-            stage
+        let [fixture, twin] = twins(&config).map(|mut fixture| {
+            fixture.node.leave(fixture.now);
+            fixture
         });
-        let mut stage = stage;
+        let mut fixture = fixture;
         for n in 1..=9 {
-            let news = [member(0, 0, State::Down), Member::alive(id(40))];
-            let result = stage.tell_with(n, Message::Gossip, &news);
+            let updates = [member(0, 0, State::Down), Member::alive(id(40))];
+            let result = fixture.deliver_with(n, Message::Gossip, &updates);
             assert_eq!(result, Err(Reject::Stopped));
         }
-        assert_eq!(stats_without_rejects(&stage), twin.node.stats());
-        let says = |mut stage: Stage| {
-            let said = transmits(&mut stage.node, stage.now);
-            (said, stage.node.poll_timeout())
+        assert_eq!(stats_without_rejects(&fixture), twin.node.stats());
+        let output = |mut fixture: Fixture| {
+            let sent = transmits(&mut fixture.node, fixture.now);
+            (sent, fixture.node.poll_timeout())
         };
-        assert_eq!(says(stage), says(twin));
+        assert_eq!(output(fixture), output(twin));
     }
 }
 
 /// Rule: BOUND-4
 #[test]
-fn refused_command_changes_nothing() {
-    type Command = fn(&mut Stage) -> bool;
+fn rejected_command_changes_nothing() {
+    type Command = fn(&mut Fixture) -> bool;
     let commands: [Command; 7] = [
-        |it| it.node.announce(it.now, &addr(0)) == Err(AnnounceError::Myself),
-        |it| it.node.broadcast(it.now, b"") == Err(BroadcastError::Empty),
-        |it| it.node.broadcast(it.now, &[1; 1_400]) == Err(BroadcastError::TooLong),
-        |it| it.node.broadcast(it.now, b"item") == Err(BroadcastError::Malformed),
-        |it| it.node.set_identity(it.now, id(0)) == Err(IdentityError::NotLater),
-        |it| {
-            let me = *it.node.identity();
-            it.node.set_identity(it.now, me) == Err(IdentityError::NotLater)
+        |fixture| fixture.node.announce(fixture.now, &addr(0)) == Err(AnnounceError::Myself),
+        |fixture| fixture.node.broadcast(fixture.now, b"") == Err(BroadcastError::Empty),
+        |fixture| fixture.node.broadcast(fixture.now, &[1; 1_400]) == Err(BroadcastError::TooLong),
+        |fixture| fixture.node.broadcast(fixture.now, b"item") == Err(BroadcastError::Malformed),
+        |fixture| fixture.node.set_identity(fixture.now, id(0)) == Err(IdentityError::NotLater),
+        |fixture| {
+            let local = *fixture.node.identity();
+            fixture.node.set_identity(fixture.now, local) == Err(IdentityError::NotLater)
         },
-        |it| {
-            let tiny = it.node.config().with(|it| it.datagram_bytes_max = 63);
+        |fixture| {
+            let tiny = fixture
+                .node
+                .config()
+                .with(|settings| settings.datagram_bytes_max = 63);
             tiny == Err(ConfigError::DatagramBytes)
         },
     ];
     for config in both_wires() {
         for (index, command) in commands.into_iter().enumerate() {
-            let [mut stage, twin] = twins(&config);
-            assert!(command(&mut stage), "command {index}");
-            assert_eq!(stage.node.stats(), twin.node.stats());
-            assert_eq!(future(stage), future(twin), "after command {index}");
+            let [mut fixture, twin] = twins(&config);
+            assert!(command(&mut fixture), "command {index}");
+            assert_eq!(fixture.node.stats(), twin.node.stats());
+            assert_eq!(observe(fixture), observe(twin), "after command {index}");
         }
     }
 }

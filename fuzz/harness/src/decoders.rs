@@ -45,39 +45,50 @@ fn take<'a, T>(
 ) -> Option<(T, &'a [u8])> {
     let mut rest = input;
     let value = decode(&mut rest);
-    assert!(input.ends_with(rest), "a decoder takes from the front");
+    assert!(input.ends_with(rest), "decoder must consume a prefix");
     Some((value?, &input[..input.len() - rest.len()]))
 }
 
 /// Re-encodes a value decoded from `consumed`, asserting that it needs no more space.
-fn written(taken: &[u8], encode: impl FnOnce(&mut [u8]) -> Option<usize>) -> Vec<u8> {
-    let mut out = vec![0; taken.len()];
-    let len = encode(&mut out).expect("what was read has room where it stood");
+fn reencode(consumed: &[u8], encode: impl FnOnce(&mut [u8]) -> Option<usize>) -> Vec<u8> {
+    let mut out = vec![0; consumed.len()];
+    let len = encode(&mut out).expect("re-encoded value is no longer than its input");
     out.truncate(len);
     out
 }
 
 /// Checks that identities and addresses re-encode to exactly the bytes they were decoded from.
 pub(crate) fn identity(input: &[u8]) {
-    with_codec(input, one_encoding, one_encoding, one_encoding);
+    with_codec(input, check_canonical, check_canonical, check_canonical);
 }
 
-fn one_encoding<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
-    if let Some((id, taken)) = take(bytes, |input| codec.decode_identity(input)) {
-        assert_eq!(written(taken, |out| codec.encode_identity(&id, out)), taken);
+fn check_canonical<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
+    if let Some((id, consumed)) = take(bytes, |input| codec.decode_identity(input)) {
+        assert_eq!(
+            reencode(consumed, |out| codec.encode_identity(&id, out)),
+            consumed
+        );
     }
-    if let Some((addr, taken)) = take(bytes, |input| codec.decode_addr(input)) {
-        assert_eq!(written(taken, |out| codec.encode_addr(&addr, out)), taken);
+    if let Some((addr, consumed)) = take(bytes, |input| codec.decode_addr(input)) {
+        assert_eq!(
+            reencode(consumed, |out| codec.encode_addr(&addr, out)),
+            consumed
+        );
     }
 }
 
 /// Checks that `Wire::Foca2` headers, which may be overlong, keep their value when re-encoded.
 pub(crate) fn foca2_header(input: &[u8]) {
-    with_codec(input, same_header, same_header, same_header);
+    with_codec(
+        input,
+        check_header_round_trip,
+        check_header_round_trip,
+        check_header_round_trip,
+    );
 }
 
-fn same_header<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
-    let Some((header, taken)) = take(bytes, |input| codec.decode_header(input)) else {
+fn check_header_round_trip<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
+    let Some((header, consumed)) = take(bytes, |input| codec.decode_header(input)) else {
         return;
     };
     let borrowed = Header {
@@ -86,21 +97,26 @@ fn same_header<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
         dst: &header.dst,
         message: header.message.as_ref(),
     };
-    let bytes = written(taken, |out| codec.encode_header(&borrowed, out));
+    let bytes = reencode(consumed, |out| codec.encode_header(&borrowed, out));
     let again = take(&bytes, |input| codec.decode_header(input));
     assert_eq!(again, Some((header, &bytes[..])));
 }
 
 /// Checks that `Wire::Foca2` members, which may be overlong, keep their value when re-encoded.
 pub(crate) fn foca2_member(input: &[u8]) {
-    with_codec(input, same_member, same_member, same_member);
+    with_codec(
+        input,
+        check_member_round_trip,
+        check_member_round_trip,
+        check_member_round_trip,
+    );
 }
 
-fn same_member<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
-    let Some((member, taken)) = take(bytes, |input| codec.decode_member(input)) else {
+fn check_member_round_trip<I: Identity>(codec: &dyn Codec<I>, bytes: &[u8]) {
+    let Some((member, consumed)) = take(bytes, |input| codec.decode_member(input)) else {
         return;
     };
-    let bytes = written(taken, |out| codec.encode_member(member.as_ref(), out));
+    let bytes = reencode(consumed, |out| codec.encode_member(member.as_ref(), out));
     let again = take(&bytes, |input| codec.decode_member(input));
     assert_eq!(again, Some((member, &bytes[..])));
 }
@@ -133,10 +149,12 @@ pub(crate) fn sealed(input: &[u8]) {
         return;
     };
     let key = SealingKey::new(&[7; 32], ClusterTag::DEFAULT);
-    let mut envelope = SealedEnvelope::new([key], Instant::ZERO, 7, [7; 12]).expect("a key");
+    let mut envelope =
+        SealedEnvelope::new([key], Instant::ZERO, 7, [7; 12]).expect("keyring is not empty");
     assert!(envelope.open(payload).is_err());
 
-    let (before, after) = (envelope.prefix_bytes(), envelope.suffix_bytes());
+    let before = envelope.prefix_bytes();
+    let after = envelope.suffix_bytes();
     let mut sealed = [&vec![0; before][..], payload, &vec![0; after]].concat();
     envelope.seal(&mut sealed);
     let mut changed = sealed.clone();

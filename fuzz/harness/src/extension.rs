@@ -12,23 +12,23 @@ use crate::input::Input;
 type Node = Foca<NodeId, PostcardCodec>;
 
 /// Upper bound on the datagrams sent in response to one payload, including the node's own requests.
-const ANSWERS_MAX: usize = 2_000;
+const RESPONSES_MAX: usize = 2_000;
 
 fn id(n: u8) -> NodeId {
     NodeId::new(SocketAddr::from(([127, 0, 0, 1], 7_000 + u16::from(n))), 1)
 }
 
 fn node(n: u8) -> Node {
-    let config = Config::lan().with(|it| it.extensions = true);
+    let config = Config::lan().with(|settings| settings.extensions = true);
     let setup = Setup {
         identity: id(n),
-        config: config.expect("valid"),
+        config: config.expect("valid config"),
         codec: PostcardCodec,
         broadcasts: NoBroadcasts,
         envelope: Box::new(CheckedEnvelope::default()),
         seed: n.into(),
     };
-    let mut node = Foca::new(setup, Instant::ZERO).expect("an identity that fits");
+    let mut node = Foca::new(setup, Instant::ZERO).expect("identity fits a datagram");
     let others = (0..4).filter(|other| *other != n);
     node.restore(Instant::ZERO, others.map(|other| Member::alive(id(other))));
     node
@@ -38,13 +38,15 @@ fn node(n: u8) -> Node {
 /// stored values and responses stay bounded.
 pub(crate) fn extension(bytes: &[u8]) {
     let mut input = Input::new(bytes);
-    let (mut other, mut foca) = (node(1), node(0));
+    let mut other = node(1);
+    let mut foca = node(0);
     let mut now = Instant::ZERO;
     let mut meta = Meta::new(MetaSettings::default(), 1, now, &foca);
-    meta.set(now, b"ours", &foca).expect("it is short");
+    meta.set(now, b"ours", &foca)
+        .expect("value is within the size limit");
     let mut out = vec![0; foca.config().datagram_bytes_max];
     while !input.is_empty() {
-        let content = input.short();
+        let content = input.length_prefixed();
         let sent = other.send_extension(now, &id(0), 0, &mut out, |_, out| {
             out[..content.len()].copy_from_slice(content);
             content.len()
@@ -55,8 +57,8 @@ pub(crate) fn extension(bytes: &[u8]) {
         if foca.handle_datagram(now, &out[..len]).is_ok() {
             meta.handle_extension(now, &mut foca);
         }
-        let answers = std::iter::from_fn(|| meta.poll_transmit(now, &mut foca, &mut out));
-        assert!(answers.take(ANSWERS_MAX).count() < ANSWERS_MAX);
+        let responses = std::iter::from_fn(|| meta.poll_transmit(now, &mut foca, &mut out));
+        assert!(responses.take(RESPONSES_MAX).count() < RESPONSES_MAX);
         if let Some(next) = meta.poll_timeout() {
             now = now.max(next);
             meta.handle_timeout(now, &mut foca);
@@ -65,7 +67,7 @@ pub(crate) fn extension(bytes: &[u8]) {
     let own = meta.get(&id(0).socket_addr(), &foca);
     assert!(own.is_some_and(|own| **own == *b"ours"));
     for n in 1..4 {
-        let shown = meta.get(&id(n).socket_addr(), &foca);
-        assert!(shown.is_none_or(|bytes| bytes.len() <= VALUE_BYTES_MAX));
+        let last_seen = meta.get(&id(n).socket_addr(), &foca);
+        assert!(last_seen.is_none_or(|bytes| bytes.len() <= VALUE_BYTES_MAX));
     }
 }

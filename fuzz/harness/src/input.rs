@@ -28,11 +28,11 @@ impl<'a> Input<'a> {
     }
 
     /// Reads a slice with a one-byte length prefix, truncated to the remaining input.
-    pub(crate) fn short(&mut self) -> &'a [u8] {
+    pub(crate) fn length_prefixed(&mut self) -> &'a [u8] {
         let len = usize::from(self.byte());
-        let (taken, rest) = self.0.split_at(len.min(self.0.len()));
+        let (consumed, rest) = self.0.split_at(len.min(self.0.len()));
         self.0 = rest;
-        taken
+        consumed
     }
 
     /// Reads all remaining input.

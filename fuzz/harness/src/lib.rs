@@ -38,7 +38,7 @@ pub const TARGETS: &[Target] = &[
 /// Panics if an invariant is violated or the target does not exist.
 pub fn drive(name: &str, input: &[u8]) {
     let target = TARGETS.iter().find(|(known, _)| *known == name);
-    let (_, target) = target.unwrap_or_else(|| panic!("no target is called {name}"));
+    let (_, target) = target.unwrap_or_else(|| panic!("unknown fuzz target {name}"));
     target(input);
 }
 
@@ -49,6 +49,6 @@ pub fn drive(name: &str, input: &[u8]) {
 ///
 /// Panics if an invariant is violated.
 #[must_use]
-pub fn counted(input: &[u8]) -> Vec<Stats> {
-    schedule::play(input)
+pub fn schedule_stats(input: &[u8]) -> Vec<Stats> {
+    schedule::run(input)
 }

@@ -76,7 +76,7 @@ pub(crate) fn incarnation(input: &mut Input<'_>) -> u32 {
 fn put(bytes: &mut Vec<u8>, id: Id) {
     let mut out = [0; 16];
     let len = PostcardCodec.encode_identity(&id, &mut out);
-    bytes.extend(&out[..len.expect("an identity has at most eight bytes")]);
+    bytes.extend(&out[..len.expect("identity fits the buffer")]);
 }
 
 fn put_varint(bytes: &mut Vec<u8>, mut value: u32) {

@@ -19,7 +19,7 @@ use crate::subject::{Subject, config};
 const MEMBERS: u16 = 5;
 
 /// Maximum number of datagrams in flight.
-const WAITING_MAX: usize = 64;
+const IN_FLIGHT_MAX: usize = 64;
 
 /// Maximum number of timers fired while the cluster runs freely, which bounds the run time of an
 /// input.
@@ -28,19 +28,19 @@ const ROUNDS_MAX: usize = 1_000;
 /// Delivery passes per timer. An indirect probe needs four hops to return its ack.
 const HOPS: usize = 4;
 
-struct Play {
+struct Schedule {
     now: Instant,
     members: Vec<Subject<PostcardCodec>>,
-    waiting: VecDeque<(u16, Vec<u8>)>,
+    in_flight: VecDeque<(u16, Vec<u8>)>,
     rounds_left: usize,
 }
 
 pub(crate) fn schedule(bytes: &[u8]) {
-    play(bytes);
+    run(bytes);
 }
 
 /// Runs the schedule encoded in `bytes` and returns each node's counters.
-pub(crate) fn play(bytes: &[u8]) -> Vec<Stats> {
+pub(crate) fn run(bytes: &[u8]) -> Vec<Stats> {
     let mut input = Input::new(bytes);
     let choice = input.byte();
     let member = |addr| {
@@ -51,54 +51,58 @@ pub(crate) fn play(bytes: &[u8]) -> Vec<Stats> {
             _ => member,
         }
     };
-    let mut play = Play {
+    let mut schedule = Schedule {
         now: Instant::ZERO,
         members: (0..MEMBERS).map(member).collect(),
-        waiting: VecDeque::new(),
+        in_flight: VecDeque::new(),
         rounds_left: ROUNDS_MAX,
     };
     while !input.is_empty() {
         let step = input.byte();
-        play.step(&mut input, step);
+        schedule.step(&mut input, step);
     }
-    play.finish();
-    let stats = play.members.iter().map(|member| member.foca.stats());
-    stats.collect()
+    schedule.finish();
+    schedule
+        .members
+        .iter()
+        .map(|member| member.foca.stats())
+        .collect()
 }
 
-impl Play {
+impl Schedule {
     fn step(&mut self, input: &mut Input<'_>, step: u8) {
-        let (who, step) = (usize::from(step) % self.members.len(), step / MEMBERS as u8);
+        let index = usize::from(step) % self.members.len();
+        let step = step / MEMBERS as u8;
         match step {
             0..6 => self.deliver(input),
             6..9 => self.pass(Duration::from_millis(input.number().into())),
-            9..12 => self.pass_to_deadline(who),
+            9..12 => self.advance_to_deadline(index),
             12..18 => {
-                let to = *self.members[who].foca.identity();
-                let body = |input: &mut Input<'_>| input.short().to_vec();
+                let to = *self.members[index].foca.identity();
+                let body = |input: &mut Input<'_>| input.length_prefixed().to_vec();
                 let datagram = packet::native(input, to, body);
-                self.hand_in(who, &datagram);
+                self.receive(index, &datagram);
             }
             18..20 => {
-                let datagram = packet::sealed(input.short());
-                self.hand_in(who, &datagram);
+                let datagram = packet::sealed(input.length_prefixed());
+                self.receive(index, &datagram);
             }
-            20 => self.hand_in(who, input.short()),
-            21..24 => self.collect(who),
-            24..26 => self.send_one(who, input),
-            26..28 => self.members[who].drain_events(),
-            28..34 => self.work(input),
-            _ => self.command(who, step, input),
+            20 => self.receive(index, input.length_prefixed()),
+            21..24 => self.collect(index),
+            24..26 => self.send_one(index, input),
+            26..28 => self.members[index].drain_events(),
+            28..34 => self.run_freely(input),
+            _ => self.command(index, step, input),
         }
         for member in &mut self.members {
-            member.assert_bounds();
+            member.assert_invariants();
         }
     }
 
     /// Calls the API method selected by `step` on node `index`.
-    fn command(&mut self, who: usize, step: u8, input: &mut Input<'_>) {
+    fn command(&mut self, index: usize, step: u8, input: &mut Input<'_>) {
         let now = self.now;
-        let member = &mut self.members[who];
+        let member = &mut self.members[index];
         if (36..39).contains(&step) {
             // Check pending events before the node leaves or changes its identity.
             member.drain_events();
@@ -110,7 +114,7 @@ impl Play {
             }
             36 => {
                 foca.leave(now);
-                member.restart_account();
+                member.reset_event_checks();
             }
             37..39 => {
                 // Keep the address, because any other already belongs to a peer.
@@ -120,14 +124,14 @@ impl Play {
                     ..*foca.identity()
                 };
                 if foca.set_identity(now, next).is_ok() {
-                    member.restart_account();
+                    member.reset_event_checks();
                 }
             }
             39..41 => {
-                let _ = foca.broadcast(now, input.short());
+                let _ = foca.broadcast(now, input.length_prefixed());
             }
-            41..43 => foca.merge(now, statements(input)),
-            43..45 => foca.restore(now, statements(input)),
+            41..43 => foca.merge(now, records(input)),
+            43..45 => foca.restore(now, records(input)),
             45..47 => {
                 let _ = foca.set_config(now, config(input.byte()));
             }
@@ -138,20 +142,20 @@ impl Play {
     fn pass(&mut self, time: Duration) {
         self.now = self.now + time;
         for member in &mut self.members {
-            member.serve(self.now);
+            member.fire_timers(self.now);
         }
     }
 
-    fn pass_to_deadline(&mut self, who: usize) {
-        let deadline = self.members[who].foca.poll_timeout();
+    fn advance_to_deadline(&mut self, index: usize) {
+        let deadline = self.members[index].foca.poll_timeout();
         self.now = self.now.max(deadline.unwrap_or(self.now));
         self.pass(Duration::ZERO);
     }
 
     /// Lets the cluster run freely for a number of timers, with instant delivery except on links
     /// that the input blocks.
-    fn work(&mut self, input: &mut Input<'_>) {
-        let [deaf, mute] = [input.byte(), input.byte()];
+    fn run_freely(&mut self, input: &mut Input<'_>) {
+        let [drop_to, drop_from] = [input.byte(), input.byte()];
         let rounds = usize::from(input.byte()).min(self.rounds_left);
         self.rounds_left -= rounds;
         for _ in 0..rounds {
@@ -162,79 +166,84 @@ impl Play {
             self.now = self.now.max(next);
             self.pass(Duration::ZERO);
             for _ in 0..HOPS {
-                self.exchange(deaf, mute);
+                self.exchange(drop_to, drop_from);
             }
         }
     }
 
     /// Delivers all pending datagrams, except to nodes in the bitmask `drop_to` and from nodes in
     /// `drop_from`.
-    fn exchange(&mut self, deaf: u8, mute: u8) {
-        for who in 0..self.members.len() {
-            let datagrams = self.members[who].drain(self.now);
-            if mute >> who & 1 == 0 {
+    fn exchange(&mut self, drop_to: u8, drop_from: u8) {
+        for index in 0..self.members.len() {
+            let datagrams = self.members[index].drain(self.now);
+            if drop_from >> index & 1 == 0 {
                 datagrams
                     .into_iter()
-                    .for_each(|(to, datagram)| self.wait(to, datagram));
+                    .for_each(|(to, datagram)| self.enqueue(to, datagram));
             }
         }
-        for (to, datagram) in std::mem::take(&mut self.waiting) {
-            if deaf >> to & 1 == 0 {
-                self.hand_in(to.into(), &datagram);
+        for (to, datagram) in std::mem::take(&mut self.in_flight) {
+            if drop_to >> to & 1 == 0 {
+                self.receive(to.into(), &datagram);
             }
         }
     }
 
-    fn hand_in(&mut self, who: usize, datagram: &[u8]) {
-        let _ = self.members[who].foca.handle_datagram(self.now, datagram);
+    fn receive(&mut self, index: usize, datagram: &[u8]) {
+        let _ = self.members[index].foca.handle_datagram(self.now, datagram);
     }
 
     /// Moves all outgoing datagrams of a node onto the network.
-    fn collect(&mut self, who: usize) {
-        for (to, datagram) in self.members[who].drain(self.now) {
-            self.wait(to, datagram);
+    fn collect(&mut self, index: usize) {
+        for (to, datagram) in self.members[index].drain(self.now) {
+            self.enqueue(to, datagram);
         }
     }
 
-    fn wait(&mut self, to: u16, datagram: Vec<u8>) {
-        if to < MEMBERS && self.waiting.len() < WAITING_MAX {
-            self.waiting.push_back((to, datagram));
+    fn enqueue(&mut self, to: u16, datagram: Vec<u8>) {
+        if to < MEMBERS && self.in_flight.len() < IN_FLIGHT_MAX {
+            self.in_flight.push_back((to, datagram));
         }
     }
 
     /// Polls one datagram from a node, possibly with a short buffer or a send error.
-    fn send_one(&mut self, who: usize, input: &mut Input<'_>) {
-        let how = input.byte();
-        let room = if how < 16 { usize::from(how) * 16 } else { 300 };
-        let Some((to, datagram)) = self.members[who].next_datagram(self.now, room) else {
+    fn send_one(&mut self, index: usize, input: &mut Input<'_>) {
+        let choice = input.byte();
+        let capacity = if choice < 16 {
+            usize::from(choice) * 16
+        } else {
+            300
+        };
+        let Some((to, datagram)) = self.members[index].next_datagram(self.now, capacity) else {
             return;
         };
-        let foca = &mut self.members[who].foca;
-        match how % 4 {
+        let foca = &mut self.members[index].foca;
+        match choice % 4 {
             0 => foca.handle_unsent(self.now, Unsent::Failed),
             1 => {
                 foca.handle_unsent(self.now, Unsent::Blocked);
                 self.now = self.now + Duration::from_millis(input.number().into());
-                self.members[who].foca.handle_sent(self.now);
-                self.wait(to, datagram);
+                self.members[index].foca.handle_sent(self.now);
+                self.enqueue(to, datagram);
             }
-            _ => self.wait(to, datagram),
+            _ => self.enqueue(to, datagram),
         }
     }
 
     /// Delivers, duplicates, corrupts, delays or drops the oldest datagram in flight.
     fn deliver(&mut self, input: &mut Input<'_>) {
-        let Some((to, mut datagram)) = self.waiting.pop_front() else {
+        let Some((to, mut datagram)) = self.in_flight.pop_front() else {
             return;
         };
-        let how = input.byte();
-        match how {
+        let choice = input.byte();
+        match choice {
             0..128 => {}
-            128..160 => self.wait(to, datagram.clone()),
+            128..160 => self.enqueue(to, datagram.clone()),
             160..176 => return,
-            176..192 => return self.wait(to, datagram),
+            176..192 => return self.enqueue(to, datagram),
             _ => {
-                let (at, value) = (usize::from(input.number()), input.byte());
+                let at = usize::from(input.number());
+                let value = input.byte();
                 let len = datagram.len();
                 if let Some(byte) = datagram.get_mut(at % len.max(1)) {
                     *byte = value;
@@ -244,23 +253,23 @@ impl Play {
                 }
             }
         }
-        self.hand_in(usize::from(to), &datagram);
+        self.receive(usize::from(to), &datagram);
     }
 
     /// Fires overdue timers, drains all queues and checks the invariants one last time.
     fn finish(&mut self) {
-        for who in 0..self.members.len() {
-            self.members[who].serve(self.now);
-            self.collect(who);
-            self.members[who].drain_events();
-            self.members[who].assert_bounds();
+        for index in 0..self.members.len() {
+            self.members[index].fire_timers(self.now);
+            self.collect(index);
+            self.members[index].drain_events();
+            self.members[index].assert_invariants();
         }
     }
 }
 
-fn statements(input: &mut Input<'_>) -> Vec<Member<Id>> {
+fn records(input: &mut Input<'_>) -> Vec<Member<Id>> {
     let count = input.byte() % 8;
-    let statement = |input: &mut Input<'_>| Member {
+    let record = |input: &mut Input<'_>| Member {
         id: packet::identity(input),
         incarnation: packet::incarnation(input),
         state: match input.byte() % 4 {
@@ -270,5 +279,5 @@ fn statements(input: &mut Input<'_>) -> Vec<Member<Id>> {
             _ => State::Left,
         },
     };
-    (0..count).map(|_| statement(input)).collect()
+    (0..count).map(|_| record(input)).collect()
 }

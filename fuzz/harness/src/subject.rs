@@ -30,30 +30,31 @@ pub(crate) fn config(choice: u8) -> Config {
         0 => preset,
         _ => preset.foca2(),
     };
-    let config = preset.with(|it| {
-        it.members_max = MEMBERS_MAX;
-        it.outbox_max = OUTBOX_MAX;
-        it.events_max = EVENTS_MAX;
-        it.broadcasts_max = 5;
-        it.datagram_bytes_max = 300;
-        if choice / 8 % 2 == 1 {
-            it.bytes_per_second_max = core::num::NonZeroU32::new(2_000);
-        }
-        if choice / 16 % 2 == 1 {
-            it.accept = foca_core::Accept::Both;
-        }
-        if choice / 32 % 2 == 1 {
-            it.forget_after = Some(it.probe_period * 3);
-        }
-    });
-    config.expect("these settings are valid")
+    preset
+        .with(|settings| {
+            settings.members_max = MEMBERS_MAX;
+            settings.outbox_max = OUTBOX_MAX;
+            settings.events_max = EVENTS_MAX;
+            settings.broadcasts_max = 5;
+            settings.datagram_bytes_max = 300;
+            if choice / 8 % 2 == 1 {
+                settings.bytes_per_second_max = core::num::NonZeroU32::new(2_000);
+            }
+            if choice / 16 % 2 == 1 {
+                settings.accept = foca_core::Accept::Both;
+            }
+            if choice / 32 % 2 == 1 {
+                settings.forget_after = Some(settings.probe_period * 3);
+            }
+        })
+        .expect("valid config")
 }
 
 /// A node together with the state needed to check its invariants.
 pub(crate) struct Subject<C: Codec<Id>> {
     pub(crate) foca: Foca<Id, C, Numbered>,
     account: EventAccount,
-    shown: (Id, u32),
+    last_seen: (Id, u32),
 }
 
 impl<C: Codec<Id>> Subject<C> {
@@ -66,10 +67,10 @@ impl<C: Codec<Id>> Subject<C> {
             envelope: Box::new(CheckedEnvelope::default()),
             seed: u64::from(id.addr) + 7,
         };
-        let foca = Foca::new(setup, Instant::ZERO).expect("the identity fits");
+        let foca = Foca::new(setup, Instant::ZERO).expect("identity fits a datagram");
         Self {
             account: EventAccount::default(),
-            shown: (id, foca.incarnation()),
+            last_seen: (id, foca.incarnation()),
             foca,
         }
     }
@@ -77,48 +78,55 @@ impl<C: Codec<Id>> Subject<C> {
     /// Adds live members, so that the node has peers to gossip to.
     pub(crate) fn with_members(mut self, addresses: Range<u16>) -> Self {
         let own = self.foca.identity().addr;
-        let others = addresses.filter(|addr| *addr != own);
-        let others = others.map(|addr| Member::alive(Id::first(addr)));
+        let others = addresses
+            .filter(|addr| *addr != own)
+            .map(|addr| Member::alive(Id::first(addr)));
         self.foca.merge(Instant::ZERO, others);
         self.drain_events();
         self
     }
 
     /// Fires timers until the next deadline is in the future.
-    pub(crate) fn serve(&mut self, now: Instant) {
+    pub(crate) fn fire_timers(&mut self, now: Instant) {
         for _ in 0..TIMEOUTS_MAX {
             if self.foca.poll_timeout().is_none_or(|at| at > now) {
                 return;
             }
             self.foca.handle_timeout(now);
         }
-        panic!(
-            "the deadline stays at {:?}, it is {now}",
-            self.foca.next_timer()
-        );
+        panic!("timer stuck at {:?}, now is {now}", self.foca.next_timer());
     }
 
     /// Polls one datagram into a buffer of `capacity` bytes, and returns it with its destination.
-    pub(crate) fn next_datagram(&mut self, now: Instant, room: usize) -> Option<(u16, Vec<u8>)> {
+    pub(crate) fn next_datagram(
+        &mut self,
+        now: Instant,
+        capacity: usize,
+    ) -> Option<(u16, Vec<u8>)> {
         let longest = self.foca.config().datagram_bytes_max;
-        let mut out = vec![0; room];
+        let mut out = vec![0; capacity];
         let transmit = self.foca.poll_transmit(now, &mut out)?;
-        let (to, len) = (*transmit.to, transmit.len);
-        assert!(len <= longest && len <= room, "{len} bytes");
-        assert_ne!(to, self.foca.identity().addr, "to ourselves");
+        let to = *transmit.to;
+        let len = transmit.len;
+        assert!(len <= longest && len <= capacity, "{len} bytes");
+        assert_ne!(
+            to,
+            self.foca.identity().addr,
+            "datagram addressed to the local node"
+        );
         out.truncate(len);
         Some((to, out))
     }
 
     /// Drains all outgoing datagrams.
     pub(crate) fn drain(&mut self, now: Instant) -> Vec<(u16, Vec<u8>)> {
-        let room = self.foca.config().datagram_bytes_max;
-        let datagrams = std::iter::from_fn(|| self.next_datagram(now, room));
+        let capacity = self.foca.config().datagram_bytes_max;
+        let datagrams = std::iter::from_fn(|| self.next_datagram(now, capacity));
         // A probe's `Ping` is sent even if the outbox is full.
         let datagrams: Vec<_> = datagrams.take(OUTBOX_MAX + 2).collect();
         assert!(
             datagrams.len() <= OUTBOX_MAX + 1,
-            "poll_transmit goes on and on"
+            "poll_transmit exceeded the outbox limit"
         );
         datagrams
     }
@@ -135,17 +143,17 @@ impl<C: Codec<Id>> Subject<C> {
         }
         if let Some(up) = self.account.up() {
             let active = self.foca.members().len();
-            assert_eq!(up, active, "members up by events, and active");
+            assert_eq!(up, active, "events disagree with the member list");
         }
     }
 
     /// Resets the event checks after a call that makes the node report its join status again.
-    pub(crate) fn restart_account(&mut self) {
+    pub(crate) fn reset_event_checks(&mut self) {
         self.account.begin_anew();
     }
 
     /// Asserts the invariants that must hold at all times.
-    pub(crate) fn assert_bounds(&mut self) {
+    pub(crate) fn assert_invariants(&mut self) {
         let own = *self.foca.identity();
         assert!(self.foca.all_members().count() <= MEMBERS_MAX);
         assert!(
@@ -153,12 +161,12 @@ impl<C: Codec<Id>> Subject<C> {
                 .all_members()
                 .all(|member| member.id.addr != own.addr)
         );
-        let shown = (own, self.foca.incarnation());
+        let last_seen = (own, self.foca.incarnation());
         assert!(
-            shown.0 != self.shown.0 || shown.1 >= self.shown.1,
-            "an incarnation fell"
+            last_seen.0 != self.last_seen.0 || last_seen.1 >= self.last_seen.1,
+            "incarnation decreased"
         );
-        self.shown = shown;
+        self.last_seen = last_seen;
     }
 }
 
@@ -179,7 +187,8 @@ pub(crate) fn native_datagram(bytes: &[u8]) {
 pub(crate) fn foca2_datagram(bytes: &[u8]) {
     let mut input = Input::new(bytes);
     let choice = input.byte();
-    let (id, config) = (Id::first(0), config(choice | 4));
+    let id = Id::first(0);
+    let config = config(choice | 4);
     match choice % 2 {
         0 => handle(
             &mut Subject::new(id, config, PostcardCodec).with_members(1..4),
@@ -207,9 +216,9 @@ fn handle<C: Codec<Id>>(subject: &mut Subject<C>, datagram: &[u8]) {
             before.datagrams_rejected.of(reject) + 1
         ),
     }
-    subject.assert_bounds();
+    subject.assert_invariants();
     subject.drain(now);
     subject.drain_events();
-    subject.serve(now);
-    subject.assert_bounds();
+    subject.fire_timers(now);
+    subject.assert_invariants();
 }

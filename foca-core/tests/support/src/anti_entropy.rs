@@ -11,7 +11,7 @@ use crate::wire::{Packet, identity_bytes, packet, read_identity, read_varint, ta
 /// An inclusive range of positions in the hashed address space.
 pub type Span = (u32, u32);
 
-pub const EVERYWHERE: Span = (0, u32::MAX);
+pub const FULL_RANGE: Span = (0, u32::MAX);
 
 pub const FULL: u8 = 1;
 pub const BUSY: u8 = 2;
@@ -21,7 +21,7 @@ pub const NEVER: u32 = u32::MAX;
 
 /// A member record in an anti-entropy message. Tombstones also carry their remaining lifetime.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Told<I> {
+pub struct Record<I> {
     pub member: Member<I>,
     pub forget_seconds: Option<u32>,
 }
@@ -30,7 +30,7 @@ pub struct Told<I> {
 pub enum Entry<I> {
     All(u64),
     Split(Span),
-    Members(Span, Vec<Told<I>>),
+    Members(Span, Vec<Record<I>>),
     Equal,
     Sums(Span, Vec<u32>),
 }
@@ -39,13 +39,13 @@ pub enum Entry<I> {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Body<I> {
     pub flags: u8,
-    pub taken_in: Option<u16>,
+    pub applied: Option<u16>,
     pub entries: Vec<Entry<I>>,
 }
 
-pub fn alive<I>(id: I, incarnation: u32) -> Told<I> {
+pub fn alive<I>(id: I, incarnation: u32) -> Record<I> {
     let state = State::Alive;
-    Told {
+    Record {
         member: Member {
             id,
             incarnation,
@@ -55,8 +55,8 @@ pub fn alive<I>(id: I, incarnation: u32) -> Told<I> {
     }
 }
 
-pub fn gone<I>(id: I, incarnation: u32, state: State, forget_seconds: u32) -> Told<I> {
-    Told {
+pub fn tombstone<I>(id: I, incarnation: u32, state: State, forget_seconds: u32) -> Record<I> {
+    Record {
         member: Member {
             id,
             incarnation,
@@ -69,8 +69,8 @@ pub fn gone<I>(id: I, incarnation: u32, state: State, forget_seconds: u32) -> To
 /// Splits `span` into `parts` equal subranges and returns the subrange at `index`.
 pub fn part(span: Span, index: usize, parts: usize) -> Span {
     let width = u64::from(span.1) - u64::from(span.0) + 1;
-    let begin = |index: usize| u64::from(span.0) + index as u64 * width / parts as u64;
-    (begin(index) as u32, (begin(index + 1) - 1) as u32)
+    let start = |index: usize| u64::from(span.0) + index as u64 * width / parts as u64;
+    (start(index) as u32, (start(index + 1) - 1) as u32)
 }
 
 pub fn parts(span: Span, parts: usize) -> Vec<Span> {
@@ -115,12 +115,12 @@ where
     packet
 }
 
-pub fn body_bytes<I: Identity>(flags: u8, taken_in: Option<u16>, entries: &[Entry<I>]) -> Vec<u8>
+pub fn body_bytes<I: Identity>(flags: u8, applied: Option<u16>, entries: &[Entry<I>]) -> Vec<u8>
 where
     PostcardCodec: Codec<I>,
 {
     let mut bytes = vec![flags];
-    bytes.extend(taken_in.iter().flat_map(|it| it.to_be_bytes()));
+    bytes.extend(applied.iter().flat_map(|count| count.to_be_bytes()));
     for entry in entries {
         match entry {
             Entry::All(sum) => {
@@ -131,11 +131,11 @@ where
                 bytes.push(1);
                 bytes.extend(span_bytes(*span));
             }
-            Entry::Members(span, told) => {
+            Entry::Members(span, records) => {
                 bytes.push(2);
                 bytes.extend(span_bytes(*span));
-                bytes.extend(varint(told.len() as u32));
-                bytes.extend(told.iter().flat_map(told_bytes));
+                bytes.extend(varint(records.len() as u32));
+                bytes.extend(records.iter().flat_map(record_bytes));
             }
             Entry::Equal => bytes.push(3),
             Entry::Sums(span, sums) => {
@@ -160,20 +160,20 @@ fn span_bytes((first, last): Span) -> Vec<u8> {
     [&[255], &first.to_be_bytes()[..], &last.to_be_bytes()].concat()
 }
 
-pub fn told_bytes<I: Identity>(told: &Told<I>) -> Vec<u8>
+pub fn record_bytes<I: Identity>(record: &Record<I>) -> Vec<u8>
 where
     PostcardCodec: Codec<I>,
 {
-    let state = match told.member.state {
+    let state = match record.member.state {
         State::Alive => 0,
         State::Suspect => 1,
         State::Down => 2,
         State::Left => 3,
     };
     let mut bytes = vec![state];
-    bytes.extend(varint(told.member.incarnation));
-    bytes.extend(told.forget_seconds.map(varint).unwrap_or_default());
-    bytes.extend(identity_bytes(&told.member.id));
+    bytes.extend(varint(record.member.incarnation));
+    bytes.extend(record.forget_seconds.map(varint).unwrap_or_default());
+    bytes.extend(identity_bytes(&record.member.id));
     bytes
 }
 
@@ -189,23 +189,26 @@ where
     pub fn body(&self) -> Body<I> {
         let mut input = &self.comparison[..];
         let [flags] = take(&mut input);
-        let asks = matches!(self.header.message, Message::Compare { .. });
-        let answers = matches!(self.header.message, Message::Differences { .. });
+        let is_request = matches!(self.header.message, Message::Compare { .. });
+        let is_response = matches!(self.header.message, Message::Differences { .. });
         assert!(
-            asks || answers,
-            "{:?} is no comparison",
+            is_request || is_response,
+            "not an anti-entropy message: {:?}",
             self.header.message
         );
-        let taken_in = answers.then(|| u16::from_be_bytes(take(&mut input)));
+        let applied = is_response.then(|| u16::from_be_bytes(take(&mut input)));
         let mut entries = vec![];
         while !input.is_empty() {
             entries.push(read_entry(&mut input));
         }
-        let respelt = body_bytes(flags, taken_in, &entries);
-        assert_eq!(respelt, self.comparison, "one spelling: {entries:?}");
+        let reencoded = body_bytes(flags, applied, &entries);
+        assert_eq!(
+            reencoded, self.comparison,
+            "non-canonical encoding: {entries:?}"
+        );
         Body {
             flags,
-            taken_in,
+            applied,
             entries,
         }
     }
@@ -221,8 +224,8 @@ where
         [2] => {
             let span = read_span(input);
             let count = read_varint(input);
-            let told = (0..count).map(|_| read_told(input)).collect();
-            Entry::Members(span, told)
+            let records = (0..count).map(|_| read_record(input)).collect();
+            Entry::Members(span, records)
         }
         [3] => Entry::Equal,
         [4] => {
@@ -231,7 +234,7 @@ where
             let sums = (0..count).map(|_| u32::from_be_bytes(take(input)));
             Entry::Sums(span, sums.collect())
         }
-        [other] => panic!("no entry {other}"),
+        [other] => panic!("unknown entry type {other}"),
     }
 }
 
@@ -254,7 +257,7 @@ fn read_span(input: &mut &[u8]) -> Span {
     )
 }
 
-fn read_told<I: Identity>(input: &mut &[u8]) -> Told<I>
+fn read_record<I: Identity>(input: &mut &[u8]) -> Record<I>
 where
     PostcardCodec: Codec<I>,
 {
@@ -262,11 +265,11 @@ where
         [0] => State::Alive,
         [2] => State::Down,
         [3] => State::Left,
-        [other] => panic!("no state {other} of a statement"),
+        [other] => panic!("invalid record state {other}"),
     };
     let incarnation = read_varint(input);
     let forget_seconds = (state != State::Alive).then(|| read_varint(input));
-    Told {
+    Record {
         member: Member {
             id: read_identity(input),
             incarnation,

@@ -1,8 +1,5 @@
 //! A global allocator that tracks heap usage per thread.
-#![allow(
-    unsafe_code,
-    reason = "an allocator cannot be written without; this one only counts and passes on"
-)]
+#![allow(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -29,7 +26,8 @@ pub struct Heap {
 
 /// Runs `work` and returns its result and its heap usage.
 pub fn measure<R>(work: impl FnOnce() -> R) -> (R, Heap) {
-    let (live, allocations) = (LIVE_BYTES.get(), ALLOCATIONS.get());
+    let live = LIVE_BYTES.get();
+    let allocations = ALLOCATIONS.get();
     PEAK_BYTES.set(live);
     let counted = COUNTS.replace(true);
     let result = work();

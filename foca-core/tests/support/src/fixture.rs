@@ -5,29 +5,27 @@ use std::time::Duration;
 use foca_core::{Config, Event, Instant, Member, Message, Reject, State, Wire};
 
 use crate::wire::{Packet, packet, receive, sent};
-use crate::{Id, Node, Policy, addr, id, node_with, told};
+use crate::{Id, Node, Policy, addr, drain_events, id, node_with};
 
 /// The node under test, `id(0)`, and a virtual clock. The test sends datagrams on behalf of its
 /// peers.
-pub struct Stage {
+pub struct Fixture {
     pub node: Node,
     pub now: Instant,
 }
 
-impl Stage {
+impl Fixture {
     /// Creates a node with the live peers `id(1)` to `id(others)` and no pending updates.
     pub fn new(config: &Config, others: u16) -> Self {
         Self::with_broadcasts(config, Policy::default(), others)
     }
-}
 
-impl Stage {
     /// Verifies every peer's address by acking a probe, which lifts the anti-amplification limit.
     #[must_use]
-    pub fn acquainted(mut self) -> Self {
+    pub fn with_verified_peers(mut self) -> Self {
         // Two rounds, because every second probe goes to a ring neighbour.
         let rounds = 2 * (self.node.members().len() as u32 + 1);
-        self.pass_in_peace(self.node.config().probe_period * rounds);
+        self.advance_acking(self.node.config().probe_period * rounds);
         self
     }
 
@@ -40,22 +38,22 @@ impl Stage {
     }
 
     /// Delivers `message` from `id(from)` to the node.
-    pub fn tell(&mut self, from: u16, message: Message<Id>) -> Result<(), Reject> {
-        self.tell_with(from, message, &[])
+    pub fn deliver(&mut self, from: u16, message: Message<Id>) -> Result<(), Reject> {
+        self.deliver_with(from, message, &[])
     }
 
     /// Delivers `message` from `id(from)` to the node, with piggybacked updates.
-    pub fn tell_with(
+    pub fn deliver_with(
         &mut self,
         from: u16,
         message: Message<Id>,
         members: &[Member<Id>],
     ) -> Result<(), Reject> {
         let packet = packet(id(from), *self.node.identity(), message);
-        self.tell_packet(&packet.members(members.iter().copied()))
+        self.deliver_packet(&packet.members(members.iter().copied()))
     }
 
-    pub fn tell_packet(&mut self, packet: &Packet<Id>) -> Result<(), Reject> {
+    pub fn deliver_packet(&mut self, packet: &Packet<Id>) -> Result<(), Reject> {
         receive(&mut self.node, self.now, packet)
     }
 
@@ -64,81 +62,79 @@ impl Stage {
     /// # Panics
     ///
     /// Panics if the node rejects the message.
-    pub fn ask(&mut self, from: u16, message: Message<Id>) -> Vec<Packet<Id>> {
-        assert_eq!(self.tell(from, message), Ok(()));
-        self.said()
+    pub fn exchange(&mut self, from: u16, message: Message<Id>) -> Vec<Packet<Id>> {
+        assert_eq!(self.deliver(from, message), Ok(()));
+        self.drain_sent()
     }
-}
 
-impl Stage {
-    pub fn said(&mut self) -> Vec<Packet<Id>> {
-        let said = sent(&mut self.node, self.now);
+    pub fn drain_sent(&mut self) -> Vec<Packet<Id>> {
+        let packets = sent(&mut self.node, self.now);
         assert!(
-            said.iter()
+            packets
+                .iter()
                 .all(|(to, packet)| *to == packet.header.dst.addr)
         );
-        said.into_iter().map(|(_, packet)| packet).collect()
+        packets.into_iter().map(|(_, packet)| packet).collect()
     }
 
     /// Advances the clock to the next timer and fires it, leaving outgoing datagrams queued.
-    pub fn serve(&mut self) {
-        self.now = self.node.poll_timeout().expect("a timer");
+    pub fn fire_timer(&mut self) {
+        self.now = self.node.poll_timeout().expect("timer is armed");
         self.node.handle_timeout(self.now);
     }
 
     /// Advances the clock to the next timer, fires it and returns the packets sent.
-    #[expect(clippy::should_implement_trait, reason = "it never ends")]
-    pub fn next(&mut self) -> Vec<Packet<Id>> {
-        self.serve();
-        self.said()
+    pub fn step(&mut self) -> Vec<Packet<Id>> {
+        self.fire_timer();
+        self.drain_sent()
     }
 
     /// Advances the clock by `duration`, firing each timer when due, and returns the packets sent.
-    pub fn pass(&mut self, duration: Duration) -> Vec<Packet<Id>> {
-        let (end, mut all) = (self.now + duration, Vec::new());
+    pub fn advance(&mut self, duration: Duration) -> Vec<Packet<Id>> {
+        let end = self.now + duration;
+        let mut all = Vec::new();
         while self.node.poll_timeout().is_some_and(|at| at <= end) {
-            all.extend(self.next());
+            all.extend(self.step());
         }
         self.now = end;
         all
     }
 
     /// Advances the clock by `duration` while peers ack every `Ping`, and returns the packets sent.
-    pub fn pass_in_peace(&mut self, duration: Duration) -> Vec<Packet<Id>> {
-        let (end, mut all) = (self.now + duration, Vec::new());
+    pub fn advance_acking(&mut self, duration: Duration) -> Vec<Packet<Id>> {
+        let end = self.now + duration;
+        let mut all = Vec::new();
         while self.node.poll_timeout().is_some_and(|at| at <= end) {
-            let said = self.next();
-            for ping in &said {
-                self.answer(ping);
+            let sent = self.step();
+            for ping in &sent {
+                self.ack_ping(ping);
             }
-            all.extend(said);
-            all.extend(self.said());
+            all.extend(sent);
+            all.extend(self.drain_sent());
         }
         self.now = end;
         all
     }
 
     /// Delivers the `Ack` for `ping`. Does nothing if the packet is not a `Ping`.
-    pub fn answer(&mut self, ping: &Packet<Id>) {
+    pub fn ack_ping(&mut self, ping: &Packet<Id>) {
         if let Message::Ping { number } = ping.header.message {
             let ack = packet(ping.header.dst, ping.header.src, Message::Ack { number });
-            assert_eq!(self.tell_packet(&ack), Ok(()));
+            assert_eq!(self.deliver_packet(&ack), Ok(()));
         }
     }
 
     /// Fires timers until the node sends a `Ping`, and returns its target and probe number.
     pub fn next_probe(&mut self) -> (u16, u32) {
         loop {
-            for said in self.next() {
-                if let Message::Ping { number } = said.header.message {
-                    return (name(&said.header.dst), number);
+            for sent in self.step() {
+                if let Message::Ping { number } = sent.header.message {
+                    return (index_of(&sent.header.dst), number);
                 }
             }
         }
     }
-}
 
-impl Stage {
     pub fn wire(&self) -> Wire {
         self.node.config().wire
     }
@@ -152,15 +148,15 @@ impl Stage {
     }
 
     pub fn events(&mut self) -> Vec<Event<Id>> {
-        told(&mut self.node)
+        drain_events(&mut self.node)
     }
 }
 
 /// Returns the `n` of `id(n)`, for `n` below 256.
-pub fn name(id: &Id) -> u16 {
+pub fn index_of(id: &Id) -> u16 {
     match id.addr {
         std::net::SocketAddr::V4(addr) => addr.ip().octets()[3].into(),
-        std::net::SocketAddr::V6(addr) => panic!("{addr} is no address of the scenarios"),
+        std::net::SocketAddr::V6(addr) => panic!("test addresses are IPv4, got {addr}"),
     }
 }
 
@@ -169,6 +165,6 @@ pub fn receivers(packets: &[Packet<Id>], is: impl Fn(&Message<Id>) -> bool) -> V
     packets
         .iter()
         .filter(|packet| is(&packet.header.message))
-        .map(|packet| name(&packet.header.dst))
+        .map(|packet| index_of(&packet.header.dst))
         .collect()
 }

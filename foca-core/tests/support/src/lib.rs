@@ -3,13 +3,17 @@
 //!
 //! This is a separate package so that the generic protocol code is instantiated once, rather than
 //! in every test binary.
-#![allow(
-    missing_docs,
-    reason = "names say it, and only tests and benchmarks use it"
-)]
+#![allow(missing_docs, reason = "unpublished test utilities")]
 
 #[cfg(debug_assertions)]
 mod precompile;
+
+pub mod anti_entropy;
+pub mod counting;
+pub mod fixture;
+pub mod policy;
+pub mod view;
+pub mod wire;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -25,7 +29,7 @@ pub use policy::Policy;
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct Id {
     pub addr: SocketAddr,
-    pub life: u16,
+    pub generation: u16,
 }
 
 impl Identity for Id {
@@ -36,12 +40,12 @@ impl Identity for Id {
     }
 
     fn generation(&self) -> u64 {
-        self.life.into()
+        self.generation.into()
     }
 
     fn renew(&self) -> Option<Self> {
         Some(Self {
-            life: self.life.checked_add(1)?,
+            generation: self.generation.checked_add(1)?,
             ..*self
         })
     }
@@ -49,7 +53,7 @@ impl Identity for Id {
     fn placeholder(addr: &SocketAddr) -> Self {
         Self {
             addr: *addr,
-            life: 0,
+            generation: 0,
         }
     }
 }
@@ -74,7 +78,7 @@ pub fn addr(n: u16) -> SocketAddr {
 pub fn id(n: u16) -> Id {
     Id {
         addr: addr(n),
-        life: 0,
+        generation: 0,
     }
 }
 
@@ -84,15 +88,17 @@ pub const fn seconds(seconds: u64) -> Duration {
 
 /// Returns `config` with local health disabled, so that failed probes do not slow down later
 /// probes.
-pub fn confident(config: &Config) -> Config {
-    let confident = config.with(|it| it.detector.local_health = None);
-    confident.expect("valid")
+pub fn without_local_health(config: &Config) -> Config {
+    config
+        .with(|settings| settings.detector.local_health = None)
+        .expect("valid config")
 }
 
 /// Returns `config` changed to apply a gossiped `Down` immediately, without a grace period.
-pub fn credulous(config: &Config) -> Config {
-    let credulous = config.with(|it| it.detector.doubts_early_verdicts = false);
-    credulous.expect("valid")
+pub fn without_down_grace(config: &Config) -> Config {
+    config
+        .with(|settings| settings.detector.doubts_early_verdicts = false)
+        .expect("valid config")
 }
 
 pub fn millis(millis: u64) -> Duration {
@@ -117,7 +123,7 @@ where
         envelope,
         seed,
     };
-    Foca::new(setup, Instant::ZERO).expect("an identity that fits")
+    Foca::new(setup, Instant::ZERO).expect("identity fits a datagram")
 }
 
 pub fn node<I>(identity: I, config: Config, seed: u64) -> Node<I>
@@ -129,7 +135,7 @@ where
 }
 
 /// Creates a cluster at time zero in which every node has just announced itself to node 0.
-pub fn starting<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I) -> Cluster<I>
+pub fn start_cluster<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I) -> Cluster<I>
 where
     I: Identity<Addr = SocketAddr>,
     PostcardCodec: Codec<I>,
@@ -146,16 +152,16 @@ where
 }
 
 /// Creates a cluster, runs it until all member lists are complete, and discards the events so far.
-pub fn formed<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I) -> Cluster<I>
+pub fn form_cluster<I>(members: u16, config: &Config, seed: u64, name: fn(u16) -> I) -> Cluster<I>
 where
     I: Identity<Addr = SocketAddr>,
     PostcardCodec: Codec<I>,
 {
-    let mut network = starting(members, config, seed, name);
+    let mut network = start_cluster(members, config, seed, name);
     let complete = network.run_until_condition(at(300), foca_sim_network::cluster::views_complete);
     assert!(
         complete,
-        "{members} members find each other within five minutes"
+        "{members} members did not converge in five minutes"
     );
     for n in 0..members {
         events(&mut network, n);
@@ -179,9 +185,7 @@ where
     PostcardCodec: Codec<I>,
 {
     let take = |node: &mut Node<I>, _| std::iter::from_fn(|| node.poll_event()).collect();
-    network
-        .with(&addr(n), take)
-        .expect("a node at this address")
+    network.with(&addr(n), take).expect("node exists")
 }
 
 /// Returns the state of `subject` in the member table of `observer`.
@@ -207,7 +211,8 @@ where
     let mut out = [0; 2_000];
     let mut all = Vec::new();
     while let Some(transmit) = node.poll_transmit(now, &mut out) {
-        let (to, len) = (transmit.to.clone(), transmit.len);
+        let to = transmit.to.clone();
+        let len = transmit.len;
         all.push((to, out[..len].to_vec()));
     }
     all
@@ -221,12 +226,6 @@ pub fn member(n: u16, incarnation: u32, state: State) -> Member<Id> {
     }
 }
 
-pub mod anti_entropy;
-pub mod counting;
-pub mod policy;
-pub mod view;
-pub mod wire;
-
 /// Returns `Config::simple` for each wire format.
 pub fn both_wires() -> [Config; 2] {
     on_both_wires(&Config::simple())
@@ -238,12 +237,15 @@ pub fn on_both_wires(config: &Config) -> [Config; 2] {
 }
 
 /// Returns the identity at the address of `id(n)` with the given generation.
-pub fn life(n: u16, life: u16) -> Id {
-    Id { life, ..id(n) }
+pub fn id_gen(n: u16, generation: u16) -> Id {
+    Id {
+        generation,
+        ..id(n)
+    }
 }
 
 /// Creates node 0 with the given members and no pending updates or events.
-pub fn knowing(config: Config, members: impl IntoIterator<Item = Member<Id>>) -> Node {
+pub fn node_with_members(config: Config, members: impl IntoIterator<Item = Member<Id>>) -> Node {
     let mut node = node(id(0), config, 1);
     node.restore(Instant::ZERO, members);
     while node.poll_event().is_some() {}
@@ -251,7 +253,7 @@ pub fn knowing(config: Config, members: impl IntoIterator<Item = Member<Id>>) ->
 }
 
 /// Drains the pending events of a standalone node.
-pub fn told<I>(node: &mut Node<I>) -> Vec<Event<I>>
+pub fn drain_events<I>(node: &mut Node<I>) -> Vec<Event<I>>
 where
     I: Identity,
     PostcardCodec: Codec<I>,
@@ -261,20 +263,20 @@ where
 
 /// An identity whose encoded size depends on its name. `renew` never returns a valid successor.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Wide {
+pub struct VarLenId {
     pub addr: SocketAddr,
-    pub life: u8,
+    pub generation: u8,
     pub name: String,
 }
 
-impl Wide {
+impl VarLenId {
     /// The name that makes `renew` return a different address.
     pub const MOVES: &str = "moves";
     /// The name that makes `renew` return the same generation.
     pub const STAYS: &str = "stays";
 }
 
-impl Identity for Wide {
+impl Identity for VarLenId {
     type Addr = SocketAddr;
 
     fn addr(&self) -> &SocketAddr {
@@ -282,14 +284,14 @@ impl Identity for Wide {
     }
 
     fn generation(&self) -> u64 {
-        self.life.into()
+        self.generation.into()
     }
 
     fn renew(&self) -> Option<Self> {
         match &*self.name {
             Self::MOVES => Some(Self {
                 addr: addr(9),
-                life: self.life + 1,
+                generation: self.generation + 1,
                 ..self.clone()
             }),
             Self::STAYS => Some(self.clone()),
@@ -300,7 +302,7 @@ impl Identity for Wide {
     fn placeholder(addr: &SocketAddr) -> Self {
         Self {
             addr: *addr,
-            life: 0,
+            generation: 0,
             name: String::new(),
         }
     }
@@ -308,9 +310,9 @@ impl Identity for Wide {
 
 /// An identity with a heap-allocated address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Named(pub String);
+pub struct NamedId(pub String);
 
-impl Identity for Named {
+impl Identity for NamedId {
     type Addr = String;
 
     fn addr(&self) -> &String {
@@ -325,5 +327,3 @@ impl Identity for Named {
         Self(addr.clone())
     }
 }
-
-pub mod fixture;

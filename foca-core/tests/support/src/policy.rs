@@ -19,7 +19,7 @@ pub struct Policy<I = Id> {
     /// The latest version seen for each subject.
     pub latest: BTreeMap<u8, u8>,
     /// Peers to which no broadcasts are sent.
-    pub refusing: Vec<I>,
+    pub opted_out: Vec<I>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -35,7 +35,7 @@ impl<I> Policy<I> {
             rule,
             received: Vec::new(),
             latest: BTreeMap::new(),
-            refusing: Vec::new(),
+            opted_out: Vec::new(),
         }
     }
 
@@ -97,7 +97,7 @@ impl<I: Clone + PartialEq> Broadcasts<I> for Policy<I> {
     fn wants(&self, peer: &I) -> bool {
         match self.rule {
             Rule::Nothing => NoBroadcasts.wants(peer),
-            Rule::Everything | Rule::Versions => !self.refusing.contains(peer),
+            Rule::Everything | Rule::Versions => !self.opted_out.contains(peer),
         }
     }
 }

@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use foca_core::{Config, Instant};
 
 use crate::wire::{Packet, exchange};
-use crate::{Cluster, Id, Named, Node, Wide, formed, node};
+use crate::{Cluster, Id, NamedId, Node, VarLenId, form_cluster, node};
 
 type Form<I> = fn(u16, &Config, u64, fn(u16) -> I) -> Cluster<I>;
 
 /// Forces code generation for simulated clusters. Never called.
 #[used]
-static CLUSTERS: (Form<Id>, Form<Wide>, Form<SocketAddr>) = (formed, formed, formed);
+static CLUSTERS: (Form<Id>, Form<VarLenId>, Form<SocketAddr>) =
+    (form_cluster, form_cluster, form_cluster);
 
 type Create<I> = fn(I, Config, u64) -> Node<I>;
 type Exchange<I> = fn(&mut Node<I>, Instant, &Packet<I>) -> Vec<(String, Packet<I>)>;
@@ -19,4 +20,4 @@ type Exchange<I> = fn(&mut Node<I>, Instant, &Packet<I>) -> Vec<(String, Packet<
 /// Forces code generation for a standalone `NamedId` node, since the simulated network has no
 /// string addresses.
 #[used]
-static NODE: (Create<Named>, Exchange<Named>) = (node, exchange);
+static NODE: (Create<NamedId>, Exchange<NamedId>) = (node, exchange);

@@ -4,7 +4,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Codec, Identity, Member, State};
 
 use crate::Node;
-use crate::anti_entropy::{EVERYWHERE, Span, Told};
+use crate::anti_entropy::{FULL_RANGE, Record, Span};
 
 /// Returns a record's position in the hashed address space, and its digest.
 pub fn summary<I: Identity>(key: u64, member: &Member<I>) -> (u32, u64)
@@ -13,20 +13,28 @@ where
 {
     let mut out = [0; 512];
     let length = PostcardCodec.encode_addr(member.id.addr(), &mut out);
-    let address = siphash([key, 0], &out[..length.expect("room for an address")]);
-    let gone = matches!(member.state, State::Down | State::Left);
-    let mut statement = address.to_le_bytes().to_vec();
-    statement.extend(member.id.generation().to_le_bytes());
-    statement.extend(member.incarnation.to_le_bytes());
-    statement.push(gone.into());
-    ((address >> 32) as u32, siphash([key, 1], &statement))
+    let address = siphash([key, 0], &out[..length.expect("address fits the buffer")]);
+    let is_tombstone = matches!(member.state, State::Down | State::Left);
+    let mut record = address.to_le_bytes().to_vec();
+    record.extend(member.id.generation().to_le_bytes());
+    record.extend(member.incarnation.to_le_bytes());
+    record.push(is_tombstone.into());
+    ((address >> 32) as u32, siphash([key, 1], &record))
+}
+
+/// A member record with its position and digest.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ViewEntry<I> {
+    pub position: u32,
+    pub digest: u64,
+    pub member: Member<I>,
 }
 
 /// A node's member records with their digests, sorted by position.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct View<I> {
     key: u64,
-    statements: Vec<(u32, u64, Member<I>)>,
+    records: Vec<ViewEntry<I>>,
 }
 
 impl<I: Identity> View<I>
@@ -34,38 +42,44 @@ where
     PostcardCodec: Codec<I>,
 {
     pub fn new(key: u64, members: impl IntoIterator<Item = Member<I>>) -> Self {
-        let place = |member| {
+        let entry = |member| {
             let (position, digest) = summary(key, &member);
-            (position, digest, member)
+            ViewEntry {
+                position,
+                digest,
+                member,
+            }
         };
-        let mut statements: Vec<_> = members.into_iter().map(place).collect();
-        statements.sort_by_key(|(position, ..)| *position);
-        Self { key, statements }
+        let mut records: Vec<_> = members.into_iter().map(entry).collect();
+        records.sort_by_key(|entry| entry.position);
+        Self { key, records }
     }
 
     /// Builds the view of `node`, which includes the node's own record.
-    pub fn of(node: &Node<I>) -> Self {
-        let ourselves = Member {
+    pub fn from_node(node: &Node<I>) -> Self {
+        let local = Member {
             id: node.identity().clone(),
             incarnation: node.incarnation(),
             state: State::Alive,
         };
         let others = node.all_members().cloned();
-        Self::new(node.config().reconciliation_key, others.chain([ourselves]))
+        Self::new(node.config().reconciliation_key, others.chain([local]))
     }
 
-    pub fn within(&self, span: Span) -> impl Iterator<Item = &(u32, u64, Member<I>)> {
+    pub fn within(&self, span: Span) -> impl Iterator<Item = &ViewEntry<I>> {
         let within = move |position| span.0 <= position && position <= span.1;
-        self.statements.iter().filter(move |it| within(it.0))
+        self.records
+            .iter()
+            .filter(move |entry| within(entry.position))
     }
 
     pub fn sum(&self, span: Span) -> u64 {
-        let digests = self.within(span).map(|(_, digest, _)| *digest);
+        let digests = self.within(span).map(|entry| entry.digest);
         digests.fold(0, u64::wrapping_add)
     }
 
     pub fn total(&self) -> u64 {
-        self.sum(EVERYWHERE)
+        self.sum(FULL_RANGE)
     }
 
     /// Returns the digest of each range, truncated to 32 bits as on the wire.
@@ -74,14 +88,14 @@ where
     }
 
     /// Returns the members in `span` for which `known_records` has no equal record.
-    pub fn lacking(&self, span: Span, told: &[Told<I>]) -> Vec<Member<I>> {
-        let known: Vec<_> = told
+    pub fn lacking(&self, span: Span, known_records: &[Record<I>]) -> Vec<Member<I>> {
+        let known: Vec<_> = known_records
             .iter()
-            .map(|told| summary(self.key, &told.member).1)
+            .map(|known_records| summary(self.key, &known_records.member).1)
             .collect();
         self.within(span)
-            .filter(|(_, digest, _)| !known.contains(digest))
-            .map(|(.., member)| member.clone())
+            .filter(|entry| !known.contains(&entry.digest))
+            .map(|entry| entry.member.clone())
             .collect()
     }
 }

@@ -73,7 +73,7 @@ where
     pub fn payload(&self, wire: Wire) -> Vec<u8> {
         let mut out = header_bytes(wire, &self.header);
         if !self.members.is_empty() {
-            let count = u16::try_from(self.members.len()).expect("a datagram's worth of members");
+            let count = u16::try_from(self.members.len()).expect("member count fits u16");
             out.extend(count.to_be_bytes());
         } else if !self.items.is_empty() && self.header.message != Message::Broadcast {
             out.extend([0, 0]);
@@ -83,7 +83,7 @@ where
             out.extend(member_bytes(wire, member, tag));
         }
         for item in &self.items {
-            let length = u16::try_from(item.len()).expect("an item that fits a datagram");
+            let length = u16::try_from(item.len()).expect("item length fits u16");
             out.extend(length.to_be_bytes());
             out.extend(item);
         }
@@ -106,11 +106,12 @@ where
     pub fn read(wire: Wire, datagram: &[u8]) -> Self {
         let mut envelope = CheckedEnvelope::default();
         let mut input = match wire {
-            Wire::Native => envelope.open(datagram).expect("a sound envelope"),
+            Wire::Native => envelope.open(datagram).expect("valid envelope"),
             Wire::Foca2 => datagram,
         };
         let header = read_header(wire, &mut input);
-        let (mut members, mut tags) = (vec![], vec![]);
+        let mut members = vec![];
+        let mut tags = vec![];
         let mut comparison = vec![];
         if let Message::Compare { .. } | Message::Differences { .. } = header.message {
             comparison = std::mem::take(&mut input).to_vec();
@@ -130,7 +131,7 @@ where
             let length = u16::from_be_bytes(take(&mut input));
             let (item, rest) = input
                 .split_at_checked(length.into())
-                .expect("an item of the announced length");
+                .expect("complete item");
             items.push(item.to_vec());
             input = rest;
         }
@@ -167,7 +168,11 @@ where
     let read = |(to, bytes): (I::Addr, Vec<u8>)| {
         let packet = Packet::read(wire, &bytes);
         if wire == Wire::Native {
-            assert_eq!(packet.bytes(wire), bytes, "one spelling: {packet:?}");
+            assert_eq!(
+                packet.bytes(wire),
+                bytes,
+                "non-canonical encoding: {packet:?}"
+            );
         }
         (to, packet)
     };
@@ -209,7 +214,7 @@ where
     PostcardCodec: Codec<I>,
 {
     loop {
-        let now = node.poll_timeout().expect("probing goes on");
+        let now = node.poll_timeout().expect("probe timer is armed");
         node.handle_timeout(now);
         for (_, sent) in sent(node, now) {
             if let Message::Ping { number } = sent.header.message {
@@ -232,7 +237,7 @@ where
             message: header.message.as_ref(),
         };
         let length = PostcardCodec.encode_header(&header, &mut out);
-        return out[..length.expect("a message of this wire")].to_vec();
+        return out[..length.expect("message exists in this wire format")].to_vec();
     }
     let (kind, words, party) = match header.message.as_ref() {
         Message::Ping { number } => (0, vec![number], None),
@@ -256,7 +261,7 @@ where
     bytes.extend(varint(header.incarnation));
     if kind == 6 {
         let length = PostcardCodec.encode_addr(header.dst.addr(), &mut out);
-        bytes.extend(&out[..length.expect("room for an address")]);
+        bytes.extend(&out[..length.expect("address fits the buffer")]);
     } else {
         bytes.extend(identity_bytes(&header.dst));
     }
@@ -274,7 +279,7 @@ where
     if wire == Wire::Foca2 {
         let mut out = [0; 4_096];
         let length = PostcardCodec.encode_member(member.as_ref(), &mut out);
-        return out[..length.expect("room for a member")].to_vec();
+        return out[..length.expect("member fits the buffer")].to_vec();
     }
     let state = match member.state {
         State::Alive => 0,
@@ -294,7 +299,7 @@ where
 {
     let mut out = [0; 2_048];
     let length = PostcardCodec.encode_identity(identity, &mut out);
-    out[..length.expect("room for an identity")].to_vec()
+    out[..length.expect("identity fits the buffer")].to_vec()
 }
 
 pub(super) fn varint(mut value: u32) -> Vec<u8> {
@@ -312,13 +317,13 @@ where
     PostcardCodec: Codec<I>,
 {
     if wire == Wire::Foca2 {
-        return PostcardCodec.decode_header(input).expect("a header");
+        return PostcardCodec.decode_header(input).expect("valid header");
     }
     let [kind] = take(input);
     let src = read_identity(input);
     let incarnation = read_varint(input);
     let dst = match kind {
-        6 => I::placeholder(&PostcardCodec.decode_addr(input).expect("an address")),
+        6 => I::placeholder(&PostcardCodec.decode_addr(input).expect("valid address")),
         _ => read_identity(input),
     };
     let mut word = || u32::from_be_bytes(take(input));
@@ -365,7 +370,7 @@ where
             echo: word(),
             cookie: word(),
         },
-        other => panic!("no kind {other}"),
+        other => panic!("unknown message type {other}"),
     };
     Header {
         src,
@@ -380,7 +385,7 @@ where
     PostcardCodec: Codec<I>,
 {
     if wire == Wire::Foca2 {
-        return (PostcardCodec.decode_member(input).expect("a member"), 0);
+        return (PostcardCodec.decode_member(input).expect("node exists"), 0);
     }
     let [first] = take(input);
     let state = match first & 3 {
@@ -401,7 +406,9 @@ pub(super) fn read_identity<I: Identity>(input: &mut &[u8]) -> I
 where
     PostcardCodec: Codec<I>,
 {
-    PostcardCodec.decode_identity(input).expect("an identity")
+    PostcardCodec
+        .decode_identity(input)
+        .expect("valid identity")
 }
 
 pub(super) fn read_varint(input: &mut &[u8]) -> u32 {
@@ -417,7 +424,7 @@ pub(super) fn read_varint(input: &mut &[u8]) -> u32 {
 }
 
 pub(super) fn take<const N: usize>(input: &mut &[u8]) -> [u8; N] {
-    let (bytes, rest) = input.split_first_chunk().expect("more bytes");
+    let (bytes, rest) = input.split_first_chunk().expect("unexpected end of input");
     *input = rest;
     *bytes
 }
