@@ -7,7 +7,7 @@ use foca_base::bytes::Writer;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Event, Foca, Identity as _, Instant, Member, Setup};
 use foca_core_support::{Id, Node, Policy};
-pub(crate) use foca_core_support::{addr, life as member, millis, seconds};
+pub(crate) use foca_core_support::{addr, id_gen as member, millis, seconds};
 use foca_meta::{Meta, MetaSettings, QueryError, UserEvent, UserQuery};
 use foca_sim_network::{Machine, Network};
 

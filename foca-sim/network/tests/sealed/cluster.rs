@@ -24,7 +24,7 @@ pub(crate) const fn seconds(seconds: u64) -> Duration {
 pub(crate) fn member(n: u8, generation: u64) -> Id {
     Id {
         addr: addr(n),
-        life: generation as u16,
+        generation: generation as u16,
     }
 }
 
