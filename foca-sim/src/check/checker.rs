@@ -4,8 +4,8 @@ use std::fmt;
 
 use foca_core::Instant;
 
-use super::ledger::Happening;
-use super::stage::Stage;
+use super::cluster::Stage;
+use super::trace::Happening;
 
 macro_rules! rules {
     ($($(#[$doc:meta])* $variant:ident => $name:literal;)+) => {

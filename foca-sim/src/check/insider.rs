@@ -5,9 +5,9 @@
 use foca_codec::CheckedEnvelope;
 use foca_core::{Accept, Envelope as _, Wire};
 
-use super::hostile::{STRANGER_FIRST, STRANGERS, put_identity, put_varint};
+use super::bad_datagrams::{STRANGER_FIRST, STRANGERS, put_identity, put_varint};
+use super::cluster::Stage;
 use super::identity::Id;
-use super::stage::Stage;
 use super::wire::ENVELOPE_BYTES;
 use foca_sim_network::random::Dice;
 

@@ -4,45 +4,45 @@
 //! looks for a shorter plan that breaks the same rule. `docs/SIMULATOR.md` lists the rules, `time_limits.rs` says how
 //! long they wait. [`runtime`] runs such plans against the layers above the protocol.
 
-mod act;
+mod bad_datagrams;
 mod broadcasts;
 mod checker;
 mod checkers;
+mod cluster;
+mod convergence;
+mod coverage;
 mod fault;
 mod feature;
-mod hostile;
 mod identity;
+mod injector;
 mod insider;
-mod ledger;
 #[cfg(test)]
 mod mutants;
 mod mutation;
 mod plan;
-mod processes;
-mod reached;
+mod process_faults;
 mod run;
 pub mod runtime;
 mod settings;
 mod shrink;
-mod stage;
-mod subject;
 mod time_limits;
-mod views;
+mod trace;
+mod traced_node;
 mod wire;
 
 pub use broadcasts::{Numbered, Unordered};
 pub use checker::{Rule, Violation};
 pub use checkers::EventAccount;
+pub use coverage::Reached;
 pub use fault::{Fault, Group, Life, Narrow, Planned};
 pub use feature::Feature;
 pub use identity::Id;
-pub use ledger::{Ledger, Process};
 pub use mutation::{CheckedFoca, Mutate, Mutation, unmutated};
 pub use plan::{CROWD_TIMES, NODES_MAX, NODES_MIN, Plan, Selection};
-pub use reached::Reached;
 pub use run::{Outcome, check, check_mutated, run};
 pub use shrink::{Shrunk, shrink};
 pub use time_limits::{departs_within, heals_within, settles_within};
+pub use trace::{Ledger, Process};
 
 #[cfg(test)]
 mod tests {

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use foca_core::{Event, Instant, Rules};
 
-use super::act::Acts;
 use super::checker::{Checker, Rule, Violation};
 use super::checkers;
+use super::cluster::Stage;
+use super::convergence;
+use super::coverage::Reached;
 use super::fault::Life;
 use super::identity::Id;
-use super::ledger::Happening;
+use super::injector::Acts;
 use super::mutation::{Mutate, unmutated};
 use super::plan::Plan;
-use super::reached::Reached;
-use super::stage::Stage;
 use super::time_limits;
-use super::views;
+use super::trace::Happening;
 use foca_sim_network::random::Dice;
 
 /// The result of one run.
@@ -172,7 +172,7 @@ impl<'a> Run<'a> {
         let mut exact_since: Option<Instant> = None;
         loop {
             let now = self.stage.network.now();
-            match (views::are_exact(&self.stage), exact_since) {
+            match (convergence::are_exact(&self.stage), exact_since) {
                 (true, None) => exact_since = Some(now),
                 (true, Some(since)) if now.duration_since(since) >= stays => {
                     return Some(since.duration_since(began));
@@ -181,7 +181,7 @@ impl<'a> Run<'a> {
                 (false, _) => exact_since = None,
             }
             if exact_since.is_none() && now.duration_since(began) > limit {
-                if let Some(mut violation) = views::first_difference(&self.stage) {
+                if let Some(mut violation) = convergence::first_difference(&self.stage) {
                     violation.rule = rule.unwrap_or(violation.rule);
                     violation.expected += &format!(", {limit:?} after the faults");
                     self.violate(violation);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use foca_core::{Accept, Config, Periodic, Settings};
 
+use super::bad_datagrams::STRANGERS;
 use super::feature::Feature;
-use super::hostile::STRANGERS;
 use crate::{Bursts, Link};
 use foca_sim_network::random::Dice;
 

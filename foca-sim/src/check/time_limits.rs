@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_core::Config;
 
-use super::hostile::STRANGERS;
+use super::bad_datagrams::STRANGERS;
 
 /// Time in which all views become exact after the last fault, among `nodes` members.
 ///

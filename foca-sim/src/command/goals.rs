@@ -11,7 +11,7 @@ use foca_sim::scenario::{Scenario, ScenarioError, System};
 use self::experiments::{EXPERIMENTS, Experiment};
 use self::row::Row;
 use super::Outcome as Ending;
-use super::ensemble::run_seeds;
+use super::batch::run_seeds;
 
 /// Arguments of `foca-sim goals`.
 #[derive(clap::Args)]

@@ -2,14 +2,14 @@
 //!
 //! They exit with 0 on success, with 1 if a check fails, and with 2 if the command cannot be carried out.
 
+mod batch;
 pub(crate) mod check;
 pub(crate) mod compare;
-mod ensemble;
 pub(crate) mod goals;
 pub(crate) mod paper;
 pub(crate) mod plan;
 pub(crate) mod run;
-mod source;
+mod scenario_args;
 pub(crate) mod sweep;
 mod table;
 

@@ -9,7 +9,7 @@ use foca_sim::scenario::{
 use serde::Serialize;
 
 use super::Outcome as Ending;
-use super::ensemble::run_seeds;
+use super::batch::run_seeds;
 use super::table::{counted, number, print};
 use crate::print::json;
 

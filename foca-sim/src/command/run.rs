@@ -8,9 +8,9 @@ use foca_sim::scenario::{Figure, Outcome, SHIPPED, Scenario, System};
 use serde::Serialize;
 
 use super::Outcome as Ending;
-use super::ensemble::run_seeds;
+use super::batch::run_seeds;
 use super::paper::refuse_unwritable;
-use super::source::Source;
+use super::scenario_args::Source;
 use super::table::{counted, number, print};
 use crate::print::json;
 

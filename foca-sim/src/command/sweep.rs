@@ -6,8 +6,8 @@ use foca_sim::scenario::{Figure, System};
 use serde::Serialize;
 
 use super::Outcome as Ending;
-use super::ensemble::run_seeds;
-use super::source::Source;
+use super::batch::run_seeds;
+use super::scenario_args::Source;
 use super::table::{number, print};
 use crate::print::json;
 

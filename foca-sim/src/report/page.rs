@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
+use super::duration::watched;
 use super::number::number;
 use super::plot::{Line, PlotError, histogram, lines};
 use super::series::{mean, mean_and_worst, mean_rate};
-use super::watched::watched;
 use crate::scenario::{Detection, Figure, Outcome, Sample, Scenario};
 
 /// An HTML page about these runs, with the command that made it. It loads nothing else.

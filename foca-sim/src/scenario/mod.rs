@@ -1,40 +1,40 @@
 //! Scenarios: TOML files that describe a cluster and its faults, run under a seed and measured.
 
-mod deployed;
+mod builtin;
+mod core_member;
+mod duration;
 mod error;
+#[cfg(feature = "peers")]
+mod foca2_member;
 mod identity;
-mod library;
 mod load;
 mod measure;
 mod network;
-mod ours;
 mod participant;
-#[cfg(feature = "peers")]
-mod published;
-mod reach;
+mod reachability;
 mod run;
+mod runtime_member;
 mod schema;
 mod settings;
-mod span;
 mod summary;
 mod validate;
 
-pub use deployed::{Around, Deployed, Recipe};
+pub use builtin::SHIPPED;
+pub use core_member::Ours;
+pub use duration::{Span, SpanError};
 pub use error::ScenarioError;
+#[cfg(feature = "peers")]
+pub use foca2_member::Published;
 pub use identity::{Id, NUMBERS_MAX, address, number};
-pub use library::SHIPPED;
 pub use measure::{Detection, Newcomer, Tallies};
 pub use network::{AccessSpec, Between, BurstsSpec, LinkSpec, NetworkSpec, Place};
-pub use ours::Ours;
 pub use participant::{Diary, News, Participant, Report};
-#[cfg(feature = "peers")]
-pub use published::Published;
 pub use run::{Counted, Outcome, Progress, Sample, System, run, run_counted, run_members};
+pub use runtime_member::{Around, Deployed, Recipe};
 pub use schema::{
     Direction, Fault, Generation, Kind, Pick, Preset, Scenario, Selection, Start, WireKind,
 };
 pub use settings::config_of;
-pub use span::{Span, SpanError};
 pub use summary::{
     ALL_INFORMED, ALL_LISTED, FIRST_DOWN, Figure, GOODBYE_HEARD, VIEWS_RIGHT, summarise,
 };

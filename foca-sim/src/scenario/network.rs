@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::duration::Span;
 use super::identity::address;
-use super::span::Span;
 use crate::{Access, Bursts, Link, Machine, Network};
 
 /// Links and places of a scenario.

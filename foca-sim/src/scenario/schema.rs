@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::duration::Span;
 use super::network::NetworkSpec;
-use super::span::Span;
 
 /// A cluster, its faults, and how long it is measured.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]

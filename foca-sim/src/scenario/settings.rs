@@ -5,9 +5,9 @@
 use foca_core::{Config, Settings};
 use serde_json::{Map, Value, json};
 
+use super::duration::Span;
 use super::error::ScenarioError;
 use super::schema::{Preset, Scenario, WireKind};
-use super::span::Span;
 
 /// The configuration of the members of a scenario.
 ///

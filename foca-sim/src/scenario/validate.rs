@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::MEMBERS_MAX;
+use super::duration::Span;
 use super::error::ScenarioError;
 use super::network::{LinkSpec, NetworkSpec};
 use super::schema::{Fault, Kind, Scenario, Selection};
-use super::span::Span;
 
 /// Checks a scenario.
 ///

@@ -5,6 +5,6 @@ mod cluster;
 mod commands;
 mod determinism;
 mod faults;
-mod killed;
+mod killed_process;
 mod mixed;
 mod quiet;

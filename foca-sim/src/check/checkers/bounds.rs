@@ -14,9 +14,9 @@ use std::time::Duration;
 use foca_core::{Config, Instant, Periodic};
 
 use crate::check::checker::{Checker, Rule, Violation};
-use crate::check::ledger::{Happening, Process};
+use crate::check::cluster::Stage;
 use crate::check::plan::Plan;
-use crate::check::stage::Stage;
+use crate::check::trace::{Happening, Process};
 
 /// Longest datagram of the failure detector without updates: envelope, kind, two identities, incarnation, number, a
 /// third identity, and the record of a suspect.

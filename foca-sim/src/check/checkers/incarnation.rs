@@ -6,7 +6,7 @@ use foca_core::Instant;
 
 use crate::check::checker::{Checker, Rule, Violation};
 use crate::check::identity::Id;
-use crate::check::ledger::{Happening, Process};
+use crate::check::trace::{Happening, Process};
 
 /// The greatest incarnation of each generation, per process. A process that restarts with the same identity does not
 /// know the earlier one.

@@ -4,13 +4,13 @@
     reason = "each rule is about a few of all happenings"
 )]
 
-mod alternation;
 mod bounds;
-mod goodbye;
+mod event_order;
+mod graceful_leave;
 mod incarnation;
 mod resurrection;
 
-pub use alternation::EventAccount;
+pub use event_order::EventAccount;
 
 use super::checker::Checker;
 use super::plan::Plan;
@@ -20,8 +20,8 @@ pub(crate) fn all(plan: &Plan) -> Vec<Box<dyn Checker>> {
     vec![
         Box::new(resurrection::Resurrection::new(plan)),
         Box::new(incarnation::Incarnation::default()),
-        Box::new(alternation::Alternation::default()),
+        Box::new(event_order::Alternation::default()),
         Box::new(bounds::Bounds::new(plan)),
-        Box::new(goodbye::Goodbye::new(plan)),
+        Box::new(graceful_leave::Goodbye::new(plan)),
     ]
 }

@@ -17,11 +17,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use foca_core::{Event, Instant, Rules};
 
 use crate::check::checker::{Checker, Rule, Violation};
+use crate::check::cluster::Stage;
 use crate::check::feature::Feature;
 use crate::check::identity::Id;
-use crate::check::ledger::{Happening, Process};
 use crate::check::plan::Plan;
-use crate::check::stage::Stage;
+use crate::check::trace::{Happening, Process};
 
 /// The processes that list a dead generation as down, once all do.
 type Observers = Option<BTreeSet<Process>>;

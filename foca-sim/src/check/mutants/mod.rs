@@ -2,19 +2,19 @@
 //!
 //! Each runs under seeds until its rule is broken. The same seeds without the mutation break no rule.
 
-mod dead;
-mod deaf;
+mod coarse_clock;
 mod events;
 mod flood;
-mod forgetful;
-mod hoarding;
+mod ignored_incarnation;
 mod incarnation;
-mod leaving;
+mod leave_as_failure;
+mod member_limit;
+mod no_failure_detection;
+mod no_indirect_probe;
+mod no_refutation;
 mod nondeterminism;
-mod rash;
 mod restart;
-mod time;
-mod undead;
+mod resurrection;
 mod wire;
 
 use std::collections::BTreeSet;

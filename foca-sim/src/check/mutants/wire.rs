@@ -3,7 +3,7 @@
 use foca_codec::CheckedEnvelope;
 use foca_core::{Envelope as _, MAGIC};
 
-use crate::check::hostile::{put_identity, put_varint};
+use crate::check::bad_datagrams::{put_identity, put_varint};
 use crate::check::identity::Id;
 use crate::check::wire::{ENVELOPE_BYTES, take_identity, take_varint};
 

@@ -14,7 +14,7 @@ use super::invariant::{Invariant, Violation};
 use super::process::{Endpoint, Flag, Process, host_addr};
 use super::roster::Replicas;
 use crate::Network;
-use crate::check::processes::Stops;
+use crate::check::process_faults::Stops;
 use crate::check::{Feature, Plan};
 use crate::levels::DriverMachine;
 

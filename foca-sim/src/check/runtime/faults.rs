@@ -7,7 +7,7 @@ use super::cluster::Cluster;
 use super::process::host_of;
 use crate::Access;
 use crate::check::fault::expendable;
-use crate::check::processes::Stop;
+use crate::check::process_faults::Stop;
 use crate::check::{Fault, Planned};
 
 /// Says whether datagrams from one host to another are dropped.

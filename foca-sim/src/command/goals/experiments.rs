@@ -4,7 +4,7 @@ use super::figures::{
     bytes, changes, declarations, downs, first, informed, knows_all, late, listed, longest, mean,
     median, nearly, never_declared, p99, righted, wrongly_down,
 };
-use crate::command::ensemble::Runs;
+use crate::command::batch::Runs;
 
 pub(super) struct Experiment {
     pub(super) name: &'static str,

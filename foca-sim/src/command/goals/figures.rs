@@ -2,7 +2,7 @@
 
 use foca_sim::scenario::{Detection, Figure, Newcomer, Outcome};
 
-use crate::command::ensemble::Runs;
+use crate::command::batch::Runs;
 
 pub(super) type Of = fn(&Figure) -> f64;
 

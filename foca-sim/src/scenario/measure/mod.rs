@@ -1,12 +1,12 @@
 //! Measurements of a run, from the reports of members and their true state.
 
-mod declarations;
 mod detections;
-mod ledger;
-mod newcomer;
+mod false_positives;
+mod join_time;
+mod recorder;
 mod views;
 
-pub use declarations::Tallies;
 pub use detections::Detection;
-pub(super) use ledger::Ledger;
-pub use newcomer::Newcomer;
+pub use false_positives::Tallies;
+pub use join_time::Newcomer;
+pub(super) use recorder::Ledger;

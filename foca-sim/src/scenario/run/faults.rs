@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
+use super::cluster::World;
 use super::effect::{Effect, Hold, Lasting, Occurrence, Once};
 use super::queue::Act;
 use super::select::{Place, draw};
-use super::world::World;
 use crate::scenario::identity::{address, number};
 use crate::scenario::network::{Losses, either};
 use crate::scenario::participant::Participant;
-use crate::scenario::reach::Barrier;
+use crate::scenario::reachability::Barrier;
 use crate::scenario::schema::{Direction, Fault, Generation, Kind, Selection};
 
 /// The time of the first occurrence, after the warm-up.

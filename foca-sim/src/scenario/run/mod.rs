@@ -1,5 +1,6 @@
 //! Runs a scenario under a seed.
 
+mod cluster;
 mod effect;
 mod faults;
 mod outcome;
@@ -8,7 +9,6 @@ mod runner;
 mod seeds;
 mod select;
 mod traffic;
-mod world;
 
 pub use outcome::{Counted, Outcome, Progress, Sample};
 pub use runner::{System, run, run_counted, run_members};

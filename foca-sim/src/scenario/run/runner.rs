@@ -2,16 +2,16 @@
 
 use foca_core::Instant;
 
+use super::cluster::World;
 use super::faults::{first_due, push_begin};
 use super::outcome::{Counted, Outcome, Progress};
 use super::queue::{Act, START_WITHIN};
 use super::seeds;
-use super::world::World;
 use crate::Network;
-use crate::scenario::deployed::{Around, Deployed, Recipe};
+use crate::scenario::core_member::Ours;
 use crate::scenario::error::ScenarioError;
-use crate::scenario::ours::Ours;
 use crate::scenario::participant::Participant;
+use crate::scenario::runtime_member::{Around, Deployed, Recipe};
 use crate::scenario::schema::{Scenario, Start};
 use crate::scenario::validate::joining;
 
@@ -82,7 +82,7 @@ fn run_published(
     seed: u64,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Counted, ScenarioError> {
-    use crate::scenario::published::{Published, recipe};
+    use crate::scenario::foca2_member::{Published, recipe};
     let recipe = recipe(scenario)?;
     count_members::<Published>(scenario, &recipe, seed, progress)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::FAULT;
-use crate::check::processes::Stop;
+use crate::check::process_faults::Stop;
 use crate::check::runtime::cluster::Recipe;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::{Run, TICK};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::FAULT;
 use crate::check::heals_within;
-use crate::check::processes::Stop;
+use crate::check::process_faults::Stop;
 use crate::check::runtime::api;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;

@@ -4,7 +4,7 @@ use foca_codec::CheckedEnvelope;
 use foca_core::{Envelope as _, Wire};
 
 use super::identity::Id;
-use super::ledger::Ledger;
+use super::trace::Ledger;
 use super::wire::ENVELOPE_BYTES;
 use foca_sim_network::random::Dice;
 

@@ -6,16 +6,16 @@ use std::time::Duration;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Foca, Instant, Member, Setup, Wire};
 
+use super::bad_datagrams::STRANGER_FIRST;
 use super::broadcasts::Numbered;
+use super::coverage::Reached;
 use super::fault::{Life, SEEDS};
 use super::feature::Feature;
-use super::hostile::STRANGER_FIRST;
 use super::identity::Id;
-use super::ledger::{Happening, Ledger, Process};
 use super::mutation::{CheckedFoca, Mutate};
 use super::plan::Plan;
-use super::reached::Reached;
-use super::subject::Subject;
+use super::trace::{Happening, Ledger, Process};
+use super::traced_node::Subject;
 use crate::{Link, Network};
 use foca_sim_network::random::Dice;
 

@@ -12,8 +12,8 @@ use foca_core::{Event, Instant, Rules};
 use crate::check::checker::{Checker, Rule, Violation};
 use crate::check::feature::Feature;
 use crate::check::identity::Id;
-use crate::check::ledger::{Happening, Process};
 use crate::check::plan::Plan;
+use crate::check::trace::{Happening, Process};
 
 pub(crate) struct Goodbye {
     told_apart: bool,

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use foca_core::{Config, Instant, Member};
 use foca_runtime::{Node, NodeConfig, PostcardCodec};
 
+use super::core_member::news;
 use super::identity::Id;
-use super::ours::news;
 use super::participant::{Diary, Participant};
 use crate::Machine;
 use crate::levels::{DriverMachine, Level};

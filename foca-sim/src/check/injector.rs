@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::bad_datagrams::{from_stranger, garbage};
+use super::cluster::{Remains, Stage};
 use super::fault::{Fault, Life, Planned, expendable};
-use super::hostile::{from_stranger, garbage};
 use super::insider::lie;
-use super::processes::{Stop, Stops};
-use super::stage::{Remains, Stage};
+use super::process_faults::{Stop, Stops};
 use crate::{Access, Link};
 use foca_sim_network::random::Dice;
 

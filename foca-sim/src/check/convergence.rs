@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use foca_core::{Member, Rules, State};
 
 use super::checker::{Rule, Violation};
+use super::cluster::Stage;
 use super::identity::Id;
-use super::stage::Stage;
-use super::subject::Subject;
+use super::traced_node::Subject;
 
 /// The first difference between a view and the running members; `None` if all views are exact.
 ///

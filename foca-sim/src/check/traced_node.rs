@@ -6,8 +6,8 @@ use std::time::Duration;
 use foca_core::{Instant, Status};
 
 use super::identity::Id;
-use super::ledger::{Happening, Ledger, Process};
 use super::mutation::{CheckedFoca, Mutation};
+use super::trace::{Happening, Ledger, Process};
 use super::wire;
 use crate::Machine;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use foca_core::{Event, Instant};
 
 use crate::check::checker::{Checker, Rule, Violation};
+use crate::check::cluster::Stage;
 use crate::check::identity::Id;
-use crate::check::ledger::{Happening, Process};
-use crate::check::stage::Stage;
+use crate::check::trace::{Happening, Process};
 
 /// The state of a member according to the events.
 #[derive(Clone, Copy, Debug, Default)]

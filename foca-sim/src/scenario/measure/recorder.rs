@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use super::declarations::{Class, Declarations, Tallies};
 use super::detections::{Detection, Detections};
-use super::newcomer::Newcomer;
+use super::false_positives::{Class, Declarations, Tallies};
+use super::join_time::Newcomer;
 use super::views::Views;
 use crate::scenario::identity::{Id, number};
 use crate::scenario::participant::{News, Report};
-use crate::scenario::reach::Reach;
+use crate::scenario::reachability::Reach;
 
 /// All measurements of one run.
 pub(in crate::scenario) struct Ledger {
