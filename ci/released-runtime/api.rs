@@ -1,4 +1,4 @@
-//! Stands in for `foca-sim/src/check/runtime/api.rs` on version 0.1.0, with the closest calls that it has.
+//! Replacement for `foca-sim/src/check/runtime/api.rs` that uses the closest APIs of version 0.1.0.
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -22,12 +22,12 @@ impl Elector {
         }
     }
 
-    /// There is nothing to wait for, so the application polls.
+    /// Wakes immediately, because this version has no change notification.
     pub(super) fn subscribe(&mut self, waker: &Waker) {
         waker.wake_by_ref();
     }
 
-    /// A quorum is what an application could do by itself: count the candidates in its view.
+    /// Emulates a quorum as an application would, by counting the candidates in the view.
     pub(super) fn leadership(&self) -> Option<(u64, String)> {
         let token = self.node.leading(is_candidate)?;
         let view = self.node.view();
@@ -56,7 +56,7 @@ pub(super) fn is_live(node: &Handle) -> bool {
     !node.has_ended()
 }
 
-/// The entries of a member before and after a change.
+/// A member's roster entry before and after a change.
 type Step = (Option<Arc<MemberView>>, Option<Arc<MemberView>>);
 
 pub(super) fn roster(view: &View) -> impl Iterator<Item = Arc<MemberView>> + use<> {

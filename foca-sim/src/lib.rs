@@ -1,4 +1,4 @@
-// Some of its examples are members that come with that feature.
+// The README's examples need the `runtime` feature.
 #![cfg_attr(feature = "runtime", doc = include_str!("../README.md"))]
 #![cfg_attr(
     not(feature = "runtime"),

@@ -1,4 +1,4 @@
-//! The simulator's command line: parses, dispatches, turns errors into exit codes.
+//! The `foca-sim` command-line tool.
 
 #![forbid(unsafe_code)]
 
@@ -10,8 +10,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-/// What a cluster of members does under loss, partitions, pauses and restarts: in virtual time, the
-/// same again under the same seed.
+/// Deterministic simulator for foca clusters under packet loss, partitions, pauses and restarts
 #[derive(Parser)]
 #[command(version, propagate_version = true, max_term_width = 100)]
 struct Cli {
@@ -21,19 +20,19 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Random faults under many seeds, then calm, with checkers watching.
+    /// Check protocol or runtime invariants under random faults
     Check(command::check::Args),
-    /// One scenario on ours and on the published foca 2.0.0 (needs the feature `peers`).
+    /// Compare this implementation with foca 2.0.0 on a scenario (requires the `peers` feature)
     Compare(command::compare::Args),
-    /// What the detector is measured by, beside what it reaches.
+    /// Measure the failure detector against its performance goals
     Goals(command::goals::Args),
-    /// Published tables beside what this implementation does in the same set-up.
+    /// Reproduce experiments from published papers
     Paper(command::paper::Args),
-    /// What to expect of a cluster of some size: detection time, traffic, false alarms; simulated, and by formulas.
+    /// Estimate detection time, traffic and false positives for a cluster size
     Plan(command::plan::Args),
-    /// Runs a scenario under one or more seeds.
+    /// Run a scenario with one or more seeds
     Run(command::run::Args),
-    /// Runs a scenario with something varied.
+    /// Run a scenario over a range of parameter values
     Sweep(command::sweep::Args),
 }
 

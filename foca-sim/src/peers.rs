@@ -1,4 +1,4 @@
-//! Runs members of the published `foca` 2.0.0 in the network, with the timer queue that the crate leaves to its user.
+//! An adapter that runs `foca` 2.0.0 from crates.io in the simulated network.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -15,20 +15,21 @@ use rand_chacha::rand_core::Rng;
 
 use crate::Machine;
 
-/// A member of the published crate.
+/// A `foca` 2.0.0 instance with the timer queue that the crate leaves to its caller.
 ///
-/// It is driven as the crate's own example does. Timers of one moment are served in the crate's own order. Errors of
-/// the crate do not stop it: a datagram to an earlier generation is one.
+/// It is driven like the crate's own example, and simultaneous timers fire in the crate's order.
+/// Errors are ignored, because normal operation causes some, such as a datagram addressed to an
+/// earlier generation.
 pub struct Published<I: Identity, C = PostcardCodec, R = ChaCha8Rng> {
     foca: Foca<I, C, R, NoCustomBroadcast>,
     runtime: AccumulatingRuntime<I>,
-    /// By due time, then in the crate's own order of timers, then in the order of insertion.
+    /// Pending timers, ordered by deadline, then by the crate's timer order, then by insertion.
     timers: BTreeMap<(Instant, Timer<I>, u64), ()>,
     timers_scheduled: u64,
 }
 
 impl<I: Identity, C: Codec<I, Error: Error>, R: Rng> Published<I, C, R> {
-    /// A member that has not started anything.
+    /// Wraps an instance that has not joined a cluster yet.
     #[must_use]
     pub fn new(foca: Foca<I, C, R, NoCustomBroadcast>) -> Self {
         Self {
@@ -39,19 +40,19 @@ impl<I: Identity, C: Codec<I, Error: Error>, R: Rng> Published<I, C, R> {
         }
     }
 
-    /// The member.
+    /// Returns the wrapped instance.
     #[must_use]
     pub const fn foca(&self) -> &Foca<I, C, R, NoCustomBroadcast> {
         &self.foca
     }
 
-    /// Asks another member to join.
+    /// Sends a join request to `to`.
     pub fn announce(&mut self, now: Instant, to: I) {
         let _ = self.foca.announce(to, &mut self.runtime);
         self.collect(now);
     }
 
-    /// Adds these members as if known from before. No other member is informed.
+    /// Adds `members` to the member list without gossiping them.
     pub fn know(&mut self, now: Instant, members: impl IntoIterator<Item = I>) {
         let members = members.into_iter().map(Member::alive);
         let _ = self.foca.apply_many(members, false, &mut self.runtime);
@@ -64,12 +65,13 @@ impl<I: Identity, C: Codec<I, Error: Error>, R: Rng> Published<I, C, R> {
         self.collect(now);
     }
 
-    /// The next notification. The queue is unbounded.
+    /// Returns the next notification, if any. The queue is unbounded.
     pub fn poll_notification(&mut self) -> Option<OwnedNotification<I>> {
         self.runtime.to_notify()
     }
 
-    /// Takes the timers that a call created. Datagrams and notifications stay until polled.
+    /// Schedules the timers requested by the last call. Datagrams and notifications stay queued
+    /// until polled.
     fn collect(&mut self, now: Instant) {
         while let Some((delay, timer)) = self.runtime.to_schedule() {
             self.timers_scheduled += 1;

@@ -1,18 +1,18 @@
-//! Prints, and ends the program quietly when the reader is gone, as in `foca-sim run --list | head -1`.
+//! Stdout output that exits quietly on a broken pipe, as in `foca-sim run --list | head -1`.
 
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether a requested check failed, even if the reader does not get that far.
+/// Whether a check has failed. Determines the exit code after a broken pipe.
 static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
-/// Makes the program end with 1, even if the reader is gone by then.
+/// Records a failed check, so that the exit code is 1 even if stdout is closed early.
 pub(crate) fn tells_failure() {
     HAS_FAILED.store(true, Ordering::Relaxed);
 }
 
-/// Replaces the macro of the standard library, which panics.
+/// Replaces `std::println!`, which panics on a broken pipe.
 macro_rules! println {
     () => {
         $crate::print::line(::std::format_args!(""))
@@ -30,7 +30,7 @@ pub(crate) fn line(text: Arguments<'_>) {
     }
 }
 
-/// Ends the program because standard output takes no more. A reader that is gone is no failure.
+/// Exits after a write to stdout failed. A broken pipe is not an error in itself.
 pub(crate) fn give_up(error: &std::io::Error) -> ! {
     if error.kind() == ErrorKind::BrokenPipe {
         std::process::exit(HAS_FAILED.load(Ordering::Relaxed).into());
@@ -39,11 +39,11 @@ pub(crate) fn give_up(error: &std::io::Error) -> ! {
     std::process::exit(2);
 }
 
-/// Prints a value as JSON.
+/// Prints a value as pretty JSON.
 ///
 /// # Errors
 ///
-/// If the value cannot be serialised.
+/// Fails if the value cannot be serialized.
 pub(crate) fn json(what: &impl serde::Serialize) -> Result<(), serde_json::Error> {
     line(format_args!("{}", serde_json::to_string_pretty(what)?));
     Ok(())

@@ -1,4 +1,4 @@
-//! The program as its user sees it: exit codes, error messages, equal output for equal seeds.
+//! Command-line tests: exit codes, error messages and reproducible output.
 #![cfg(feature = "cli")]
 
 use std::process::{Command, Output, Stdio};
@@ -164,7 +164,7 @@ fn plan_simulates_the_requested_cluster() {
             .as_f64()
             .unwrap()
     };
-    // A probe and its answer per second, and more under loss. An answer has some tens of bytes.
+    // One probe and one ack per second, and more under loss.
     assert!((2.0..8.0).contains(&row("datagrams per node and second")));
     assert!((1.0..20.0).contains(&row("crash: first Down, median, s")));
     assert!(row("crash: all informed, longest, s") >= row("crash: first Down, median, s"));
@@ -231,7 +231,7 @@ fn invalid_scenario_file_names_the_place() {
     std::fs::remove_file(&file).unwrap();
 }
 
-/// A scenario file of this test process, removed at the end.
+/// A temporary scenario file, removed on drop.
 struct ScenarioFile(std::path::PathBuf);
 
 impl ScenarioFile {
@@ -324,7 +324,7 @@ fn equal_seeds_give_equal_output() {
 
 #[test]
 fn closed_output_ends_the_program_quietly() {
-    // More than a pipe holds.
+    // Produce more output than the pipe buffer holds.
     let arguments = [
         "run",
         "crash",
@@ -405,8 +405,7 @@ fn goals_json_matches_the_table() {
     }
 }
 
-/// Tests of the whole workspace have the published crate, because the benchmarks need it; those of this package alone do
-/// not.
+/// The benchmarks enable `peers` in workspace builds; it is off when this package is tested alone.
 #[test]
 fn published_crate_is_compared_or_its_feature_is_named() {
     let compare = ["compare", "crash", "--nodes", "4"];

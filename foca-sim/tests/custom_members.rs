@@ -1,4 +1,4 @@
-//! A built-in scenario with members of a custom implementation: another identity, codec and settings.
+//! Example of running a built-in scenario with a custom identity, codec and configuration.
 #![cfg(feature = "scenario")]
 
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use foca_sim::Machine;
 use foca_sim::scenario::{Diary, Id, News, Participant, Scenario, run_members};
 use serde::{Deserialize, Serialize};
 
-/// An identity with the rack of its member.
+/// A custom identity that includes the member's rack.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 struct Server {
     id: Id,

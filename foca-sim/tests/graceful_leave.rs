@@ -93,7 +93,7 @@ impl Cluster {
         self.network.run_until(end);
     }
 
-    /// Subscribes all these members to events.
+    /// Subscribes `members` to user events.
     fn subscribe(&mut self, members: Range<u16>) -> Vec<UserEvents<NodeId, u16>> {
         members
             .map(|n| self.command(n, Handle::user_events))
@@ -163,7 +163,7 @@ fn leave_right_after_joining_never_looks_like_a_crash() {
     }
 }
 
-/// The outcome of a leave that has ended.
+/// Returns the result of a completed leave.
 fn outcome(handle: &Handle) -> Result<(), LeaveError> {
     match poll_once(handle.leave_gracefully(TIMEOUT)) {
         Poll::Ready(outcome) => outcome,
@@ -171,7 +171,7 @@ fn outcome(handle: &Handle) -> Result<(), LeaveError> {
     }
 }
 
-/// The unread events, sorted.
+/// Drains the pending events and returns their values, sorted.
 fn received(events: &mut UserEvents<NodeId, u16>) -> Vec<u16> {
     let events = std::iter::from_fn(|| match poll_once(events.next()) {
         Poll::Ready(event) => event,
@@ -219,7 +219,7 @@ fn flushed_events_reach_the_members_that_stay() {
                 .filter(|handle| outcome(handle).is_err())
                 .count();
         }
-        // A sender that misses the leave of a peer waits for it in vain.
+        // A sender that misses a peer's leave notice times out waiting for its ack.
         assert!(failures <= loss_percent as usize, "{failures}");
     }
 }

@@ -1,4 +1,4 @@
-//! The program restarts itself with huge pages, unless the user has set the allocator.
+//! The binary re-executes itself with huge pages enabled, unless `GLIBC_TUNABLES` is already set.
 #![cfg(all(feature = "cli", target_os = "linux", target_env = "gnu"))]
 
 use std::fs;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 const VARIABLE: &str = "GLIBC_TUNABLES";
 
-/// The program during a long run. It ends with the test.
+/// A long-running `foca-sim` process, killed on drop.
 struct AtWork(Child);
 
 impl AtWork {
@@ -23,7 +23,7 @@ impl AtWork {
         Self(child.expect("the program"))
     }
 
-    /// The value of `GLIBC_TUNABLES` in its environment.
+    /// Returns the value of `GLIBC_TUNABLES` in the process's environment.
     fn tunables(&self) -> Option<String> {
         let environ = fs::read(format!("/proc/{}/environ", self.0.id())).expect("a process");
         let lines = environ.split(|byte| *byte == 0);
@@ -32,7 +32,7 @@ impl AtWork {
         value.map(str::to_owned)
     }
 
-    /// The same once the program has restarted, after ten seconds at most.
+    /// Waits up to ten seconds for the re-exec to set `GLIBC_TUNABLES`, and returns its value.
     fn tunables_within_seconds(&self) -> Option<String> {
         for _ in 0..100 {
             if let Some(tunables) = self.tunables() {

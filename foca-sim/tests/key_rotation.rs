@@ -1,4 +1,4 @@
-//! A running cluster changes its secret, and begins to use one.
+//! Key rotation and encryption rollout in a running cluster.
 #![cfg(feature = "runtime")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +17,7 @@ const MEMBERS: u16 = 100;
 const OLD: &str = "aa00000000000000000000000000000000000000000000000000000000000001";
 const NEW: &str = "bb00000000000000000000000000000000000000000000000000000000000002";
 
-/// Numbered items that everybody should get.
+/// Numbered broadcasts that every member should receive.
 #[derive(Default)]
 struct Items(BTreeSet<u32>);
 
@@ -50,7 +50,7 @@ fn configured(n: u16, generation: u64) -> NodeConfig<NodeId, PostcardCodec, Item
         .broadcasts(Items::default())
 }
 
-/// A cluster that loses two datagrams in a hundred, and in which a new item is told every second.
+/// A cluster with 2 % packet loss and one new broadcast per second.
 struct Cluster {
     network: Network<Member>,
     items: u32,
@@ -85,7 +85,7 @@ impl Cluster {
         }
     }
 
-    /// The unread events of all members.
+    /// Drains the pending events of all members.
     fn happened(&mut self) -> Vec<Event<NodeId>> {
         let mut events = Vec::new();
         for n in 0..MEMBERS {
@@ -96,7 +96,7 @@ impl Cluster {
         events
     }
 
-    /// Datagrams rejected by all members, for each reason.
+    /// Counts the datagrams rejected by all members, by reason.
     fn rejects(&self) -> BTreeMap<Reject, u64> {
         let mut rejects = BTreeMap::new();
         for (_, node) in self.network.machines() {
@@ -123,7 +123,7 @@ fn secret_is_replaced_under_load() {
     let new_first = format!("{NEW}\n{OLD}");
     for secrets in [&both, &new_first, NEW] {
         for n in 0..MEMBERS {
-            // In an order that mixes members.
+            // Visit the members in a shuffled order.
             let member = addr(n * 37 % MEMBERS);
             let changed = cluster
                 .network
@@ -180,7 +180,7 @@ fn cluster_begins_to_use_a_secret_under_load() {
         assert!(members.all(|(_, node)| node.members().len() == usize::from(MEMBERS) - 1));
         drop(members);
         let mut rejects = cluster.rejects();
-        // To a former generation.
+        // Datagrams addressed to a previous generation are expected after a restart.
         rejects.remove(&Reject::NotForMe);
         assert_eq!(rejects, BTreeMap::new(), "{plaintext:?}");
     }

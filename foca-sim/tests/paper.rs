@@ -1,4 +1,4 @@
-//! Short forms of the published experiments: they run, are repeatable, and hold.
+//! Short versions of the paper reproductions, checked for tolerance and determinism.
 #![cfg(feature = "cli")]
 
 use foca_sim::paper::{Experiment, Extent, Run, Silent, Table};

@@ -49,7 +49,7 @@ fn nested_pause_does_not_end_the_longer_one() {
     let scenario = Scenario::from_toml(text).expect("a scenario");
     let outcome = run(&scenario, System::Ours, 3, &mut |_| {}).expect("a run");
     let completeness = |second: usize| outcome.samples[second].completeness;
-    // A member that is paused for so long is down until it is resumed.
+    // The paused member stays down until the longer pause ends.
     assert!(completeness(30) < 1.0 && completeness(49) < 1.0);
     assert!(outcome.complete_at_end);
 }
@@ -139,7 +139,7 @@ fn published_foca_is_measured_alike() {
         .unwrap();
     let outcome = run(&scenario, System::Published, 3, &mut |_| {}).unwrap();
     let all = outcome.detections[0].all_seconds.unwrap();
-    // Its suspicion alone lasts four seconds in such a small cluster.
+    // The suspicion timeout alone is four seconds at this cluster size.
     assert!((4.0..15.0).contains(&all), "{all}");
     assert!(outcome.complete_at_end);
 }
@@ -156,7 +156,7 @@ fn documented_scenarios_are_valid() {
     }
 }
 
-/// The keys that the parser lists for an unknown one.
+/// Returns the valid keys of `table`, taken from the parser's error for an unknown key.
 fn keys_of(table: &str) -> Vec<String> {
     let text = format!("[[faults]]\nkind = 'crash'\n{table}\nno_such_key = 1\n");
     let text = match table {

@@ -1,4 +1,4 @@
-//! Makes datagrams that no member sends: damaged ones, replayed ones, and those of strangers.
+//! Generators for corrupted datagrams and requests from unknown peers.
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Envelope as _, Wire};
@@ -8,24 +8,24 @@ use super::trace::Ledger;
 use super::wire::ENVELOPE_BYTES;
 use foca_sim_network::random::Dice;
 
-/// Number of strangers. None of them receives anything.
+/// Number of simulated unknown peers. They only send and never receive.
 pub(crate) const STRANGERS: u16 = 20;
 
-/// The address of the first stranger.
+/// Address of the first unknown peer.
 pub(crate) const STRANGER_FIRST: u16 = 60_000;
 
-/// A datagram that every receiver must reject.
+/// Returns a corrupted or random datagram that every receiver must reject.
 pub(crate) fn garbage(dice: &mut Dice, wire: Wire, ledger: &Ledger) -> Vec<u8> {
     let captured = ledger.captured(dice.below(u64::MAX));
     let kind = dice.below(4);
     match (wire, captured) {
-        // The other format has no checksum: a damaged datagram may be valid there.
+        // Only the native format has a checksum; a corrupted foca2 datagram could still be valid.
         (Wire::Native, Some((_, bytes))) if kind > 0 => damaged(dice, kind, &bytes),
         _ => {
             let len = dice.below(1_500) as usize;
             let mut bytes: Vec<_> = (0..len).map(|_| dice.below(256) as u8).collect();
             if wire == Wire::Foca2 {
-                // An integer that is too long, so that it is no datagram by chance.
+                // Start with an overlong varint, so that the bytes cannot decode by chance.
                 let longest = bytes.len().min(5);
                 bytes[..longest].fill(0xff);
             }
@@ -49,7 +49,7 @@ fn damaged(dice: &mut Dice, kind: u64, bytes: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// A datagram of a stranger to `to`.
+/// Returns a well-formed request from an unknown peer to `to`.
 pub(crate) fn from_stranger(dice: &mut Dice, wire: Wire, to: Id) -> Vec<u8> {
     let from = Id::first(STRANGER_FIRST + dice.below(u64::from(STRANGERS)) as u16);
     let kind = dice.below(3);

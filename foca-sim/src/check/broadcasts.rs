@@ -1,4 +1,4 @@
-//! The application of a checked cluster: numbered custom broadcasts.
+//! Numbered custom broadcasts, the application workload of protocol checks.
 
 use std::collections::BTreeSet;
 
@@ -6,13 +6,13 @@ use foca_core::{Broadcasts, Verdict};
 
 use super::identity::Id;
 
-/// Each broadcast begins with a number of four bytes and is new if its number is.
+/// A broadcast handler that deduplicates items by their first four bytes.
 #[derive(Clone, Debug, Default)]
 pub struct Numbered {
     seen: BTreeSet<u32>,
 }
 
-/// No broadcast replaces another.
+/// A broadcast key that is incomparable with every key, so that no broadcast supersedes another.
 #[derive(Clone, Copy, Debug)]
 pub struct Unordered;
 

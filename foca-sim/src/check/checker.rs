@@ -1,4 +1,4 @@
-//! The interface of checkers, their rules and violations.
+//! The checker trait, protocol rules and their violations.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use super::trace::Happening;
 
 macro_rules! rules {
     ($($(#[$doc:meta])* $variant:ident => $name:literal;)+) => {
-        /// The rules, one for each checker.
+        /// A protocol invariant that `foca-sim check` verifies.
         #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
         pub enum Rule { $($(#[$doc])* $variant,)+ }
 
@@ -22,38 +22,38 @@ macro_rules! rules {
 }
 
 rules! {
-    /// No running and reachable member is down once the cluster is calm.
+    /// After the faults end, no running, reachable member is suspected or declared down.
     Accusation => "accusation";
-    /// All views become exact.
+    /// After the faults end, every member lists exactly the running members.
     Views => "views";
-    /// Outdated updates do not resurrect a dead member.
+    /// Stale updates never bring a dead member back.
     Resurrection => "resurrection";
-    /// The incarnation of a generation only grows.
+    /// A member's incarnation never decreases within one generation.
     Incarnation => "incarnation";
-    /// Events about a member come in a valid order.
+    /// Events about a member arrive in a valid order and agree with the member table.
     Alternation => "alternation";
-    /// Bytes, queues and tables stay within their bounds.
+    /// Traffic, queues and tables stay within their configured limits.
     Bounds => "bounds";
-    /// A member that received a goodbye does not report a failure.
+    /// A member that received a leave notice does not report the sender as failed.
     Goodbye => "goodbye";
-    /// Equal seeds give equal runs.
+    /// Runs with the same seed are identical.
     Replay => "replay";
-    /// After a restart of all processes all views become exact.
+    /// Views converge after all processes restart at once.
     Restart => "restart";
-    /// No member panics or spins.
+    /// No member panics or busy-loops.
     Panic => "panic";
 }
 
-/// A rule that was broken.
+/// A violation of a protocol [`Rule`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Violation {
-    /// The rule.
+    /// The violated rule.
     pub rule: Rule,
-    /// When it was noticed.
+    /// The virtual time at which the violation was detected.
     pub at: Instant,
-    /// The expected state.
+    /// A description of the expected state.
     pub expected: String,
-    /// The actual state.
+    /// A description of the observed state.
     pub seen: String,
 }
 
@@ -72,12 +72,12 @@ impl fmt::Display for Violation {
     }
 }
 
-/// Checks one rule in a run.
+/// Verifies one rule during a run.
 pub(crate) trait Checker {
-    /// Checks the next event.
+    /// Checks the next event of the trace.
     fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation>;
 
-    /// Checks the state of the cluster, at regular intervals.
+    /// Checks the current cluster state. Called on every tick.
     fn look(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
         let _ = stage;
         Ok(())

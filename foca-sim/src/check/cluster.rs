@@ -1,4 +1,4 @@
-//! The cluster of one run: its processes, addresses and cuts.
+//! The simulated cluster of a protocol check: processes, addresses and partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,29 +19,28 @@ use super::traced_node::Subject;
 use crate::{Link, Network};
 use foca_sim_network::random::Dice;
 
-/// Distance between the addresses that a member uses one after the other.
+/// Offset added to a member's address each time it moves.
 const MOVE: u16 = 10_000;
 
-/// The state that a process leaves on disk.
+/// The state that a process persists across a restart.
 #[derive(Clone, Debug)]
 pub(crate) struct Remains {
     id: Id,
     members: Vec<Member<Id>>,
 }
 
-/// The cluster.
 pub(crate) struct Stage<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) network: Network<Subject>,
     pub(crate) ledger: Ledger,
-    /// Which members cannot reach which others, by the fault that cuts them.
+    /// Blocked paths as (source, destinations), by fault index.
     cuts: BTreeMap<usize, Vec<(u16, Vec<u16>)>>,
     /// The current address of members that have moved.
     moved: BTreeMap<u16, u16>,
     /// Number of processes so far at each address.
     runs: BTreeMap<u16, u32>,
     births: u32,
-    /// Counters of processes that have ended.
+    /// Coverage counters of processes that have exited.
     reached: Reached,
     mutate: &'a Mutate,
 }
@@ -68,7 +67,7 @@ impl<'a> Stage<'a> {
         stage
     }
 
-    /// Sets all links, with this additional delay between the two regions.
+    /// Sets all links, adding `extra_latency` between the two regions.
     pub(crate) fn set_links(&mut self, link: &Link, slower: Duration) {
         let far = Link {
             latency: *link.latency.start() + slower..=*link.latency.end() + slower,
@@ -79,7 +78,7 @@ impl<'a> Stage<'a> {
         self.network.set_link_between(1, 0, far);
     }
 
-    /// The current address of a member.
+    /// Returns the current address of the member with this index.
     pub(crate) fn addr_of(&self, index: u16) -> u16 {
         self.moved.get(&index).copied().unwrap_or(index)
     }
@@ -89,7 +88,7 @@ impl<'a> Stage<'a> {
         let addr = self.addr_of(index);
         let next = addr.saturating_add(MOVE);
         let able = self.network.machine(&addr).is_some_and(Subject::takes_part)
-            // A new process would start with a clock that has not jumped.
+            // Reinserting the machine would reset a clock that has jumped.
             && self.network.clock_ahead(&addr).is_zero()
             && self.plan.nodes <= MOVE
             && next < STRANGER_FIRST;
@@ -119,7 +118,7 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Blocks datagrams from one member to another wherever `blocks` holds.
+    /// Drops datagrams between each pair of members for which `blocks` returns true.
     pub(crate) fn cut(&mut self, fault: usize, blocks: impl Fn(u16, u16) -> bool) {
         let all = 0..self.plan.nodes;
         let cuts = all.clone().filter_map(|from| {
@@ -134,7 +133,7 @@ impl<'a> Stage<'a> {
         self.cuts.insert(fault, cuts);
     }
 
-    /// Ends the cuts of a fault. Those of other faults stay.
+    /// Unblocks the paths of one fault, leaving those of other faults blocked.
     pub(crate) fn heal(&mut self, fault: usize) {
         self.cuts.remove(&fault);
         self.network.heal();
@@ -143,7 +142,8 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// The configuration of the next process. During a migration some use one wire format, some the other.
+    /// Returns the configuration for a new process. During a migration each picks a wire format at
+    /// random.
     fn config_of(&self, birth: u32) -> Config {
         let config = &self.plan.config;
         let mut dice = Dice::new(self.plan.seed ^ u64::from(birth) << 32);
@@ -188,7 +188,7 @@ impl<'a> Stage<'a> {
         self.announce(addr, SEEDS);
     }
 
-    /// Restarts a process with the saved state of an earlier one.
+    /// Restarts a crashed process, restoring its member list if `saved`.
     pub(crate) fn start_again(&mut self, remains: Remains, life: Life, saved: bool) {
         let mut id = remains.id;
         match life {
@@ -196,12 +196,13 @@ impl<'a> Stage<'a> {
             Life::Next => id.life += 1,
             Life::First => id.life = 0,
         }
-        // Without repeated announces to seeds, a cluster that lost its members need not find them.
+        // Without repeated announces to the seeds, members need their saved lists to find each
+        // other.
         let saved = saved || self.plan.has(Feature::SeedsOnce);
         self.start(id, if saved { remains.members } else { vec![] });
     }
 
-    /// Ends a process without a goodbye. Every second host lives, and refuses what is sent to the process.
+    /// Crashes a process. Hosts with even addresses stay up and respond with ICMP port unreachable.
     pub(crate) fn crash(&mut self, addr: u16) -> Option<Remains> {
         let subject = match addr % 2 {
             0 => self.network.kill(&addr)?,
@@ -223,7 +224,7 @@ impl<'a> Stage<'a> {
         })
     }
 
-    /// Gives a command to the member at `addr`. Returns whether there is one.
+    /// Runs `command` on the member at `addr`. Returns whether there is one.
     pub(crate) fn command(
         &mut self,
         addr: u16,
@@ -241,13 +242,13 @@ impl<'a> Stage<'a> {
         true
     }
 
-    /// The regular task of the application of every member: it announces the member to the seeds that it does not list
-    /// as active.
+    /// Makes every member announce itself to the seeds that it does not list as active.
     pub(crate) fn announce_all(&mut self) {
         let addrs: Vec<u16> = self.network.machines().map(|(addr, _)| *addr).collect();
         for addr in addrs {
             let once = self.plan.has(Feature::SeedsOnce);
-            // It is not enough that other members know this one: two halves of a cluster would stay apart.
+            // Stop only once a seed is known. Stopping at any peer could leave two halves of the
+            // cluster apart.
             let found = self.network.machine(&addr).is_some_and(|subject| {
                 let mut members = subject.foca().all_members();
                 members.any(|member| member.id.addr < SEEDS)
@@ -266,14 +267,14 @@ impl<'a> Stage<'a> {
             });
             if missing {
                 self.command(addr, |foca, now| {
-                    // Refused if the outbox is full, which is one of the bounds under test.
+                    // Fails if the outbox is full, which is one of the limits under test.
                     let _ = foca.announce(now, &seed);
                 });
             }
         }
     }
 
-    /// Counters of all processes so far.
+    /// Returns the coverage counters of all processes so far.
     pub(crate) fn reached(&self) -> Reached {
         let mut reached = self.reached;
         for (_, subject) in self.network.machines() {
@@ -282,7 +283,7 @@ impl<'a> Stage<'a> {
         reached
     }
 
-    /// The current identities of all active members.
+    /// Returns the identities of the running members that have not left.
     pub(crate) fn present(&self) -> BTreeSet<Id> {
         let subjects = self.network.machines();
         subjects
@@ -291,7 +292,7 @@ impl<'a> Stage<'a> {
             .collect()
     }
 
-    /// The active members.
+    /// Iterates over the running members that have not left.
     pub(crate) fn participants(&self) -> impl Iterator<Item = &Subject> {
         let subjects = self.network.machines().map(|(_, subject)| subject);
         subjects.filter(|subject| subject.takes_part())

@@ -1,4 +1,4 @@
-//! Compares the views of a cluster with its running members.
+//! Convergence checks, which compare each member's view with the running members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +9,9 @@ use super::cluster::Stage;
 use super::identity::Id;
 use super::traced_node::Subject;
 
-/// The first difference between a view and the running members; `None` if all views are exact.
+/// Returns the first mismatch between a view and the running members, or `None` after convergence.
 ///
-/// A running member that is listed as down comes before any other difference.
+/// A running member listed as down takes precedence over other mismatches.
 pub(crate) fn first_difference(stage: &Stage<'_>) -> Option<Violation> {
     let present = stage.present();
     let wrong = stage
@@ -26,7 +26,8 @@ pub(crate) fn first_difference(stage: &Stage<'_>) -> Option<Violation> {
     })
 }
 
-/// Whether all views are exact and stay so without further faults. Cheaper than finding the difference.
+/// Returns whether all views are correct and will stay so without further faults. Cheaper than
+/// `first_difference`.
 pub(crate) fn are_exact(stage: &Stage<'_>) -> bool {
     let present = stage.present();
     let exact = stage.participants().all(|subject| {
@@ -37,7 +38,7 @@ pub(crate) fn are_exact(stage: &Stage<'_>) -> bool {
     exact && suspicion(stage).is_none() && ahead(stage).is_none()
 }
 
-/// A suspicion of a running member: it may still end in a Down declaration.
+/// Finds a pending suspicion, which could still turn into a Down declaration.
 fn suspicion(stage: &Stage<'_>) -> Option<Violation> {
     stage.participants().find_map(|it| {
         let foca = it.foca();
@@ -52,8 +53,9 @@ fn suspicion(stage: &Stage<'_>) -> Option<Violation> {
     })
 }
 
-/// A member that another one knows at a later incarnation than it has: its own records, and its goodbye, would not
-/// count. That is no difference under rules that accept a goodbye at any incarnation.
+/// Finds a member that a peer lists at a higher incarnation than its own, so that its updates and
+/// leave notice would be ignored. Only applies to the native rules; the others accept a leave at
+/// any incarnation.
 fn ahead(stage: &Stage<'_>) -> Option<Violation> {
     if stage.plan.config.rules != Rules::Native {
         return None;

@@ -1,10 +1,10 @@
-//! Counts rare behaviour of members: a rule is not checked if no run reaches it.
+//! Coverage counters, which show whether the runs exercised rare protocol paths.
 
 use foca_core::Stats;
 
 type Count = fn(&Stats) -> u64;
 
-/// The counters, by their names in [`Stats`].
+/// The tracked counters, named as in [`Stats`].
 const COUNTERS: [(&str, Count); 12] = [
     ("probes_failed", |it| it.probes_failed),
     ("checks_agreed", |it| it.checks_agreed),
@@ -20,7 +20,7 @@ const COUNTERS: [(&str, Count); 12] = [
     ("events_lost", |it| it.events_lost),
 ];
 
-/// Sums over all processes of a run, or of several runs.
+/// Counts of rare protocol events, summed over all processes of a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Reached([u64; COUNTERS.len()]);
 
@@ -32,13 +32,13 @@ impl Reached {
         }
     }
 
-    /// The counters by their names in [`Stats`], in a fixed order.
+    /// Returns each counter's [`Stats`] field name and value, in a fixed order.
     pub fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let names = COUNTERS.iter().map(|(name, _)| *name);
         names.zip(self.0)
     }
 
-    /// The counter of this name.
+    /// Returns the value of the counter `name`, or `None` if it is not tracked.
     #[must_use]
     pub fn count(&self, name: &str) -> Option<u64> {
         let mut counts = self.counts();

@@ -1,4 +1,4 @@
-//! The faults of a plan.
+//! Fault types for randomized checks.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -7,19 +7,19 @@ use std::time::Duration;
 use super::feature::Feature;
 use crate::Access;
 
-/// A subset of the members that does not depend on their number.
+/// A pseudo-random subset of the members, independent of the cluster size.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Group {
     pub(crate) salt: u64,
-    /// Approximate share of the members in it, in a thousand.
+    /// Approximate fraction of the members that it includes, in thousandths.
     pub(crate) per_mille: u16,
 }
 
 impl Group {
-    /// Whether it contains the member at this address.
+    /// Returns whether the group includes the member at `addr`.
     #[must_use]
     pub fn contains(self, addr: u16) -> bool {
-        // SplitMix64, one step: neighbouring addresses are independent.
+        // One step of SplitMix64, so that adjacent addresses are uncorrelated.
         let mut bits = self.salt ^ u64::from(addr).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -33,12 +33,12 @@ impl Group {
     }
 }
 
-/// The narrow access of a member.
+/// A bandwidth limit and loss rate for one member's network access.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Narrow {
-    /// Bytes that it can send in a second.
+    /// Upload limit in bytes per second.
     pub bytes_per_second: u16,
-    /// Datagrams lost on their way to it or from it, in a million.
+    /// Inbound and outbound loss rate, in parts per million.
     pub loss_per_million: u32,
 }
 
@@ -48,51 +48,51 @@ impl Narrow {
             loss_in_per_million: self.loss_per_million,
             loss_out_per_million: self.loss_per_million,
             bytes_per_second_out: NonZeroU32::new(self.bytes_per_second.into()),
-            // A few seconds at most: what waits longer is outdated when it arrives.
+            // Queue a few seconds at most; anything older would be stale on arrival.
             queue_bytes_max: 4 * usize::from(self.bytes_per_second),
             ..Access::default()
         }
     }
 }
 
-/// The identity of a process that returns.
+/// The generation with which a member restarts or rejoins.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Life {
-    /// The same.
+    /// The generation that it had before.
     Same,
     /// The next generation.
     Next,
-    /// The first generation, as configured: an earlier one if it was renewed since.
+    /// The initial generation, which is a step back if the member has renewed its identity since.
     First,
 }
 
-/// A fault, which ends. Numbers of members are taken modulo their count.
+/// A fault that a [`Plan`](super::Plan) injects. `who` is a member index, modulo the cluster size.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[expect(missing_docs, reason = "the line above each kind names its fields")]
 pub enum Fault {
-    /// A process ends without a goodbye and never returns.
+    /// A process crashes permanently.
     Crash { who: u16 },
-    /// A process ends without a goodbye and restarts at the end, with or without its saved members.
+    /// A process crashes and restarts when the fault ends, restoring its member list if `saved`.
     Restart { who: u16, life: Life, saved: bool },
-    /// A member leaves, and its process ends at the end.
+    /// A member leaves gracefully. Its process exits when the fault ends.
     Leave { who: u16 },
-    /// A member leaves and joins again at the end.
+    /// A member leaves gracefully and rejoins when the fault ends.
     Return { who: u16, life: Life },
     /// A member changes to its next generation.
     Rename { who: u16 },
     /// A member moves to another address.
     Move { who: u16 },
-    /// The probe period of a member changes to this percentage.
+    /// A member's probe period is scaled to `per_cent` percent.
     Change { who: u16, per_cent: u32 },
     /// A process is paused.
     Pause { who: u16 },
-    /// A process neither reads nor sends.
+    /// A process can neither receive nor send, while its timers keep running.
     Block { who: u16 },
-    /// A process needs this long for each datagram.
+    /// A process takes `per_datagram` to handle each datagram.
     Slow { who: u16, per_datagram: Duration },
-    /// The access of a member is narrow and loses datagrams.
+    /// A member's network access is rate-limited and lossy.
     Narrow { who: u16, access: Narrow },
-    /// Datagrams of one group do not reach the other.
+    /// Datagrams from one group to another are dropped, in that direction only.
     Cut { from: Group, to: Group },
     /// The group and the other members cannot reach each other.
     Partition { group: Group },
@@ -100,37 +100,37 @@ pub enum Fault {
     Isolate { who: u16 },
     /// The clock of a process jumps ahead.
     Jump { who: u16, by: Duration },
-    /// Damaged datagrams arrive at a member.
+    /// A member receives `count` corrupted datagrams.
     Garbage { who: u16, count: u16 },
-    /// Earlier datagrams arrive again, at their receiver or at this member.
+    /// Captured datagrams are delivered again, to their original destination or to this member.
     Replay { who: u16, count: u16 },
-    /// Strangers send datagrams to a member.
+    /// Unknown peers flood a member with requests.
     Flood { who: u16, per_second: u16 },
-    /// An insider, which has the key of the cluster, sends false records to a member.
+    /// An attacker with the cluster key sends forged updates to a member.
     Insider { who: u16, per_second: u16 },
     /// A member sends custom broadcasts.
     Broadcast { who: u16, count: u16 },
 }
 
-/// A fault and its time.
+/// A fault and its schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Planned {
-    /// Its number in the plan of its seed.
+    /// The fault's index in the full plan of its seed, as used by `--keep`.
     pub index: usize,
-    /// Its beginning, since the start.
+    /// Start time, relative to the start of the run.
     pub at: Duration,
-    /// Its duration.
+    /// How long the fault lasts.
     pub lasts: Duration,
-    /// The fault.
+    /// The fault to inject.
     pub fault: Fault,
-    /// The feature that it needs.
+    /// The feature that enables this kind of fault.
     pub feature: Feature,
-    /// The seed of everything that is drawn while it goes on.
+    /// Seed for the random choices made while the fault is active.
     pub(crate) salt: u64,
 }
 
 impl Planned {
-    /// The fault in one line.
+    /// Returns a one-line description of the fault for a cluster of `nodes` members.
     #[must_use]
     pub fn describe(&self, nodes: u16) -> String {
         let fault = Described(&self.fault, nodes);
@@ -202,11 +202,11 @@ impl fmt::Display for Described<'_> {
     }
 }
 
-/// Members that others announce to. They never crash for good: two parts of a cluster without a common running seed
-/// need not find each other.
+/// Number of seed members. They never crash permanently, because two parts of a cluster need a
+/// common running seed to merge.
 pub(crate) const SEEDS: u16 = 2;
 
-/// The member that a permanent fault affects.
+/// Maps `who` to a non-seed member, the target of a permanent fault.
 pub(crate) fn expendable(who: u16, nodes: u16) -> u16 {
     SEEDS + who % nodes.saturating_sub(SEEDS).max(1)
 }

@@ -1,17 +1,20 @@
-//! The features that a seed switches on or off (swarm testing): a run with all faults at once finds less than runs with
-//! different ones (Groce et al., *Swarm Testing*, ISSTA 2012).
+//! Per-seed feature toggles for swarm testing.
+//!
+//! Runs with varying subsets of faults find more bugs than runs with all faults at once (Groce et
+//! al., *Swarm Testing*, ISSTA 2012).
 
 use std::fmt;
 use std::str::FromStr;
 
 macro_rules! features {
     ($($(#[$doc:meta])* $variant:ident => $name:literal, $percent:literal;)+) => {
-        /// A feature that a run has or has not. The command line uses its [`Display`](fmt::Display) form.
+        /// A kind of fault or configuration that each seed enables at random. `--without` takes its
+        /// [`Display`](fmt::Display) form.
         #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
         pub enum Feature { $($(#[$doc])* $variant,)+ }
 
         impl Feature {
-            /// All features, with the percentage of seeds that have them.
+            /// All features, each with the percentage of seeds that enable it.
             pub const ALL: &[(Self, u64)] = &[$((Self::$variant, $percent),)+];
         }
 
@@ -24,69 +27,69 @@ macro_rules! features {
 }
 
 features! {
-    /// The wire format and rules of the published crate, unless members migrate.
+    /// Members use the wire format and rules of `foca` 2.0.0. `Migration` overrides the format.
     Foca2 => "foca2", 25;
-    /// Settings other than those of a preset.
+    /// Protocol settings deviate randomly from the preset.
     Settings => "settings", 50;
-    /// A ceiling on the bytes of each member.
+    /// Each member has an outbound rate limit.
     Ceiling => "ceiling", 30;
-    /// Queues and tables hardly larger than needed.
+    /// Queue and table limits are barely large enough.
     Bounds => "bounds", 30;
-    /// Dead members are forgotten soon.
+    /// Tombstones of dead members expire quickly.
     Forgetful => "forgetful", 15;
-    /// Members announce to their seeds until one is known, and never again.
+    /// Members stop announcing to their seeds once they know one.
     SeedsOnce => "seeds-once", 25;
     /// Datagrams are lost independently.
     Loss => "loss", 50;
     /// Datagrams are lost in bursts.
     Bursts => "bursts", 25;
-    /// Datagrams arrive twice.
+    /// Datagrams are duplicated.
     Duplicates => "duplicates", 30;
-    /// Datagrams are delayed and overtake each other.
+    /// Datagrams are delayed and reordered.
     Reordering => "reordering", 30;
-    /// Members crash for good.
+    /// Members crash permanently.
     Crashes => "crashes", 50;
     /// Members crash and restart.
     Restarts => "restarts", 50;
-    /// Members leave, for good or for a while.
+    /// Members leave gracefully, and some rejoin.
     Leaves => "leaves", 50;
     /// Members change to a later generation.
     Renames => "renames", 30;
-    /// Settings change while members run.
+    /// Settings change at run time.
     Changes => "changes", 25;
     /// Processes are paused and resumed.
     Pauses => "pauses", 50;
-    /// Timers run, but nothing is read or sent.
+    /// Processes cannot receive or send while their timers keep running.
     Blocks => "blocks", 30;
-    /// Each datagram takes long to process.
+    /// Processes are slow to handle datagrams.
     Slowness => "slowness", 30;
-    /// Cuts in one direction.
+    /// The network has one-way partitions.
     Cuts => "cuts", 40;
-    /// Partitions into two parts.
+    /// The network splits in two.
     Partitions => "partitions", 40;
-    /// One member is cut off.
+    /// Single members are isolated from all peers.
     Isolation => "isolation", 40;
     /// Clocks jump ahead.
     Jumps => "jumps", 30;
-    /// Damaged datagrams arrive.
+    /// Members receive corrupted datagrams.
     Garbage => "garbage", 40;
-    /// Old datagrams arrive again, also at other members.
+    /// Old datagrams are replayed, also to other members.
     Replays => "replays", 40;
-    /// Strangers send many requests.
+    /// Unknown peers flood members with requests.
     Floods => "floods", 30;
     /// The application sends custom broadcasts.
     Broadcasts => "broadcasts", 30;
-    /// Every other member is in another region, with a longer delay.
+    /// Members are split between two regions with extra latency between them.
     Regions => "regions", 25;
-    /// Members have a narrow access that loses datagrams.
+    /// Some members have rate-limited, lossy network access.
     Narrowness => "narrowness", 30;
     /// Members move to other addresses.
     Moves => "moves", 30;
-    /// An insider has the key of the cluster and sends false records.
+    /// An attacker with the cluster key sends forged updates.
     Insiders => "insiders", 20;
     /// Members use different wire formats and accept both.
     Migration => "migration", 15;
-    /// More members than usual, so that bounds which depend on their number are reached.
+    /// The cluster is larger than usual, to reach limits that depend on its size.
     Crowds => "crowds", 6;
 }
 

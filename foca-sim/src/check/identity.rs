@@ -1,21 +1,21 @@
-//! The identities of the members of a checked cluster.
+//! The member identity used in protocol checks.
 
 use std::fmt;
 
 use foca_core::Identity;
 use serde::{Deserialize, Serialize};
 
-/// A numbered address and a numbered generation, which renewing raises. Two to eight bytes in a datagram.
+/// A member identity made of a numeric address and a generation. Encodes to 2 to 8 bytes.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct Id {
-    /// The address.
+    /// The member's address in the simulated network.
     pub addr: u16,
-    /// The generation.
+    /// The generation, which increases when the member renews its identity.
     pub life: u32,
 }
 
 impl Id {
-    /// The first generation of an address.
+    /// Returns the identity with generation 0 at `addr`.
     #[must_use]
     pub const fn first(addr: u16) -> Self {
         Self { addr, life: 0 }

@@ -1,4 +1,4 @@
-//! Begins and ends the faults of a plan.
+//! Fault injection for protocol checks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,34 +11,34 @@ use super::process_faults::{Stop, Stops};
 use crate::{Access, Link};
 use foca_sim_network::random::Dice;
 
-/// The faults that are going on.
+/// Starts and ends the faults of a plan, and tracks those in progress.
 #[derive(Default)]
 pub(crate) struct Acts {
-    /// Processes that have ended, and how they return.
+    /// Crashed processes that are due to restart, by member index.
     down: BTreeMap<u16, (Remains, Life, bool)>,
     stops: Stops,
-    /// Senders of false or unwanted datagrams.
+    /// Active sources of forged or unsolicited datagrams, by fault index.
     senders: BTreeMap<usize, Sender>,
 }
 
-/// A sender with its rate, and the member that receives its datagrams.
+/// A source that injects datagrams into one member at a fixed rate.
 struct Sender {
     to: u16,
     per_second: u16,
     dice: Dice,
-    /// Whether it has the key of the cluster and sends false records; otherwise it is a stranger.
+    /// Whether the sender has the cluster key and forges updates, or is merely an unknown peer.
     is_insider: bool,
 }
 
 impl Acts {
-    /// Begins a fault. Does nothing if its member does not run.
+    /// Starts a fault. Does nothing if the target member is not running.
     pub(crate) fn begin(&mut self, stage: &mut Stage<'_>, planned: &Planned) {
         let (nodes, index) = (stage.plan.nodes, planned.index);
         let addr = |stage: &Stage<'_>, who: u16| stage.addr_of(who % nodes);
         match planned.fault {
             Fault::Crash { who } => {
                 stage.crash(stage.addr_of(expendable(who, nodes)));
-                // A planned return of this member is cancelled.
+                // Cancel any pending restart of this member.
                 self.down.remove(&expendable(who, nodes));
             }
             Fault::Restart { who, life, saved } => {
@@ -94,7 +94,6 @@ impl Acts {
         }
     }
 
-    /// Ends a fault.
     pub(crate) fn end(&mut self, stage: &mut Stage<'_>, planned: &Planned) {
         let nodes = stage.plan.nodes;
         let addr = |stage: &Stage<'_>, who: u16| stage.addr_of(who % nodes);
@@ -144,7 +143,7 @@ impl Acts {
         }
     }
 
-    /// Sends the datagrams of strangers and insiders for this much time.
+    /// Injects the flood and insider datagrams that are due in an interval of length `time`.
     pub(crate) fn send(&mut self, stage: &mut Stage<'_>, time: Duration) {
         let wire = stage.plan.config.wire;
         for sender in self.senders.values_mut() {
@@ -164,7 +163,7 @@ impl Acts {
         }
     }
 
-    /// Removes all losses and delays of the network.
+    /// Restores the default links and probe period, and stops the processes that have left.
     pub(crate) fn calm(stage: &mut Stage<'_>) {
         stage.set_links(&Link::default(), Duration::ZERO);
         let addrs: Vec<u16> = stage.network.machines().map(|(addr, _)| *addr).collect();
@@ -182,14 +181,14 @@ impl Acts {
     }
 }
 
-/// Changes a member to another generation of its address, if that is a change.
+/// Makes a member rejoin, with the next generation if `life` asks for it.
 fn rename(stage: &mut Stage<'_>, addr: u16, life: Life) {
     stage.command(addr, |foca, now| {
         let mut id = *foca.identity();
         if life == Life::Next {
             id.life += 1;
         }
-        // Refused if it is the same identity: the member was active.
+        // Fails if the member is active and the identity is unchanged, which is harmless.
         let _ = foca.set_identity(now, id);
     });
 }
@@ -199,7 +198,7 @@ fn change(stage: &mut Stage<'_>, addr: u16, per_cent: u32) {
     stage.command(addr, |foca, now| {
         let period = plan.config.probe_period * per_cent / 100;
         let changed = foca.config().with(|it| it.probe_period = period);
-        // A period that is too short for the round trip changes nothing.
+        // Skip periods that are too short for the round-trip timeout.
         if let Ok(config) = changed
             && config != *foca.config()
         {
@@ -233,7 +232,7 @@ fn broadcast(stage: &mut Stage<'_>, addr: u16, count: u16, salt: u64) {
         let mut item = vec![7; dice.below(100) as usize + 4];
         item[..4].copy_from_slice(&(dice.below(1 << 32) as u32).to_be_bytes());
         stage.command(addr, |foca, now| {
-            // Refused if it does not fit, or if the member has left.
+            // Fails if the item does not fit or the member has left, which is harmless.
             let _ = foca.broadcast(now, &item);
         });
     }

@@ -1,6 +1,7 @@
-//! Makes the datagrams of an insider, a member that has the key of the cluster: valid, but with false records.
+//! Forged datagrams from an insider: an attacker that has the cluster key.
 //!
-//! They name any member as their sender, so the insider need not be a member itself.
+//! The datagrams are well-formed but carry false updates. They spoof their sender, so the insider
+//! need not be a member.
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Accept, Envelope as _, Wire};
@@ -11,16 +12,17 @@ use super::identity::Id;
 use super::wire::ENVELOPE_BYTES;
 use foca_sim_network::random::Dice;
 
-/// Largest number of records in a datagram.
+/// Maximum number of updates per datagram.
 const STATEMENTS_MAX: u64 = 10;
 
-/// Invented members have the addresses of strangers, so the number of dead members that views must drop is bounded.
+/// Percentage of forged identities that never existed. They reuse the addresses of the unknown
+/// peers, which bounds the number of dead members that views must drop.
 const MADE_UP_PER_CENT: u64 = 20;
 
-/// A record of a member: state, incarnation, identity.
+/// A membership update: state, incarnation, identity.
 type Statement = (u8, u32, Id);
 
-/// The next datagram with false records for the member at `to`, in a wire format that it accepts.
+/// Returns a forged datagram for the member at `to`, in a wire format that it accepts.
 pub(crate) fn lie(dice: &mut Dice, stage: &Stage<'_>, to: &u16) -> Vec<u8> {
     let Some(subject) = stage.network.machine(to) else {
         return vec![];
@@ -60,7 +62,7 @@ struct Liar<'a> {
 impl Liar<'_> {
     fn on_native(&mut self) -> Vec<u8> {
         let kind = [8, 8, 0, 7, 10, 12, 12, 13, 2, 5, 14, 15][self.dice.below(12) as usize];
-        // A random kind is valid only as far as its body can be read.
+        // A random kind makes a valid datagram only if the body happens to parse.
         let kind = if kind == 15 { self.byte() % 16 } else { kind };
         let mut bytes = vec![0; ENVELOPE_BYTES.0];
         bytes.push(kind);
@@ -133,7 +135,8 @@ impl Liar<'_> {
         }
     }
 
-    /// A comparison of all members, of a part, or records for the whole range, all of them wrong.
+    /// Appends a bogus anti-entropy body: a root digest, a range request, or records for the full
+    /// range.
     fn put_comparison(&mut self, bytes: &mut Vec<u8>, kind: u8) {
         bytes.push(0);
         if kind == 13 {
@@ -151,7 +154,7 @@ impl Liar<'_> {
                 put_varint(bytes, count);
                 for _ in 0..count {
                     let (state, incarnation, id) = self.statement();
-                    // Comparisons have no suspected members.
+                    // Anti-entropy records never carry the suspect state.
                     let state = if state == 1 { 2 } else { state };
                     bytes.push(state);
                     put_varint(bytes, incarnation);
@@ -164,8 +167,7 @@ impl Liar<'_> {
         }
     }
 
-    /// A running member that is suspected, down, left, at a higher incarnation or of another generation; or a member
-    /// that never ran as active.
+    /// Returns an update with a random state, and sometimes a higher incarnation or generation.
     fn statement(&mut self) -> Statement {
         let (mut id, incarnation) = self.somebody();
         let incarnation = match self.dice.below(12) {
@@ -181,7 +183,7 @@ impl Liar<'_> {
         (state, incarnation.min(self.incarnation_max), id)
     }
 
-    /// A member and its incarnation, sometimes an invented one.
+    /// Picks a running member and its incarnation, or sometimes one that never existed.
     fn somebody(&mut self) -> (Id, u32) {
         let choice = self.dice.below(u64::MAX) as usize;
         if self.present.is_empty() || self.dice.below(100) < MADE_UP_PER_CENT {
@@ -209,7 +211,7 @@ mod tests {
     use crate::check::feature::Feature;
     use crate::check::{Plan, Selection, unmutated};
 
-    /// Three members without faults, on the first seed with this wire format.
+    /// Returns a fault-free plan for three members, from the first seed that uses this wire format.
     fn quiet(wanted: Wire) -> Plan {
         let kept = [Feature::Foca2, Feature::Migration];
         let all: BTreeSet<Feature> = Feature::ALL.iter().map(|(feature, _)| *feature).collect();

@@ -1,8 +1,9 @@
-//! Checks the rules of the protocol under random faults (swarm testing).
+//! Randomized fault-injection testing of the protocol (swarm testing).
 //!
-//! A [`Plan`] is the cluster and the faults of a seed. [`check`] runs it and returns each broken [`Rule`]. [`shrink`]
-//! looks for a shorter plan that breaks the same rule. `docs/SIMULATOR.md` lists the rules, `time_limits.rs` says how
-//! long they wait. [`runtime`] runs such plans against the layers above the protocol.
+//! A [`Plan`] holds the cluster and faults generated from a seed. [`check`] runs it and reports
+//! each violated [`Rule`], and [`shrink`](shrink()) searches for a smaller plan with the same
+//! violation. [`runtime`] runs such plans against `foca-runtime`. The rules are listed in
+//! `docs/SIMULATOR.md` in the repository.
 
 mod bad_datagrams;
 mod broadcasts;

@@ -1,4 +1,4 @@
-//! Changes the behaviour of a member, to test the checkers.
+//! Hooks that inject bugs into a member, to test the checkers.
 
 use foca_codec::PostcardCodec;
 use foca_core::{Event, Foca, Instant};
@@ -6,17 +6,17 @@ use foca_core::{Event, Foca, Instant};
 use super::broadcasts::Numbered;
 use super::identity::Id;
 
-/// The members that are checked.
+/// The protocol instance that checks run.
 pub type CheckedFoca = Foca<Id, PostcardCodec, Numbered>;
 
-/// Intercepts everything that a member receives and sends. Each method does nothing by default.
+/// Intercepts a member's clock, input and output. The default methods change nothing.
 pub trait Mutation {
-    /// The time that the member sees instead of `now`.
+    /// Returns the time that the member sees instead of `now`.
     fn clock(&self, now: Instant) -> Instant {
         now
     }
 
-    /// When its timers are served; `None` for never.
+    /// Returns when a timer set for `deadline` fires, or `None` to suppress it.
     fn deadline(&self, deadline: Instant) -> Option<Instant> {
         Some(deadline)
     }
@@ -26,30 +26,30 @@ pub trait Mutation {
         let _ = (now, foca);
     }
 
-    /// The datagram that the member receives instead; `None` for none.
+    /// Returns the datagram to deliver instead of `datagram`, or `None` to drop it.
     fn receive(&mut self, foca: &CheckedFoca, datagram: &[u8]) -> Option<Vec<u8>> {
         let _ = foca;
         Some(datagram.to_vec())
     }
 
-    /// The datagrams that are sent instead of this one.
+    /// Returns the datagrams to send instead of `datagram`, each with its destination.
     fn send(&mut self, foca: &CheckedFoca, to: u16, datagram: &[u8]) -> Vec<(u16, Vec<u8>)> {
         let _ = foca;
         vec![(to, datagram.to_vec())]
     }
 
-    /// The events that the application receives instead of this one.
+    /// Returns the events to emit instead of `event`.
     fn report(&mut self, event: Event<Id>) -> Vec<Event<Id>> {
         vec![event]
     }
 }
 
-/// Makes the mutation of each process that starts; `None` leaves it unchanged.
+/// A factory that returns the [`Mutation`] for each new process, or `None` for a correct one.
 ///
-/// The arguments are the address and the number of earlier processes there.
+/// Its arguments are the address and the number of processes that ran there before.
 pub type Mutate = dyn Fn(u16, u32) -> Option<Box<dyn Mutation>> + Sync;
 
-/// Leaves every member unchanged.
+/// A [`Mutate`] function that mutates no process.
 #[must_use]
 pub fn unmutated(_addr: u16, _processes_before: u32) -> Option<Box<dyn Mutation>> {
     None

@@ -1,4 +1,4 @@
-//! Derives a cluster, its network and its faults from a seed.
+//! Generation of a cluster, network and fault schedule from a seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,56 +11,60 @@ use super::settings;
 use crate::Link;
 use foca_sim_network::random::Dice;
 
-/// Changes to the plan of a seed, to replay it or to shorten it.
+/// Overrides applied to a seed's plan, used for shrinking and reproducing failures.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Selection {
-    /// This number of members instead of the drawn one.
+    /// Overrides the randomly chosen cluster size.
     pub nodes: Option<u16>,
-    /// Features that are off in any case.
+    /// Features to disable even if the seed enables them.
     pub without: BTreeSet<Feature>,
-    /// Only these faults, by index, each with the divisor of its duration and amount.
+    /// If set, keeps only these faults. Maps each fault index to a divisor for its duration and
+    /// intensity.
     pub keep: Option<BTreeMap<usize, u32>>,
 }
 
-/// The plan of one run.
+/// The cluster, network and fault schedule of one run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The seed of everything.
+    /// The seed from which all randomness in the run derives.
     pub seed: u64,
-    /// Members at the start.
+    /// Initial cluster size.
     pub nodes: u16,
-    /// The features that are on.
+    /// The enabled features.
     pub features: BTreeSet<Feature>,
-    /// The configuration of the members.
+    /// The protocol configuration of all members.
     pub config: Config,
-    /// The links until the cluster is calm.
+    /// Link properties while faults are active.
     pub link: Link,
-    /// Additional delay between the two regions, if there are two.
+    /// Extra latency between the two regions, if [`Feature::Regions`] is enabled.
     pub between_regions: Duration,
-    /// When all faults end.
+    /// The time at which all faults end.
     pub calm_at: Duration,
-    /// The faults until then.
+    /// The faults to inject before `calm_at`.
     pub faults: Vec<Planned>,
 }
 
-/// Smallest number of members: with fewer there is no relay for indirect probes.
+/// Minimum cluster size. Indirect probes need a third member as relay.
 pub const NODES_MIN: u16 = 3;
 
-/// Default largest number of members, except for crowds.
+/// Default maximum cluster size without [`Feature::Crowds`].
 pub const NODES_MAX: u16 = 40;
 
-/// A crowd has up to this many times as many members: 40 members never have more updates than one datagram holds.
+/// Factor by which [`Feature::Crowds`] raises the maximum cluster size. Larger clusters matter
+/// because the updates of 40 members always fit in one datagram.
 pub const CROWD_TIMES: u16 = 4;
 
 impl Plan {
-    /// The plan of a seed for at most `nodes_max` members, or between that and [`CROWD_TIMES`] times that in a crowd,
-    /// with the changes of `selection`.
+    /// Generates the plan for `seed` and applies `selection`.
+    ///
+    /// The cluster has at most `nodes_max` members, or up to [`CROWD_TIMES`] times as many with
+    /// [`Feature::Crowds`].
     #[must_use]
     pub fn new(seed: u64, nodes_max: u16, selection: &Selection) -> Self {
         Self::with_config(seed, nodes_max, selection, None)
     }
 
-    /// The same with this configuration instead of a drawn one.
+    /// Like [`Plan::new`], but uses `config`, if given, instead of a random configuration.
     pub(crate) fn with_config(
         seed: u64,
         nodes_max: u16,
@@ -83,11 +87,11 @@ impl Plan {
             config.unwrap_or_else(|| settings::draw_config(&mut settings_dice, nodes, &features));
         let mut link_dice = Dice::new(dice.below(u64::MAX));
         let link = settings::draw_link(&mut link_dice, config.probe_period, &features);
-        // Some answers from the other region come too late for a probe.
+        // Some cross-region acks arrive after the probe timeout.
         let between_regions = config.probe_period * link_dice.below(15) as u32 / 100;
         let periods = 30 + dice.below(120) as u32;
         let calm_at = config.probe_period * periods;
-        // Draws for all features, so that switching one off does not change the others.
+        // Draw faults for disabled features too, so that disabling one does not change the others.
         let mut fault_dice = Dice::new(dice.below(u64::MAX));
         let count = 2 + dice.below(28) as usize;
         let faults = (0..count)
@@ -107,14 +111,14 @@ impl Plan {
         }
     }
 
-    /// Whether this feature is on.
+    /// Returns whether `feature` is enabled.
     #[must_use]
     pub fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
     }
 }
 
-/// Separates the plan from the draws of the network for the same seed.
+/// Domain separator, so that the plan and the network draw different numbers from one seed.
 const DOMAIN: u64 = 0x005e_ed0f_91a5;
 
 fn draw_features(dice: &mut Dice) -> BTreeSet<Feature> {
@@ -169,11 +173,11 @@ fn keep(planned: Planned, keep: Option<&BTreeMap<usize, u32>>) -> Option<Planned
     })
 }
 
-/// Draws the same number of values for every kind of fault.
+/// Generates a random fault. Every kind consumes the same number of random values.
 fn draw_fault(dice: &mut Dice, index: usize, period: Duration, calm_at: Duration) -> Planned {
     let milli = |dice: &mut Dice, least: u64, most: u64| least + dice.below(most - least);
     let at = calm_at * milli(dice, 60, 1_000) as u32 / 1_000;
-    // Half of all faults are shorter than two periods, some last thirty.
+    // At least half of all faults are shorter than two probe periods; some last up to thirty.
     let scale = [2_000, 2_000, 8_000, 30_000][dice.below(4) as usize];
     let lasts = period * milli(dice, 100, scale) as u32 / 1_000;
     let mut draws = [0; 5];
@@ -189,7 +193,7 @@ fn draw_fault(dice: &mut Dice, index: usize, period: Duration, calm_at: Duration
     }
 }
 
-/// The kind of a fault, its member and its strength.
+/// Maps random values to a fault's kind, target and intensity.
 fn kind_of(draws: &[u64; 5], period: Duration) -> (Feature, Fault) {
     let [kind, who, count, salt, other_salt] = *draws;
     let who = (who % 65_521) as u16;

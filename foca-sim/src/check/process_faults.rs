@@ -1,4 +1,4 @@
-//! Combines the faults that slow or stop a process: several may overlap, and each ends by itself.
+//! Overlapping pause, block and slowdown faults on a process.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,15 +8,15 @@ use crate::{Machine, Network};
 /// How a fault affects a process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Stop {
-    /// It does not run.
+    /// The process does not run at all.
     Paused,
-    /// Its timers run, but it neither reads nor sends.
+    /// Timers keep running, but the process can neither receive nor send.
     Blocked,
-    /// Each datagram takes this long.
+    /// Handling each datagram takes this long.
     Slow(Duration),
 }
 
-/// The current faults of each process.
+/// Active process faults, by fault index. Each ends independently of the others.
 pub(crate) struct Stops<A = u16>(BTreeMap<usize, (A, Stop)>);
 
 impl<A> Default for Stops<A> {
@@ -30,7 +30,7 @@ impl<A: Copy + Eq> Stops<A> {
         self.0.values().any(|stop| *stop == (addr, Stop::Paused))
     }
 
-    /// Forgets the faults of a process that has ended.
+    /// Drops the faults of a process that has exited.
     pub(crate) fn clear(&mut self, addr: A) {
         self.0.retain(|_, (stopped, _)| *stopped != addr);
     }
@@ -52,7 +52,7 @@ impl<A: Copy + Eq> Stops<A> {
         }
     }
 
-    /// Applies all current faults to the process at an address, if there is one.
+    /// Applies the combined effect of all active faults to the process at `addr`, if any.
     fn apply(&self, network: &mut Network<impl Machine<Addr = A>>, addr: A) {
         if network.machine(&addr).is_none() {
             return;
@@ -63,7 +63,7 @@ impl<A: Copy + Eq> Stops<A> {
             Stop::Slow(per_datagram) => Some(*per_datagram),
             Stop::Paused | Stop::Blocked => None,
         });
-        // Resuming comes last, so that a process which is still blocked or slow reads nothing early.
+        // Resume last, so that a process that is still blocked or slow does not read early.
         network.slow(&addr, per_datagram.max().unwrap_or_default());
         match is(Stop::Blocked) {
             true => network.block(&addr),

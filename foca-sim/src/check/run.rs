@@ -1,4 +1,4 @@
-//! Runs a plan: a cluster forms, faults happen and end, one member leaves, all restart.
+//! Execution of a plan: bootstrap, faults, convergence, one graceful leave and a full restart.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -19,34 +19,34 @@ use super::time_limits;
 use super::trace::Happening;
 use foca_sim_network::random::Dice;
 
-/// The result of one run.
+/// The result of running a [`Plan`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outcome {
     /// The first violation of each rule.
     pub violations: Vec<Violation>,
-    /// A hash over everything that was sent and delivered.
+    /// A hash of all datagrams sent and delivered.
     pub trace_hash: u64,
-    /// All events, with their time and the address of the observer.
+    /// All membership events, each with its time and the address of the member that emitted it.
     pub reports: Vec<(Instant, u16, Event<Id>)>,
-    /// Counters of rare behaviour.
+    /// Coverage counters for rare protocol events.
     pub reached: Reached,
-    /// Datagrams sent.
+    /// Total number of datagrams sent.
     pub datagrams: u64,
-    /// Virtual time that passed.
+    /// The length of the run in virtual time.
     pub virtual_time: Duration,
-    /// From the end of the faults until all views stayed exact.
+    /// Time from the end of the faults until views converged, or `None` if they did not.
     pub healed_after: Option<Duration>,
-    /// From the restart of all processes until all views stayed exact.
+    /// Time from the restart of all processes until views converged, or `None` if they did not.
     pub restarted_after: Option<Duration>,
 }
 
-/// Runs a plan twice and checks that both runs are the same.
+/// Runs a plan twice, checking all rules and that both runs are identical.
 #[must_use]
 pub fn check(plan: &Plan) -> Outcome {
     check_mutated(plan, &unmutated)
 }
 
-/// The same with mutated members.
+/// Like [`check`], with bugs injected by `mutate`.
 #[must_use]
 pub fn check_mutated(plan: &Plan, mutate: &Mutate) -> Outcome {
     let mut outcome = run(plan, mutate);
@@ -68,7 +68,7 @@ pub fn check_mutated(plan: &Plan, mutate: &Mutate) -> Outcome {
     outcome
 }
 
-/// Runs a plan once.
+/// Runs a plan once, checking all rules except [`Rule::Replay`].
 #[must_use]
 pub fn run(plan: &Plan, mutate: &Mutate) -> Outcome {
     let mut run = Run::new(plan, mutate);
@@ -86,10 +86,10 @@ pub fn run(plan: &Plan, mutate: &Mutate) -> Outcome {
     run.outcome()
 }
 
-/// Interval at which checkers look at the cluster and strangers send.
+/// Interval at which checkers inspect the cluster and flood faults inject datagrams.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Ticks between two announces of the application.
+/// Number of ticks between announces to the seeds.
 const ANNOUNCE_TICKS: u64 = 16;
 
 struct Run<'a> {
@@ -102,7 +102,7 @@ struct Run<'a> {
     reports: Vec<(Instant, u16, Event<Id>)>,
     healed_after: Option<Duration>,
     restarted_after: Option<Duration>,
-    /// The identity that is leaving: no member may report it as down now.
+    /// The member that is leaving gracefully, which no peer may report as down.
     departing: Option<Id>,
     calm: bool,
 }
@@ -135,7 +135,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Members start one by one. Faults begin and end until the cluster is calm.
+    /// Starts the members and runs the fault schedule to its end.
     fn chaos(&mut self) {
         let mut steps: Vec<(Duration, u8, Step)> = vec![];
         let mut dice = Dice::new(self.plan.seed);
@@ -164,8 +164,10 @@ impl<'a> Run<'a> {
         self.advance(Instant::ZERO + self.plan.calm_at);
     }
 
-    /// Waits until all views are exact and stay so, and returns how long that took. If it takes longer than `limit`,
-    /// that violates `rule`, or the rule of the difference.
+    /// Runs until views converge and stay stable, and returns the time to convergence.
+    ///
+    /// Exceeding `limit` is recorded as a violation of `rule`, or by default of the rule that
+    /// matches the remaining difference.
     fn settle(&mut self, limit: Duration, rule: Option<Rule>) -> Option<Duration> {
         let began = self.stage.network.now();
         let stays = time_limits::settles_within(&self.plan.config);
@@ -192,14 +194,15 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// One member leaves the calm cluster. All members receive its goodbye, so none may report a failure.
+    /// Makes one member leave the converged cluster. No peer may report that as a failure.
     fn goodbye(&mut self) {
         let Some(leaver) = self.leaver() else {
             return;
         };
         self.calm = true;
         let told_apart = self.plan.config.rules == Rules::Native;
-        // Without gossip the goodbye travels on probes, and a member may miss its answers first.
+        // Without periodic gossip the leave notice only travels on probes, so a probe of the leaver
+        // may fail first.
         let gossips = self.plan.config.periodic_gossip.is_some();
         self.departing = Some(leaver).filter(|_| told_apart && gossips);
         self.stage.command(leaver.addr, |foca, now| foca.leave(now));
@@ -210,13 +213,13 @@ impl<'a> Run<'a> {
         self.stage.crash(leaver.addr);
     }
 
-    /// The last of the members, so that others are left to receive its goodbye.
+    /// Picks the member that leaves: the last one, provided that at least two peers remain.
     fn leaver(&self) -> Option<Id> {
         let present = self.stage.present();
         present.last().copied().filter(|_| present.len() >= 3)
     }
 
-    /// All processes end at one moment and restart, with or without their saved members.
+    /// Crashes all processes at once and restarts them, with or without their saved member lists.
     fn restart(&mut self) {
         let mut dice = Dice::new(self.plan.seed ^ 1);
         let saved = dice.below(2) == 0;
@@ -275,7 +278,7 @@ impl<'a> Run<'a> {
         found.into_iter().for_each(|it| self.violate(it));
     }
 
-    /// In a calm cluster no running member is declared down, and a goodbye is no failure.
+    /// Checks that a fault-free cluster declares neither a running nor a leaving member down.
     fn judge_calm(&mut self, at: Instant, observer: u16, event: &Event<Id>) {
         let Event::MemberDown(id) = event else {
             return;
@@ -296,7 +299,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Keeps the first violation of each rule.
+    /// Records a violation, unless its rule already has one.
     fn violate(&mut self, violation: Violation) {
         if self.violations.iter().all(|it| it.rule != violation.rule) {
             self.violations.push(violation);

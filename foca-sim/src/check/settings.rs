@@ -1,4 +1,4 @@
-//! Draws the settings of the members and the network of a seed.
+//! Random protocol settings and link properties.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
@@ -11,7 +11,8 @@ use super::feature::Feature;
 use crate::{Bursts, Link};
 use foca_sim_network::random::Dice;
 
-/// Draws the same number of values in any case, so that switching a feature off does not change the others.
+/// Generates a random configuration. Always consumes the same number of random values, so that
+/// disabling one feature does not affect the others.
 pub(crate) fn draw_config(dice: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -> Config {
     let preset = match dice.below(8) {
         0..3 => Config::local(),
@@ -27,8 +28,8 @@ pub(crate) fn draw_config(dice: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -
     let mut draws = [0; 16];
     draws.fill_with(|| dice.below(u64::MAX));
     let config = preset.with(|it| {
-        // Only announces to down members join two halves of a cluster. A preset may do without, a checked cluster may
-        // not.
+        // Only announces to down members can heal a partition, so enable them even if the preset
+        // does not.
         it.periodic_announce_to_down.get_or_insert(Periodic {
             every: it.probe_period * 20,
             members: 2,
@@ -39,7 +40,7 @@ pub(crate) fn draw_config(dice: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -
         if on.contains(&Feature::Settings) {
             vary(it, &draws);
         }
-        // Without one of the two, a member never learns of an update that it missed.
+        // A member needs anti-entropy or periodic announces to recover a missed update.
         if it.reconciliation.is_none() {
             it.periodic_announce.get_or_insert(Periodic {
                 every: it.probe_period * 20,
@@ -63,7 +64,7 @@ pub(crate) fn draw_config(dice: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -
     config.expect("what is drawn is within the bounds of the settings")
 }
 
-/// Changes settings of the preset, within values that must work.
+/// Randomizes some settings, within ranges that the protocol must support.
 fn vary(settings: &mut Settings, draws: &[u64; 16]) {
     let chance = |index: usize, one_in: u64| draws[index].is_multiple_of(one_in);
     let between =
@@ -101,7 +102,7 @@ fn vary(settings: &mut Settings, draws: &[u64; 16]) {
     }
 }
 
-/// The links until the cluster is calm.
+/// Generates the link properties that apply while faults are active.
 pub(crate) fn draw_link(dice: &mut Dice, period: Duration, on: &BTreeSet<Feature>) -> Link {
     let loss = 1_000 + dice.below(250_000) as u32;
     let duplicate = 1_000 + dice.below(300_000) as u32;

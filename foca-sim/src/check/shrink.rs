@@ -1,4 +1,4 @@
-//! Looks for a shorter plan that breaks the same rule.
+//! Shrinking of failing plans.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,24 +8,26 @@ use super::mutation::Mutate;
 use super::plan::{NODES_MIN, Plan, Selection};
 use super::run::{check_mutated, run};
 
-/// The shortest plan found.
+/// The smallest failing plan that [`shrink`] found.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// Its changes to the plan of the seed.
+    /// The overrides that turn the seed's plan into this one.
     pub selection: Selection,
-    /// The plan.
+    /// The shrunk plan.
     pub plan: Plan,
-    /// Its violation.
+    /// The violation that the shrunk plan produces.
     pub violation: Violation,
     /// Number of plans tried.
     pub runs: u32,
 }
 
-/// Largest number of plans tried.
+/// Maximum number of plans tried.
 const RUNS_MAX: u32 = 300;
 
-/// Shortens a plan while it still breaks `rule`: removes faults, features and members, then halves durations and
-/// amounts. `progress` is called before each run. `None` if the plan does not break the rule.
+/// Searches for a smaller plan that still violates `rule`.
+///
+/// Removes faults, features and members, then reduces durations and intensities. Calls `progress`
+/// before each run. Returns `None` if the original plan does not violate the rule.
 pub fn shrink(
     seed: u64,
     nodes_max: u16,
@@ -52,7 +54,8 @@ pub fn shrink(
     })
 }
 
-/// Shortens a selection for as long as `fails` returns a violation for its plan. Also returns the number of runs.
+/// Shrinks `selection` while `fails` still returns a violation. Returns the smallest selection, its
+/// violation and the number of runs.
 pub(crate) fn minimize<V>(
     selection: &Selection,
     plan_of: &dyn Fn(&Selection) -> Plan,
@@ -99,7 +102,7 @@ impl<V> Search<'_, V> {
         (self.fails)(self.runs, &(self.plan_of)(selection))
     }
 
-    /// Keeps a shorter plan if it breaks the rule as well.
+    /// Replaces `best` with `shorter` if that fails too. Returns whether it did.
     fn try_out(&mut self, best: &mut Best<V>, shorter: Selection) -> bool {
         if shorter == best.0 {
             return false;
@@ -112,7 +115,7 @@ impl<V> Search<'_, V> {
         taken
     }
 
-    /// Removes half of the faults at first, then smaller parts, down to single ones.
+    /// Tries to remove chunks of faults, halving the chunk size down to one.
     fn drop_faults(&mut self, best: &mut Best<V>) {
         let count = best.0.keep.as_ref().map_or(0, BTreeMap::len);
         let mut part = count.div_ceil(2);

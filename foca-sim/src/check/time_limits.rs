@@ -1,4 +1,4 @@
-//! How long the checkers wait before they check a rule, derived from the settings.
+//! Convergence deadlines, derived from the protocol settings.
 
 use std::time::Duration;
 
@@ -6,13 +6,16 @@ use foca_core::Config;
 
 use super::bad_datagrams::STRANGERS;
 
-/// Time in which all views become exact after the last fault, among `nodes` members.
+/// Returns the time within which a cluster of `nodes` members must converge after the last fault.
 ///
-/// It is the sum of the times in which the tasks of the protocol repair views. Members that are wrongly down are found
-/// by announces (three periods). A member that knows no other retries (twice the longest interval). Each member probes
-/// dead members by itself (2n - 1 periods, including strangers) and suspects them, up to twice for the longest
-/// suspicion. Missed updates are found by anti-entropy (sixteen intervals, because eight follow a comparison without
-/// result) or by asking for members (four periods).
+/// This is the sum of the protocol's repair times:
+///
+/// - three announces to down members, to find members wrongly declared down;
+/// - twice the maximum retry backoff of a member that has no peers;
+/// - a full probe cycle (2n - 1 periods, counting unknown peers) and two maximum suspicion
+///   timeouts, to detect dead members;
+/// - sixteen anti-entropy intervals (a fruitless round is followed by a pause of eight) and four
+///   periodic announces, to recover missed updates.
 #[must_use]
 pub fn heals_within(config: &Config, nodes: u16) -> Duration {
     let members = usize::from(nodes + STRANGERS);
@@ -30,14 +33,14 @@ pub fn heals_within(config: &Config, nodes: u16) -> Duration {
         + compare * 16
 }
 
-/// Views count as stable when they have been exact for this long.
+/// Returns how long views must stay converged to count as stable.
 #[must_use]
 pub fn settles_within(config: &Config) -> Duration {
     config.probe_period * 10
 }
 
-/// Time in which all members learn of one goodbye in a calm cluster, by gossip, by anti-entropy or by an unanswered
-/// probe.
+/// Returns the time within which all members of a healthy cluster must learn of a graceful leave,
+/// through gossip, anti-entropy or a failed probe.
 #[must_use]
 pub fn departs_within(config: &Config, nodes: u16) -> Duration {
     heals_within(config, nodes)

@@ -1,4 +1,4 @@
-//! Records the events of a run in order, for the checkers.
+//! The event trace that checkers consume.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
@@ -9,21 +9,22 @@ use foca_core::{Event, Instant};
 
 use super::identity::Id;
 
-/// A process: its address and its number in the run.
+/// Identifies one process within a run.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Process {
-    /// Where it runs.
+    /// The address at which the process started.
     pub addr: u16,
-    /// Number of the process in the run.
+    /// A sequence number, unique within the run.
     pub birth: u32,
 }
 
-/// An event that a checker may check.
+/// An entry in the trace.
 #[derive(Clone, Debug)]
 pub(crate) enum Happening {
-    /// A process took this identity: it started, renewed, changed or returned.
+    /// A process assumed this identity by starting, renewing, changing its identity or rejoining.
     Began { process: Process, id: Id },
-    /// A process gave up this identity: it ended, left, renewed or changed. `incarnation` is its last one.
+    /// A process gave up this identity by exiting, leaving, renewing or changing it. `incarnation`
+    /// is the last one it had.
     Ended {
         process: Process,
         id: Id,
@@ -31,11 +32,11 @@ pub(crate) enum Happening {
     },
     /// The clock of a process jumped ahead.
     Jumped { process: Process },
-    /// The application made a process send: it left, broadcast or announced.
+    /// The application issued a command that may send: leave, broadcast or announce.
     Commanded { process: Process },
-    /// A process reported an event.
+    /// A process emitted a membership event.
     Reported { process: Process, event: Event<Id> },
-    /// A process sent a datagram of this length, with this sender and incarnation.
+    /// A process sent a datagram. `sender` is the identity and incarnation in its header.
     Sent {
         process: Process,
         bytes: usize,
@@ -43,9 +44,9 @@ pub(crate) enum Happening {
     },
     /// A process received a datagram.
     Received { process: Process },
-    /// A process accepted a goodbye of a member that it listed as active.
+    /// A process accepted a leave notice from a member that it listed as active.
     HeardGoodbye { process: Process, of: Id },
-    /// Events taken after one call, and datagrams taken in a row.
+    /// The number of events drained after one call, or of datagrams drained in a row.
     Fetched {
         process: Process,
         events: usize,
@@ -53,7 +54,7 @@ pub(crate) enum Happening {
     },
 }
 
-/// The records of a run. Clones share them.
+/// The event trace of a run. Clones share the same trace.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger(Rc<RefCell<Book>>);
 
@@ -65,10 +66,10 @@ struct Book {
     goodbyes: BTreeSet<u64>,
 }
 
-/// Number of datagrams kept for replays.
+/// Maximum number of datagrams kept for replay faults.
 const CAPTURED_MAX: usize = 400;
 
-/// One of this many datagrams is kept.
+/// One in this many datagrams is captured.
 const CAPTURED_ONE_IN: u64 = 13;
 
 impl Ledger {
@@ -80,7 +81,7 @@ impl Ledger {
         std::mem::take(&mut self.0.borrow_mut().happenings)
     }
 
-    /// Keeps some of the latest datagrams.
+    /// Samples a sent datagram for later replay.
     pub(crate) fn capture(&self, to: u16, datagram: &[u8]) {
         let mut book = self.0.borrow_mut();
         book.sent += 1;
@@ -92,14 +93,14 @@ impl Ledger {
         }
     }
 
-    /// A captured datagram and its receiver; `choice` may be any number.
+    /// Returns a captured datagram and its destination. `choice` is reduced modulo their number.
     pub(crate) fn captured(&self, choice: u64) -> Option<(u16, Box<[u8]>)> {
         let book = self.0.borrow();
         let index = choice.checked_rem(book.captured.len() as u64)?;
         book.captured.get(usize::try_from(index).ok()?).cloned()
     }
 
-    /// Records a datagram that is a goodbye of its sender.
+    /// Marks a datagram as a leave notice.
     pub(crate) fn note_goodbye(&self, datagram: &[u8]) {
         self.0.borrow_mut().goodbyes.insert(fingerprint(datagram));
     }
@@ -110,7 +111,7 @@ impl Ledger {
     }
 }
 
-/// The hash is the same in every run: the hasher has fixed keys.
+/// Hashes a datagram. The hasher has fixed keys, so the result is reproducible.
 fn fingerprint(bytes: &[u8]) -> u64 {
     let mut hasher = std::hash::DefaultHasher::new();
     bytes.hash(&mut hasher);

@@ -1,4 +1,4 @@
-//! A member whose events and datagrams are recorded.
+//! A protocol instance instrumented for the checkers.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,15 +11,15 @@ use super::trace::{Happening, Ledger, Process};
 use super::wire;
 use crate::Machine;
 
-/// A member, its record and its mutation.
+/// Wraps a member to trace its events and datagrams and to apply an optional mutation.
 pub(crate) struct Subject {
     foca: CheckedFoca,
     process: Process,
     ledger: Ledger,
     mutation: Option<Box<dyn Mutation>>,
-    /// How far its clock is ahead of the network's.
+    /// Offset of the node's clock from network time.
     ahead: Duration,
-    /// Datagrams that a mutation added.
+    /// Datagrams produced by the mutation and not yet sent.
     outgoing: VecDeque<(u16, Vec<u8>)>,
     datagrams_in_a_row: usize,
 }
@@ -50,12 +50,12 @@ impl Subject {
         self.process
     }
 
-    /// Whether it has not left.
+    /// Returns whether the node is still in the cluster, that is, has not left.
     pub(crate) fn takes_part(&self) -> bool {
         self.foca.status() != Status::Left
     }
 
-    /// Calls the member and records the events that follow.
+    /// Runs `command` on the node and traces the resulting events.
     pub(crate) fn with<R>(
         &mut self,
         now: Instant,
@@ -68,25 +68,24 @@ impl Subject {
         result
     }
 
-    /// Records that its clock jumps ahead.
+    /// Records a forward jump of the node's clock.
     pub(crate) fn note_jump(&mut self, now: Instant, by: Duration) {
         let (process, at) = (self.process, self.at(now));
         self.ledger.write(at, Happening::Jumped { process });
         self.ahead += by;
     }
 
-    /// The time that the member sees when its clock shows `now`.
+    /// Returns `now` as distorted by the mutation, if any.
     fn told(&self, now: Instant) -> Instant {
         self.mutation.as_ref().map_or(now, |it| it.clock(now))
     }
 
-    /// The time of the network, which the records use.
+    /// Converts the node's local time to network time, which the trace uses.
     fn at(&self, now: Instant) -> Instant {
         let ahead = u64::try_from(self.ahead.as_micros()).unwrap_or(u64::MAX);
         Instant::from_micros(now.as_micros().saturating_sub(ahead))
     }
 
-    /// Its identity and incarnation, and whether it has not left.
     fn standing(&self) -> (Id, u32, bool) {
         let foca = &self.foca;
         (*foca.identity(), foca.incarnation(), self.takes_part())
@@ -122,7 +121,7 @@ impl Subject {
         self.note_fetched(at, events, 0);
     }
 
-    /// Records how much of its output was taken in a row.
+    /// Traces how many events or datagrams were drained at once.
     fn note_fetched(&mut self, at: Instant, events: usize, datagrams: usize) {
         let process = self.process;
         if events + datagrams > 0 {
@@ -135,7 +134,7 @@ impl Subject {
         }
     }
 
-    /// The member that says goodbye with this datagram, if its receiver should believe it.
+    /// Returns the sender if `datagram` is a leave notice that this node should accept.
     fn goodbye(&self, datagram: &[u8]) -> Option<Id> {
         if !self.ledger.is_goodbye(datagram) {
             return None;

@@ -1,15 +1,15 @@
-//! Reads the sender of a datagram from its bytes, as docs/PROTOCOL.md describes them.
+//! An independent parser for the sender field of a datagram, following `docs/PROTOCOL.md`.
 //!
-//! It does not use the decoder of the core, which is under test.
+//! It avoids the decoder of `foca-core`, because that is under test.
 
 use foca_core::MAGIC;
 
 use super::identity::Id;
 
-/// Bytes of the checked envelope before and after the payload.
+/// Header and trailer sizes of the checksummed envelope, in bytes.
 pub(crate) const ENVELOPE_BYTES: (usize, usize) = (7, 4);
 
-/// The sender of a datagram and its incarnation; `None` if they cannot be read.
+/// Returns a datagram's sender and incarnation, or `None` if it is malformed.
 pub(crate) fn sender(datagram: &[u8]) -> Option<(Id, u32)> {
     let mut input = if datagram.starts_with(&MAGIC) {
         let end = datagram.len().checked_sub(ENVELOPE_BYTES.1)?;
@@ -22,7 +22,7 @@ pub(crate) fn sender(datagram: &[u8]) -> Option<(Id, u32)> {
     Some((id, take_varint(&mut input)?))
 }
 
-/// Takes an identity as postcard writes it: both numbers as varints.
+/// Reads a postcard-encoded identity: two varints.
 pub(crate) fn take_identity(input: &mut &[u8]) -> Option<Id> {
     let addr = u16::try_from(take_varint(input)?).ok()?;
     Some(Id {
@@ -31,7 +31,7 @@ pub(crate) fn take_identity(input: &mut &[u8]) -> Option<Id> {
     })
 }
 
-/// Takes an unsigned LEB128 of at most 32 bits.
+/// Reads an unsigned LEB128 of at most 32 bits.
 pub(crate) fn take_varint(input: &mut &[u8]) -> Option<u32> {
     let mut value = 0_u64;
     for shift in (0..35).step_by(7) {

@@ -1,4 +1,4 @@
-//! Runs many seeds in parallel, with progress on the terminal.
+//! Parallel runs of a scenario over many seeds, with a progress bar.
 
 use std::ops::Deref;
 use std::sync::Mutex;
@@ -13,10 +13,10 @@ use rayon::prelude::*;
 
 use super::table::counted;
 
-/// The outcomes of one scenario under several seeds, in their order.
+/// The outcomes of one scenario, in seed order.
 pub(crate) struct Runs {
     outcomes: Vec<Outcome>,
-    /// The counters of the members of each run.
+    /// Per-member traffic counters of each run.
     members: Vec<Vec<NodeStats>>,
     pub(crate) newcomers: Vec<Newcomer>,
 }
@@ -30,21 +30,21 @@ impl Deref for Runs {
 }
 
 impl Runs {
-    /// All figures, in a fixed order.
+    /// Returns all summary statistics, in a fixed order.
     pub(crate) fn figures(&self) -> Vec<Figure> {
         let mut figures = summarise(&self.outcomes);
         figures.push(self.busiest());
         figures
     }
 
-    /// What the busiest member sent since its process started.
+    /// Summarizes the kilobytes sent by each run's busiest member, including the warm-up.
     pub(crate) fn busiest(&self) -> Figure {
         let runs = self.members.iter();
         let most = runs.map(|run| Some(run.iter().map(kilobytes).fold(0.0, f64::max)));
         Figure::of("busiest member: kB sent, with the warm-up", most)
     }
 
-    /// The same for the average member.
+    /// Returns the mean kilobytes sent per member, including the warm-up.
     pub(crate) fn kilobytes_mean(&self) -> f64 {
         let sent = self.members.iter().flatten().map(|it| Some(kilobytes(it)));
         Figure::of("", sent).mean
@@ -55,11 +55,11 @@ fn kilobytes(member: &NodeStats) -> f64 {
     member.bytes_sent as f64 / 1e3
 }
 
-/// Runs a scenario under `runs` seeds, beginning with its own, in parallel.
+/// Runs a scenario in parallel with `runs` consecutive seeds, starting at the scenario's seed.
 ///
 /// # Errors
 ///
-/// If the scenario is not valid, or the system is not built in.
+/// Fails if the scenario is invalid or `system` is not compiled in.
 pub(crate) fn run_seeds(
     scenario: &Scenario,
     system: System,
@@ -90,7 +90,7 @@ pub(crate) fn run_seeds(
     })
 }
 
-/// Two lines on the terminal for all runs together, cut to its width. Prints nothing without a terminal.
+/// A two-line progress display for a batch of runs. Hidden unless stderr is a terminal.
 struct Board {
     bar: ProgressBar,
     runs: u64,
@@ -99,7 +99,7 @@ struct Board {
 
 #[derive(Default)]
 struct Done {
-    /// Runs and parts of runs.
+    /// Progress in runs, including fractions of unfinished ones.
     runs: f64,
     finished: u64,
 }
@@ -112,7 +112,7 @@ impl Board {
         );
         bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         bar.set_prefix(shortened(title));
-        // A second of a large cluster takes minutes: the clock of the bar shows that the run goes on.
+        // One virtual second of a large cluster can take minutes, so keep the elapsed time ticking.
         bar.enable_steady_tick(TICK);
         Self {
             bar,
@@ -156,7 +156,7 @@ impl Board {
     }
 }
 
-/// The title, cut so that the rest of the line fits.
+/// Truncates a title so that the progress bar fits on its line.
 fn shortened(title: &str) -> String {
     match title.chars().count() > TITLE_MAX {
         true => title.chars().take(TITLE_MAX - 1).chain(['…']).collect(),
@@ -164,11 +164,11 @@ fn shortened(title: &str) -> String {
     }
 }
 
-/// Characters of a title.
+/// Maximum title length in characters.
 const TITLE_MAX: usize = 20;
 
-/// How often the clock of the bar is drawn.
+/// Redraw interval of the progress bar.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Steps of the bar for each run.
+/// Progress bar steps per run.
 const STEPS: f64 = 1_000.0;

@@ -1,4 +1,4 @@
-//! `foca-sim check`: random faults under many seeds, with the rules of the protocol checked.
+//! `foca-sim check`: randomized fault-injection testing.
 
 mod runtime;
 
@@ -21,50 +21,50 @@ use super::table::counted;
 /// Arguments of `foca-sim check`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Check the runtime instead of the protocol: elections, readiness, graceful leave, events and queries.
+    /// Check the runtime instead of the protocol: elections, readiness, graceful leave, events and
+    /// queries
     #[arg(long, conflicts_with = "coverage")]
     runtime: bool,
-    /// How many seeds.
+    /// Number of seeds to run
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: u64,
-    /// The first of them.
+    /// First seed of the range
     #[arg(long, default_value_t = 0)]
     first_seed: u64,
-    /// This seed alone.
+    /// Run only this seed
     #[arg(long, conflicts_with_all = ["seeds", "first_seed"])]
     seed: Option<u64>,
-    /// Members of the largest cluster; each seed draws its own size, and a crowd (see `--without crowds`) up to
-    /// four times that [default: 40, or 9 with --runtime]
+    /// Maximum cluster size; seeds with the `crowds` feature use up to four times as many members
+    /// [default: 40, or 9 with --runtime]
     #[arg(long, value_parser = clap::value_parser!(u16).range(3..=10_000))]
     nodes_max: Option<u16>,
-    /// So many members, whatever the seed says.
+    /// Use a fixed cluster size instead of a random one
     #[arg(long, value_parser = clap::value_parser!(u16).range(3..=10_000))]
     nodes: Option<u16>,
-    /// These faults alone, each with what its duration is divided by if it is not 1: `3,7/16` (`none` for
-    /// none).
+    /// Keep only these faults: INDEX or INDEX/DIVISOR to shorten one (e.g. `3,7/16`), or `none`
     #[arg(long, requires = "seed")]
     keep: Option<Keep>,
-    /// These features off, whatever the seed says.
+    /// Disable these features (comma-separated; --coverage lists them)
     #[arg(long, value_delimiter = ',')]
     without: Vec<Feature>,
-    /// Leaves failing plans as long as they are.
+    /// Do not shrink failing plans
     #[arg(long)]
     no_shrink: bool,
-    /// One line of JSON per seed, and nothing else, on standard output.
+    /// Print one line of JSON per seed
     #[arg(long)]
     json: bool,
-    /// Writes the plan of each seed to standard error before it runs.
+    /// Print each seed's plan to stderr before running it
     #[arg(long)]
     show: bool,
-    /// Tells how often what was on, and how many faults of each kind there were.
+    /// Print how often each feature, fault and rare event occurred
     #[arg(long)]
     coverage: bool,
-    /// Tells what members report, in failing runs.
+    /// Print the event log of failing runs
     #[arg(long)]
     reports: bool,
 }
 
-/// Faults by index, with their divisors.
+/// The value of `--keep`: a divisor for each kept fault index.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Keep(BTreeMap<usize, u32>);
 
@@ -102,7 +102,7 @@ impl Args {
                 .collect(),
         };
         self.refuse_unknown_faults(&selection)?;
-        // A panic in a run is a finding, reported with its seed.
+        // Panics are reported as violations with their seed, so silence the default hook.
         std::panic::set_hook(Box::new(|_| {}));
         match self.runtime {
             true => Ok(self.check_runtime(&seeds, &selection)),
@@ -139,7 +139,7 @@ impl Args {
                     progress.suspend(|| eprintln!("seed {seed} fails"));
                 }
                 if outcome.violations.is_empty() || !self.reports {
-                    // Nobody reads them, and there may be a million seeds.
+                    // Free logs that will not be printed; there may be a million seeds.
                     outcome.reports = Vec::new();
                 }
                 (*seed, outcome)
@@ -174,7 +174,8 @@ impl Args {
         ExitCode::from(u8::from(failed))
     }
 
-    /// A fault that is not in the plan is refused: a run without it would not replay anything.
+    /// Rejects `--keep` indices that are not in the plan, because the run would not reproduce
+    /// anything.
     fn refuse_unknown_faults(&self, selection: &Selection) -> Result<(), String> {
         let (Some(seed), Some(keep)) = (self.seed, &selection.keep) else {
             return Ok(());
@@ -189,7 +190,7 @@ impl Args {
         }
     }
 
-    /// Prints features, faults and counters of all seeds.
+    /// Prints how many seeds enabled each feature, and how many faults it caused.
     fn cover(&self, seeds: &[u64], selection: &Selection) {
         let mut counts: BTreeMap<Feature, (u64, u64)> = BTreeMap::new();
         let (mut members, mut faults) = (0, 0);
@@ -211,7 +212,7 @@ impl Args {
         }
     }
 
-    /// Prints the broken rule of a seed, the command that replays it, and a shorter schedule.
+    /// Prints a failing seed's violations, the command that reproduces them and a shrunk plan.
     fn tell(&self, seed: u64, selection: &Selection, outcome: &Checked) {
         let plan = self.plan(seed, selection);
         println!("SEED {seed} FAILED\n{}", describe(&plan));
@@ -262,7 +263,7 @@ impl Args {
         );
     }
 
-    /// The command that replays exactly this plan.
+    /// Returns the command line that reproduces this plan.
     fn replay(&self, seed: u64, nodes: u16, selection: &Selection) -> String {
         let mut command = format!("foca-sim check --seed {seed} --nodes {nodes}");
         if self.runtime {
@@ -292,7 +293,7 @@ impl Args {
     }
 }
 
-/// Prints which counters of members changed, and in how many seeds.
+/// Prints each coverage counter's total and the number of seeds in which it was nonzero.
 fn reached(results: &[(u64, Checked)]) {
     let mut sums: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for (name, count) in results.iter().flat_map(|(_, it)| it.reached.counts()) {

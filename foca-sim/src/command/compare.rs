@@ -1,4 +1,4 @@
-//! `foca-sim compare`: one scenario on ours and on the published `foca` 2.0.0.
+//! `foca-sim compare`: one scenario on this implementation and on `foca` 2.0.0.
 
 use std::process::ExitCode;
 
@@ -16,12 +16,12 @@ use crate::print::json;
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
-    /// Writes everything measured to standard output as JSON.
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
 }
 
-/// What `--json` writes.
+/// The output of `--json`.
 #[derive(Serialize)]
 struct Document {
     ours: Vec<Figure>,
@@ -31,7 +31,7 @@ struct Document {
 impl Args {
     pub(crate) fn run(self) -> Ending {
         let scenario = self.source.scenario()?;
-        // The published crate first: if it is not built in, the error comes at once.
+        // Run foca 2.0.0 first, to fail fast without the `peers` feature.
         let runs = |system, title| run_seeds(&scenario, system, self.source.seeds, title);
         let published = runs(System::Published, "foca 2.0.0")?.figures();
         let ours = runs(System::Ours, "ours")?.figures();

@@ -1,4 +1,4 @@
-//! `foca-sim goals`: the goals of the failure detector beside simulated figures.
+//! `foca-sim goals`: measurements of the failure detector against its performance goals.
 
 mod experiments;
 mod figures;
@@ -16,22 +16,22 @@ use super::batch::run_seeds;
 /// Arguments of `foca-sim goals`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Runs of each experiment; without it, as many as its figures deserve, some minutes in all.
+    /// Runs per experiment [default: varies by experiment, several minutes in total]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     runs: Option<u64>,
-    /// Only experiments whose name contains this; several with commas.
+    /// Run only experiments whose name contains one of these strings (comma-separated)
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Runs the published foca 2.0.0 beside ours (needs the feature `peers`).
+    /// Also run foca 2.0.0 for comparison (requires the `peers` feature)
     #[arg(long)]
     with_peer: bool,
-    /// Changes the scenarios, as in `run`.
+    /// Override a scenario key or protocol setting, as in `run`
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
-    /// Writes the table as Markdown.
+    /// Print the table as Markdown
     #[arg(long, conflicts_with = "json")]
     markdown: bool,
-    /// Print JSON.
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
 }
@@ -52,7 +52,7 @@ impl Args {
             )
             .into());
         }
-        // All scenarios are checked before long runs start.
+        // Validate all scenarios before starting any long run.
         let scenarios = experiments.iter().map(|it| self.scenario(it));
         let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
         let mut rows = vec![];
@@ -69,7 +69,7 @@ impl Args {
         Ok(ExitCode::from(u8::from(!all_hold)))
     }
 
-    /// Prints the rows of an experiment, the first below the header.
+    /// Prints an experiment's rows, preceded by the header if `is_first`.
     fn show(&self, is_first: bool, rows: &[Row]) {
         if rows.iter().any(|row| row.holds() == Some(false)) {
             crate::print::tells_failure();
@@ -91,14 +91,13 @@ impl Args {
         Scenario::shipped(experiment.scenario)?.with_changes(&changes)
     }
 
-    /// Runs an experiment.
     fn perform(
         &self,
         experiment: &Experiment,
         scenario: &Scenario,
     ) -> Result<Vec<Row>, ScenarioError> {
         let runs = self.runs.unwrap_or(experiment.runs);
-        // The published crate first: if it is not built in, the error comes at once.
+        // Run foca 2.0.0 first, to fail fast without the `peers` feature.
         let theirs = match self.with_peer {
             true => Some(run_seeds(
                 scenario,

@@ -1,6 +1,6 @@
-//! The subcommands, one in each file, with their arguments and a function that runs them.
+//! Subcommands, one per file.
 //!
-//! They exit with 0 on success, with 1 if a check fails, and with 2 if the command cannot be carried out.
+//! The exit code is 0 on success, 1 if a check fails and 2 on any other error.
 
 mod batch;
 pub(crate) mod check;
@@ -16,10 +16,10 @@ mod table;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The result of a subcommand: an exit code, or why it could not be carried out.
+/// The result of a subcommand: its exit code, or an error that exits with 2.
 pub(crate) type Outcome = Result<ExitCode, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Parses an argument that names a file to write.
+/// Parses an output path. Rejects `-`, because stdout is taken by the table.
 fn file(name: &str) -> Result<PathBuf, &'static str> {
     match name {
         "-" => Err("a file is needed: standard output has the table"),

@@ -1,4 +1,4 @@
-//! `foca-sim paper`: published tables beside simulated ones.
+//! `foca-sim paper`: reproductions of experiments from published papers.
 
 use std::error::Error;
 use std::fs;
@@ -13,25 +13,25 @@ use super::Outcome;
 /// Arguments of `foca-sim paper`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// What to measure: an experiment, a paper (all of its experiments), or `all`.
+    /// Experiment to run, a paper (all of its experiments), or `all`
     #[arg(required_unless_present = "list")]
     name: Option<String>,
-    /// List the experiments.
+    /// List the experiments
     #[arg(long)]
     list: bool,
-    /// As many runs as were published, or more: minutes to hours.
+    /// Use at least as many runs as the paper did (minutes to hours)
     #[arg(long, conflicts_with = "tiny")]
     full: bool,
-    /// As few runs as show that it works: narrow tolerances may fail by chance.
+    /// Use very few runs, as a smoke test; tight tolerances may fail by chance
     #[arg(long)]
     tiny: bool,
-    /// Print JSON.
+    /// Print the results as JSON
     #[arg(long, conflicts_with = "markdown")]
     json: bool,
-    /// Print Markdown.
+    /// Print the results as Markdown
     #[arg(long)]
     markdown: bool,
-    /// Draw the experiment into this file, as SVG. For a single experiment that has a plot.
+    /// Write an SVG plot to FILE (requires a single experiment that has a plot)
     #[arg(long, value_name = "FILE", value_parser = super::file)]
     plot: Option<PathBuf>,
 }
@@ -92,7 +92,7 @@ impl Args {
     }
 }
 
-/// Checks that the file can be written before long runs start. An existing file stays as it is.
+/// Checks that `file` is writable without modifying it, so that a bad path fails before a long run.
 pub(super) fn refuse_unwritable(file: &Path) -> Result<(), String> {
     let existed = file.exists();
     fs::File::options()
@@ -101,7 +101,7 @@ pub(super) fn refuse_unwritable(file: &Path) -> Result<(), String> {
         .open(file)
         .map_err(|error| format!("{}: {error}", file.display()))?;
     if !existed {
-        // The file is created again when there is something to write.
+        // Leave no empty file behind if the run fails.
         let _ = fs::remove_file(file);
     }
     Ok(())
@@ -120,7 +120,7 @@ fn list() {
     }
 }
 
-/// Prints the failed rows.
+/// Prints the rows that are out of tolerance and returns the exit code.
 fn verdict(tables: &[Table]) -> ExitCode {
     let failures = tables
         .iter()
@@ -133,7 +133,7 @@ fn verdict(tables: &[Table]) -> ExitCode {
     code
 }
 
-/// A progress bar on standard error; none without a terminal.
+/// A progress bar on stderr, hidden unless that is a terminal.
 struct Bar(ProgressBar);
 
 impl Bar {

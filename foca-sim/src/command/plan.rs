@@ -1,4 +1,4 @@
-//! `foca-sim plan`: what to expect of a planned cluster.
+//! `foca-sim plan`: capacity planning for a given cluster size and loss rate.
 
 use std::process::ExitCode;
 
@@ -17,22 +17,22 @@ use crate::print::json;
 #[derive(clap::Args)]
 #[command(after_help = EXPLANATION)]
 pub(crate) struct Args {
-    /// Members of the cluster.
+    /// Cluster size
     #[arg(long)]
     nodes: usize,
-    /// Datagrams lost, in percent.
+    /// Packet loss in percent
     #[arg(long, default_value_t = 0.0, allow_negative_numbers = true, value_parser = percent)]
     loss: f64,
-    /// What the settings start from: lan, wan, local or simple.
+    /// Configuration preset: lan, wan, local or simple
     #[arg(long, default_value = "lan")]
     preset: String,
-    /// Changes the scenarios or a setting of members, as in `run`.
+    /// Override a scenario key or protocol setting, as in `run`
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
-    /// Runs for the time of detection.
+    /// Number of runs used to measure detection time
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     seeds: u64,
-    /// Writes the table to standard output as JSON.
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
 }
@@ -41,19 +41,19 @@ const EXPLANATION: &str = "The first column is simulated: crashes under as many 
     minutes in which nobody fails. The second is what the analysis of plain SWIM gives for the same settings, without \
     anything that makes a detector better.";
 
-/// What `--json` writes, and what the table shows.
+/// The estimates, printed as a table or as JSON.
 #[derive(Serialize)]
 struct Answer {
     nodes: usize,
     loss_percent: f64,
     crash_runs: u64,
     quiet_runs: u64,
-    /// Node hours of all quiet runs together.
+    /// Total node-hours simulated in the fault-free runs.
     quiet_node_hours: f64,
     rows: Vec<Row>,
 }
 
-/// One question about the cluster. `null` in JSON means not simulated to its end, or no formula.
+/// One estimated metric. In JSON, `null` means that the event never happened or has no formula.
 #[derive(Serialize)]
 struct Row {
     question: String,
@@ -186,12 +186,12 @@ fn quiet_rows(outcomes: &[Outcome], node_hours: f64, formulas: &Formulas) -> [Ro
     ]
 }
 
-/// Rare events need long observation, which is cheap in a small cluster only.
+/// Returns the number of fault-free runs. Rare events need many, but only small clusters are cheap.
 fn quiet_runs(nodes: usize) -> u64 {
     (QUIET_MEMBERS / nodes.max(1) as u64).clamp(2, 10)
 }
 
-/// Parses a percentage with or without its sign.
+/// Parses a percentage, with or without a trailing `%`.
 fn percent(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim_end();
     match number.parse() {
@@ -200,7 +200,7 @@ fn percent(text: &str) -> Result<f64, String> {
     }
 }
 
-/// The analysis of SWIM for these settings, without later improvements of the detector.
+/// Analytical predictions for plain SWIM, without this detector's extensions.
 struct Formulas {
     nodes: usize,
     period_seconds: f64,
@@ -233,7 +233,8 @@ impl Formulas {
         }
     }
 
-    /// Suspicions of one member by the members that probe it, counted at all members.
+    /// Returns the expected false suspicion events per node-hour, counting each suspicion at every
+    /// peer.
     fn suspicion_events_per_hour(&self) -> f64 {
         let suspicions = self.probe_fails * 3_600.0 / self.period_seconds;
         suspicions * self.nodes.saturating_sub(1) as f64
@@ -258,10 +259,10 @@ impl Formulas {
     }
 }
 
-/// Members of all quiet runs together, approximately.
+/// Approximate total number of members across all fault-free runs.
 const QUIET_MEMBERS: u64 = 640;
 
-/// With fewer crashes the 99th percentile is the largest.
+/// Minimum sample size for a 99th percentile; below it, that is just the maximum.
 const PERCENTILE_CRASHES_MIN: usize = 100;
 
 #[cfg(test)]

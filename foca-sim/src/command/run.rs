@@ -1,4 +1,4 @@
-//! `foca-sim run`: one scenario under one or more seeds.
+//! `foca-sim run`: one scenario with one or more seeds.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -19,29 +19,29 @@ use crate::print::json;
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
-    /// Names the scenarios that ship.
+    /// List the built-in scenarios
     #[arg(long, exclusive = true)]
     list: bool,
-    /// What runs in each process: the protocol alone, with its seeds, or the whole driver of production.
+    /// Layer of the stack to run in each process
     #[arg(long, value_enum, default_value_t)]
     level: Level,
-    /// Writes everything measured to standard output as JSON.
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
-    /// Writes a page with plots to this file.
+    /// Write an HTML report with plots to FILE
     #[arg(long, value_name = "FILE", value_parser = super::file)]
     report: Option<PathBuf>,
 }
 
-/// What a process of the cluster is made of.
+/// The layer of the stack that each simulated process runs.
 #[derive(Clone, Copy, Default, clap::ValueEnum)]
 enum Level {
-    /// `foca_core::Foca`.
+    /// The protocol alone (`foca_core::Foca`)
     #[default]
     Foca,
-    /// `foca_runtime::Node`.
+    /// The protocol with seed retries (`foca_runtime::Node`)
     Node,
-    /// `foca_runtime::Driver` on a simulated socket.
+    /// The production event loop (`foca_runtime::Driver`) on a simulated socket
     Driver,
 }
 
@@ -55,7 +55,7 @@ impl Level {
     }
 }
 
-/// What `--json` writes.
+/// The output of `--json`.
 #[derive(Serialize)]
 struct Document<'a> {
     scenario: &'a Scenario,
@@ -136,7 +136,7 @@ fn show(scenario: &Scenario, runs: &[Outcome], figures: &[Figure]) {
     print(&rows);
 }
 
-/// The command line, for the report.
+/// Returns this process's command line, shell-quoted for the report.
 fn command_line() -> String {
     let arguments = std::env::args().skip(1).map(|argument| {
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_=./,:".contains(c);

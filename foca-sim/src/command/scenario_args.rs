@@ -1,4 +1,4 @@
-//! The arguments that all commands with a scenario share.
+//! Arguments that select and override a scenario, and scenario file decoding.
 
 use std::path::Path;
 
@@ -6,28 +6,28 @@ use foca_sim::scenario::Scenario;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// What commands have in common that run a scenario.
+/// Arguments shared by the commands that run a scenario.
 #[derive(clap::Args)]
 pub(crate) struct Source {
-    /// A shipped scenario (`foca-sim run --list`) or a TOML file.
+    /// Name of a built-in scenario (see `foca-sim run --list`) or path to a TOML file
     scenario: Option<String>,
-    /// Members at the start.
+    /// Initial cluster size
     #[arg(long, allow_negative_numbers = true)]
     nodes: Option<usize>,
-    /// Runs, each under a seed of its own.
+    /// Number of runs, each with its own seed
     #[arg(long, default_value_t = 1, allow_negative_numbers = true, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(crate) seeds: u64,
-    /// The first seed; the others follow it.
+    /// Seed of the first run; further runs use consecutive seeds
     #[arg(long, allow_negative_numbers = true, value_parser = clap::value_parser!(u64).range(..=SEED_MAX))]
     seed: Option<u64>,
-    /// Changes the scenario or a setting of its members: `network.link.loss_percent=5`, `faults.block.for=4s`,
-    /// `suspicion.least=2s`.
+    /// Override a scenario key or protocol setting, e.g. `network.link.loss_percent=5`,
+    /// `faults.block.for=4s` or `suspicion.least=2s`
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
 }
 
 impl Source {
-    /// The scenario with all changes.
+    /// Loads the scenario and applies all overrides.
     pub(crate) fn scenario(&self) -> Result<Scenario, Failure> {
         let Some(name) = &self.scenario else {
             return Err("which scenario? `foca-sim run --list` names those that ship".into());
@@ -41,7 +41,7 @@ impl Source {
     }
 }
 
-/// The largest number in TOML.
+/// The largest integer that TOML can represent.
 const SEED_MAX: u64 = i64::MAX as u64;
 
 fn read(name: &str) -> Result<Scenario, Failure> {
@@ -62,13 +62,13 @@ fn read(name: &str) -> Result<Scenario, Failure> {
     Ok(Scenario::from_toml(&text).map_err(|error| format!("{name}: {error}"))?)
 }
 
-/// Whether a line of TOML is empty or only a comment.
+/// Returns whether a line of TOML is empty or only a comment.
 fn is_blank(line: &str) -> bool {
     let line = line.trim();
     line.is_empty() || line.starts_with('#')
 }
 
-/// The text of a file in UTF-8, or in UTF-16 with a byte order mark.
+/// Decodes UTF-8, or UTF-16 with a byte order mark.
 fn decode(bytes: &[u8]) -> Result<String, String> {
     let unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,

@@ -1,4 +1,4 @@
-//! `foca-sim sweep`: one scenario with one or more keys varied.
+//! `foca-sim sweep`: a parameter sweep over one scenario.
 
 use std::process::ExitCode;
 
@@ -16,25 +16,26 @@ use crate::print::json;
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
-    /// What is varied and its values; several make a grid: `--vary faults.block.for=1s,2s,4s`.
+    /// Key to vary and its values, e.g. `faults.block.for=1s,2s,4s`; repeat to run every
+    /// combination
     #[arg(long, value_name = "KEY=VALUE,VALUE,...", required = true)]
     vary: Vec<String>,
-    /// Runs the published foca 2.0.0 instead of ours (needs the feature `peers`).
+    /// Run foca 2.0.0 instead of this implementation (requires the `peers` feature)
     #[arg(long)]
     peer: bool,
-    /// Writes everything measured to standard output as JSON.
+    /// Print the results as JSON
     #[arg(long)]
     json: bool,
 }
 
-/// One column of the table.
+/// The results for one combination of values.
 #[derive(Serialize)]
 struct Column {
     changes: Vec<String>,
     figures: Vec<Figure>,
 }
 
-/// Largest number of columns of a sweep.
+/// Maximum number of combinations in a sweep.
 const COLUMNS_MAX: usize = 256;
 
 impl Args {
@@ -45,7 +46,7 @@ impl Args {
             false => System::Ours,
         };
         let grid = grid(&self.vary)?;
-        // All scenarios are checked before long runs start.
+        // Validate all scenarios before starting any long run.
         let scenarios = grid.iter().map(|changes| scenario.with_changes(changes));
         let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
         let mut columns = Vec::new();
@@ -64,7 +65,7 @@ impl Args {
     }
 }
 
-/// Every combination of the values.
+/// Expands the `--vary` arguments into their Cartesian product.
 fn grid(vary: &[String]) -> Result<Vec<Vec<String>>, String> {
     let mut grid = vec![Vec::new()];
     for one in vary {

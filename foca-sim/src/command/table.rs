@@ -1,4 +1,4 @@
-//! Prints tables on the terminal.
+//! Plain-text table output.
 
 pub(crate) use foca_sim::report::number;
 
@@ -22,7 +22,7 @@ pub(crate) fn print<R: AsRef<[String]>>(rows: &[R]) {
     }
 }
 
-/// A count with its noun: `1 run`, `2 runs`.
+/// Formats a count and its noun, such as `1 run` or `2 runs`.
 pub(crate) fn counted(count: u64, what: &str) -> String {
     match count {
         1 => format!("1 {what}"),

@@ -1,8 +1,8 @@
-//! For how long runs were watched.
+//! Formatting of the measured duration of runs.
 
 use crate::scenario::{Outcome, Scenario};
 
-/// The time that the figures of these runs cover: `600s`, or `171 to 179 s of 600s` if runs ended early.
+/// Formats how long the runs were measured: `600s`, or `171 to 179 s of 600s` if they ended early.
 #[must_use]
 pub fn watched(scenario: &Scenario, runs: &[Outcome]) -> String {
     let planned = scenario.duration;

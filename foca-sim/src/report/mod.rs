@@ -1,4 +1,4 @@
-//! A self-contained page about the runs of a scenario: a table and plots as inline SVG.
+//! Self-contained HTML reports of scenario runs, with a results table and inline SVG plots.
 
 mod duration;
 mod number;

@@ -1,6 +1,6 @@
-//! Formats figures with fitting digits.
+//! Number formatting for result tables.
 
-/// A figure with fitting digits; `-` for none, `never` for infinite.
+/// Formats a value with at most two decimals. NaN becomes `-` and infinity becomes `never`.
 #[must_use]
 pub fn number(value: f64) -> String {
     match value {

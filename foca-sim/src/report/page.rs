@@ -1,4 +1,4 @@
-//! Writes the HTML page of a report.
+//! HTML rendering of a report.
 
 use std::fmt::Write as _;
 
@@ -8,11 +8,11 @@ use super::plot::{Line, PlotError, histogram, lines};
 use super::series::{mean, mean_and_worst, mean_rate};
 use crate::scenario::{Detection, Figure, Outcome, Sample, Scenario};
 
-/// An HTML page about these runs, with the command that made it. It loads nothing else.
+/// Renders a self-contained HTML report of `runs`, including the `command` that produced them.
 ///
 /// # Errors
 ///
-/// If a plot cannot be drawn.
+/// Fails if a plot cannot be drawn.
 pub fn page(
     scenario: &Scenario,
     runs: &[Outcome],
@@ -125,7 +125,7 @@ fn plots(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     Ok(())
 }
 
-/// The distribution of the detection times of final crashes.
+/// Appends histograms of the detection times of permanent crashes.
 fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     let all = runs.iter().flat_map(|run| &run.detections);
     let crashes: Vec<&Detection> = all
@@ -164,7 +164,7 @@ fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     )
 }
 
-/// The plot, or a sentence if all values are zero.
+/// Renders a line plot, or the message `none` if all values are zero.
 fn lines_unless_zero(unit: &str, drawn: &[Line<'_>], none: &str) -> Result<String, PlotError> {
     let mut values = drawn.iter().flat_map(|line| &line.points);
     match values.all(|(_, value)| *value == 0.0) {

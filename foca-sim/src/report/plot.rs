@@ -1,10 +1,10 @@
-//! Draws plots as SVG that takes its colours from the page around it.
+//! SVG plots that follow the colour scheme of the embedding page.
 
 use std::fmt;
 
 use plotters::prelude::*;
 
-/// A plot could not be drawn.
+/// An error while drawing a plot.
 #[derive(Debug)]
 pub struct PlotError(String);
 
@@ -16,13 +16,13 @@ impl fmt::Display for PlotError {
 
 impl std::error::Error for PlotError {}
 
-/// A line: its name and its points.
+/// A named series of points.
 pub(super) struct Line<'a> {
     pub(super) name: &'a str,
     pub(super) points: Vec<(f64, f64)>,
 }
 
-/// Lines over time in seconds.
+/// Renders a line plot with time in seconds on the x axis.
 pub(super) fn lines(unit: &str, lines: &[Line<'_>]) -> Result<String, PlotError> {
     if lines.iter().all(|line| line.points.len() < 2) {
         return Ok("<p>There are fewer than two samples to draw a line between.</p>".to_owned());
@@ -45,8 +45,7 @@ pub(super) fn lines(unit: &str, lines: &[Line<'_>]) -> Result<String, PlotError>
     Ok(legend(lines) + &plot)
 }
 
-/// The names of the lines, above the plot, where no line hides them. A single line is named by the title of its
-/// section.
+/// Renders a legend above the plot, where no line can cover it. A single line needs none.
 fn legend(lines: &[Line<'_>]) -> String {
     if lines.len() < 2 {
         return String::new();
@@ -61,7 +60,7 @@ fn legend(lines: &[Line<'_>]) -> String {
     format!("<p>{}</p>\n", entries.collect::<Vec<_>>().join(" &ensp; "))
 }
 
-/// A histogram of these values.
+/// Renders a histogram of `values`.
 pub(super) fn histogram(unit: &str, values: &[f64]) -> Result<String, PlotError> {
     let end = values.iter().copied().fold(0.0, f64::max).max(0.001) * 1.05;
     let width = end / BINS as f64;
@@ -70,7 +69,7 @@ pub(super) fn histogram(unit: &str, values: &[f64]) -> Result<String, PlotError>
         counts[((value / width) as usize).min(BINS - 1)] += 1;
     }
     let top = counts.iter().copied().max().unwrap_or(0);
-    // A count has no fractions.
+    // Avoid fractional labels on a count axis.
     let labels = LABELS_MAX.min(top as usize + 1);
     draw(
         (unit, "crashes"),
@@ -124,7 +123,7 @@ fn draw(
     Ok(svg.replace("\"#010203\"", "\"currentColor\""))
 }
 
-/// A number without trailing zeros.
+/// Formats an axis label without trailing zeros.
 #[expect(
     clippy::trivially_copy_pass_by_ref,
     reason = "that is how labels are asked for"
@@ -145,11 +144,11 @@ fn failed(error: impl fmt::Display) -> PlotError {
 const TIME: &str = "seconds since the warm-up";
 const SIZE: (u32, u32) = (760, 300);
 const BINS: usize = 30;
-/// Labels of the vertical axis.
+/// Maximum number of labels on the y axis.
 const LABELS_MAX: usize = 11;
-/// A colour that nothing else has, replaced by the text colour of the page.
+/// A placeholder colour that is replaced with `currentColor` in the SVG.
 const INK: RGBColor = RGBColor(1, 2, 3);
-/// Visible on white and on black.
+/// Grid colour, visible on both light and dark backgrounds.
 const GRID: RGBAColor = RGBAColor(128, 128, 128, 0.35);
 const COLOURS: [RGBColor; 3] = [
     RGBColor(0x2a, 0x7f, 0xd4),

@@ -1,16 +1,17 @@
-//! Combines several runs into one line over time.
+//! Aggregation of several runs into one time series.
 
 use super::plot::Line;
 use crate::scenario::{Outcome, Sample};
 
-/// The mean over all runs. A run that ended early keeps its last state.
+/// Returns the mean over all runs at each sample time. Runs that ended early repeat their last
+/// sample.
 pub(super) fn mean(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec<(f64, f64)> {
     over_time(runs, |samples| {
         samples.iter().map(|it| value(it)).sum::<f64>() / samples.len() as f64
     })
 }
 
-/// The mean, and the run with the least value if there are several runs.
+/// Returns the mean series and, if there are several runs, the minimum series.
 pub(super) fn mean_and_worst(runs: &[Outcome], value: fn(&Sample) -> f64) -> Vec<Line<'static>> {
     let least = over_time(runs, |samples| {
         samples
@@ -32,8 +33,8 @@ pub(super) fn mean_and_worst(runs: &[Outcome], value: fn(&Sample) -> f64) -> Vec
     lines
 }
 
-/// The mean for as long as all runs go on: those that end last have the most to say. It starts at the second sample,
-/// because a rate covers the time since the one before.
+/// Returns the mean of a rate until the first run ends, because the longer runs are the busier ones
+/// and would bias it. Skips the first sample, since a rate needs a preceding one.
 pub(super) fn mean_rate(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec<(f64, f64)> {
     let mut points = over_time(runs, |samples| {
         samples.iter().map(|it| value(it)).sum::<f64>() / samples.len() as f64
@@ -43,7 +44,8 @@ pub(super) fn mean_rate(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec
     points
 }
 
-/// A run that has ended keeps its last state.
+/// Aggregates the runs' samples at each sample time. Runs that ended early repeat their last
+/// sample.
 fn over_time(runs: &[Outcome], of: impl Fn(&[&Sample]) -> f64) -> Vec<(f64, f64)> {
     let Some(longest) = runs.iter().max_by_key(|run| run.samples.len()) else {
         return Vec::new();

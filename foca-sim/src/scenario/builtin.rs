@@ -5,7 +5,8 @@ use super::schema::Scenario;
 
 macro_rules! shipped {
     ($($name:literal),+ $(,)?) => {
-        /// Names and texts of all built-in scenarios, in the order of the documentation.
+        /// The name and TOML source of each built-in scenario, in the order of
+        /// `foca-sim run --list`.
         pub const SHIPPED: &[(&str, &str)] = &[
             $(($name, include_str!(concat!("../../scenarios/", $name, ".toml")))),+
         ];
@@ -43,11 +44,11 @@ shipped!(
 );
 
 impl Scenario {
-    /// The built-in scenario of this name.
+    /// Loads the built-in scenario called `name`.
     ///
     /// # Errors
     ///
-    /// [`ScenarioError::Unknown`] if there is none.
+    /// Returns [`ScenarioError::Unknown`] if there is none.
     pub fn shipped(name: &str) -> Result<Self, ScenarioError> {
         match SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
             Some((_, text)) => Self::from_toml(text),

@@ -1,4 +1,4 @@
-//! Runs scenarios on members made of `foca-core`.
+//! Scenario members backed by `foca-core`.
 
 use std::net::SocketAddr;
 
@@ -9,14 +9,14 @@ use super::identity::Id;
 use super::participant::{Diary, News, Participant};
 use crate::Machine;
 
-/// One of our members, whose events go to a diary.
+/// A [`Participant`] that runs the `foca-core` protocol without a runtime.
 pub struct Ours {
     foca: Foca<Id, PostcardCodec>,
     diary: Diary,
 }
 
 impl Ours {
-    /// The member.
+    /// Returns the protocol instance.
     #[must_use]
     pub const fn foca(&self) -> &Foca<Id, PostcardCodec> {
         &self.foca
@@ -36,8 +36,7 @@ impl Participant for Ours {
 
     /// # Panics
     ///
-    /// If datagrams of the configuration have no room for identities such as these; a built recipe
-    /// was tried.
+    /// Panics if the identity does not fit in a datagram, which config validation rules out.
     fn start(config: &Config, id: Id, seed: u64, now: Instant, diary: Diary) -> Self {
         let setup = Setup {
             identity: id,
@@ -59,7 +58,7 @@ impl Participant for Ours {
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {
-        // Refused for a member that has left or is its own contact: there is nothing to do then.
+        // Fails if the member has left or `to` is its own address; both are harmless.
         let _ = self.foca.announce(now, &to);
     }
 
@@ -115,7 +114,7 @@ impl Machine for Ours {
     }
 }
 
-/// Translates an event into the common form of all implementations.
+/// Converts a `foca-core` event to its implementation-independent form.
 pub(super) fn news(event: Event<Id>) -> Option<News> {
     match event {
         Event::MemberUp(id) => Some(News::Up(id)),

@@ -1,4 +1,4 @@
-//! Durations as text: a number and a unit.
+//! Parsing and formatting of durations.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,27 +7,28 @@ use std::time::Duration;
 use serde::de::Visitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A duration that is read from and written as text: `"2.048s"`, `"16ms"`, `"500us"`, `"2m"`, `"1h"`.
+/// A duration that serializes as a string, such as `"2.048s"`, `"16ms"`, `"500us"`, `"2m"` or
+/// `"1h"`.
 ///
-/// It has whole microseconds, the resolution of the simulator's clock; finer digits are cut off.
+/// Values are truncated to microseconds, the resolution of the simulator's clock.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Span(pub Duration);
 
 impl Span {
-    /// This many milliseconds.
+    /// Creates a span of `millis` milliseconds.
     #[must_use]
     pub const fn from_millis(millis: u64) -> Self {
         Self(Duration::from_millis(millis))
     }
 
-    /// This many seconds.
+    /// Creates a span of `seconds` seconds.
     #[must_use]
     pub const fn from_secs(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds))
     }
 }
 
-/// Why a text is not a duration.
+/// An error from parsing a [`Span`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SpanError(String);
 
@@ -78,7 +79,8 @@ impl FromStr for Span {
     }
 }
 
-/// In seconds, or in milliseconds if it is shorter than one or has more than three decimals.
+/// Uses seconds, or milliseconds if the span is under a second or would need more than three
+/// decimals.
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let micros = u64::try_from(self.0.as_micros()).unwrap_or(u64::MAX);
@@ -90,7 +92,7 @@ impl fmt::Display for Span {
     }
 }
 
-/// Thousandths, without trailing zeros.
+/// Displays a count of thousandths as a decimal without trailing zeros.
 struct Decimal(u64);
 
 impl fmt::Display for Decimal {
@@ -130,7 +132,7 @@ impl Visitor<'_> for SpanVisitor {
     }
 }
 
-/// Units and their microseconds.
+/// Unit suffixes and their lengths in microseconds.
 const UNITS: [(&str, u64); 5] = [
     ("us", 1),
     ("ms", 1_000),

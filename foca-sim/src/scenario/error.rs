@@ -1,20 +1,20 @@
-//! Why a scenario cannot be run.
+//! Scenario errors.
 
 use std::fmt;
 
 use super::schema::Kind;
 
-/// Why a scenario cannot be run.
+/// An error from loading, validating or running a scenario.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum ScenarioError {
-    /// The text is no valid scenario; the message of the parser.
+    /// The scenario could not be parsed. Contains the parser's message.
     Syntax(String),
     /// The values contradict each other or are out of range.
     Invalid(String),
-    /// A setting does not exist or cannot have that value.
+    /// A protocol setting is unknown or has an invalid value.
     Setting(String),
-    /// There is no scenario of that name.
+    /// No built-in scenario has the requested name.
     Unknown(String),
 }
 

@@ -1,4 +1,4 @@
-//! Runs scenarios on members of the published `foca` 2.0.0.
+//! Scenario members backed by `foca` 2.0.0 from crates.io.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -14,7 +14,7 @@ use super::participant::{Diary, News, Participant};
 use super::schema::{Preset, Scenario};
 use crate::{Machine, peers};
 
-/// A member of the published crate whose notifications go to a diary.
+/// A [`Participant`] that runs `foca` 2.0.0 from crates.io.
 pub struct Published {
     member: peers::Published<Id>,
     diary: Diary,
@@ -107,11 +107,11 @@ fn news(notification: OwnedNotification<Id>) -> Option<News> {
     }
 }
 
-/// The configuration that the crate recommends for a scenario.
+/// Returns the `foca` 2.0.0 configuration that matches the scenario's preset and size.
 ///
 /// # Errors
 ///
-/// If it has no preset like that of the scenario.
+/// Fails if that crate has no equivalent preset.
 pub(super) fn recipe(scenario: &Scenario) -> Result<Config, ScenarioError> {
     let members = u32::try_from(scenario.nodes).ok().and_then(NonZeroU32::new);
     match (scenario.preset, members) {

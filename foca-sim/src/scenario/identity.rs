@@ -1,28 +1,28 @@
-//! The identities of simulated members.
+//! The member identity used in scenarios.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-/// A socket address and a generation.
+/// A member identity made of a socket address and a generation.
 ///
-/// All addresses take equally many bytes, so traffic does not depend on the member.
+/// All simulated addresses encode to the same length, so traffic does not depend on the member.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct Id {
-    /// The address at which it receives.
+    /// The member's address.
     pub addr: SocketAddr,
-    /// The generation; renewing raises it.
+    /// The generation, which increases when the member renews its identity.
     pub generation: u16,
 }
 
 impl Id {
-    /// The first generation of the member with this number, below [`NUMBERS_MAX`].
+    /// Returns generation 0 of the member with index `number`, which must be below [`NUMBERS_MAX`].
     #[must_use]
     pub fn new(number: usize) -> Self {
         Self::at(address(number))
     }
 
-    /// The first generation of an address.
+    /// Returns the identity with generation 0 at `addr`.
     #[must_use]
     pub const fn at(addr: SocketAddr) -> Self {
         Self {
@@ -31,7 +31,7 @@ impl Id {
         }
     }
 
-    /// The next generation of the same address; `None` after the last.
+    /// Returns the next generation at the same address, or `None` on overflow.
     #[must_use]
     pub fn next(self) -> Option<Self> {
         let generation = self.generation.checked_add(1)?;
@@ -76,7 +76,7 @@ impl foca::Identity for Id {
     }
 }
 
-/// The address of the member with this number, below [`NUMBERS_MAX`].
+/// Returns the address of the member with index `number`, which must be below [`NUMBERS_MAX`].
 #[must_use]
 pub fn address(number: usize) -> SocketAddr {
     debug_assert!(number < NUMBERS_MAX);
@@ -84,7 +84,7 @@ pub fn address(number: usize) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::new(10, high, middle, low), PORT))
 }
 
-/// The number of the member at this address, if it is one that [`address`] gives.
+/// Returns the index of the member at `addr`. This is the inverse of [`address`].
 #[must_use]
 pub fn number(addr: &SocketAddr) -> Option<usize> {
     let IpAddr::V4(ip) = addr.ip() else {
@@ -96,10 +96,10 @@ pub fn number(addr: &SocketAddr) -> Option<usize> {
     Some(usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low))
 }
 
-/// Upper limit of member numbers: 10.0.0.0/8 has no more addresses.
+/// Exclusive upper bound on member indices: the size of 10.0.0.0/8.
 pub const NUMBERS_MAX: usize = 1 << 24;
 
-/// Takes two bytes as postcard, so that an identity takes eight.
+/// Encodes to two bytes in postcard, which makes an identity eight bytes long.
 const PORT: u16 = 7_000;
 
 #[cfg(test)]

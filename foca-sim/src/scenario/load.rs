@@ -1,4 +1,4 @@
-//! Reads scenarios from TOML and applies changes from the command line.
+//! Scenario parsing and `key=value` overrides.
 
 use foca_core::Config;
 
@@ -8,11 +8,11 @@ use super::settings::{config_of, is_setting};
 use super::validate::validate;
 
 impl Scenario {
-    /// Reads a scenario.
+    /// Parses and validates a scenario.
     ///
     /// # Errors
     ///
-    /// If the text is no TOML, has an unknown key, or its values are invalid.
+    /// Fails on invalid TOML, unknown keys or invalid values.
     pub fn from_toml(text: &str) -> Result<Self, ScenarioError> {
         let scenario: Self = toml::from_str(text).map_err(|error| {
             let place = error.span().and_then(|span| text.get(span.start..));
@@ -26,14 +26,15 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// The same scenario after changes of the form `key=value`, in their order.
+    /// Returns a copy of the scenario with `key=value` overrides applied in order.
     ///
-    /// A key is a path with dots: `nodes`, `network.link.loss_percent`, `settings.suspicion.least`. A fault is
-    /// named by its number or its kind: `faults.block.for`. Settings go without `settings.` too.
+    /// A key is a dotted path, such as `nodes`, `network.link.loss_percent` or
+    /// `settings.suspicion.least`. The `settings.` prefix is optional. Faults are addressed by
+    /// index or kind, as in `faults.block.for`.
     ///
     /// # Errors
     ///
-    /// If a key does not exist, or the result is no valid scenario.
+    /// Fails if a key is unknown or the resulting scenario is invalid.
     pub fn with_changes<S: AsRef<str>>(&self, changes: &[S]) -> Result<Self, ScenarioError> {
         if changes.is_empty() {
             return Ok(self.clone());
@@ -60,7 +61,8 @@ impl Scenario {
             .map_err(|error: toml::de::Error| ScenarioError::Syntax(plain(error.message())))
     }
 
-    /// The error with the change that causes it: without that one the others are fine, or have another error.
+    /// Prefixes `error` with the override that caused it: the one whose removal fixes or changes
+    /// the error.
     fn blame<S: AsRef<str>>(&self, changes: &[S], error: ScenarioError) -> ScenarioError {
         let without = |n: usize| {
             let others = changes[..n].iter().chain(&changes[n + 1..]);
@@ -75,28 +77,28 @@ impl Scenario {
             ScenarioError::Syntax(what) => {
                 ScenarioError::Syntax(format!("{}: {what}", changes[n].as_ref()))
             }
-            // These errors name their subject.
+            // These messages already name the offending key.
             ScenarioError::Invalid(_) | ScenarioError::Setting(_) | ScenarioError::Unknown(_) => {
                 error
             }
         }
     }
 
-    /// Checks this scenario.
+    /// Validates the scenario, including its protocol settings.
     ///
     /// # Errors
     ///
-    /// The first error, including invalid settings of members.
+    /// Returns the first problem found.
     pub fn validate(&self) -> Result<(), ScenarioError> {
         validate(self)?;
         self.config().map(|_| ())
     }
 
-    /// The configuration of its members.
+    /// Builds the members' protocol configuration from the preset and settings.
     ///
     /// # Errors
     ///
-    /// If a setting does not exist or cannot have its value, or the settings contradict each other.
+    /// Fails if a setting is unknown, invalid or inconsistent with another.
     pub fn config(&self) -> Result<Config, ScenarioError> {
         config_of(self)
     }
@@ -127,7 +129,7 @@ fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), Scen
                     ScenarioError::Invalid(format!("`{key}`: there is no fault `{part}`"))
                 })?
             }
-            // A plain value where the path goes on, such as a duration that becomes a table.
+            // The path continues below a scalar, such as a duration that becomes a table.
             other @ (toml::Value::String(_)
             | toml::Value::Integer(_)
             | toml::Value::Float(_)
@@ -148,7 +150,7 @@ fn position(faults: &[toml::Value], name: &str) -> Option<usize> {
     name.parse().ok().or_else(|| faults.iter().position(kind))
 }
 
-/// A number, boolean, list or table in TOML; anything else is a string.
+/// Parses `text` as a TOML value, falling back to a plain string.
 fn parse_value(text: &str) -> toml::Value {
     let parsed = format!("value = {text}").parse::<toml::Table>().ok();
     parsed
@@ -156,7 +158,7 @@ fn parse_value(text: &str) -> toml::Value {
         .unwrap_or_else(|| toml::Value::String(text.to_owned()))
 }
 
-/// The message of the parser without the names of types.
+/// Replaces Rust type names in a parser message with descriptions.
 fn plain(message: &str) -> String {
     let names = [
         ("expected usize", "expected a whole number"),

@@ -1,4 +1,8 @@
-//! Scenarios: TOML files that describe a cluster and its faults, run under a seed and measured.
+//! Scenarios: TOML descriptions of a cluster and its faults, and the measurements from running
+//! them.
+//!
+//! Load a [`Scenario`], pass it to [`run()`] with a seed, and aggregate the outcomes with
+//! [`summarise`].
 
 mod builtin;
 mod core_member;
@@ -39,5 +43,5 @@ pub use summary::{
     ALL_INFORMED, ALL_LISTED, FIRST_DOWN, Figure, GOODBYE_HEARD, VIEWS_RIGHT, summarise,
 };
 
-/// Largest number of members of a scenario, including those that join.
+/// Maximum number of members in a scenario, including those that join later.
 pub const MEMBERS_MAX: usize = 20_000;

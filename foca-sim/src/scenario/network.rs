@@ -1,4 +1,4 @@
-//! The `network` table of a scenario file, and the network that it configures.
+//! The `network` table of a scenario file.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -10,41 +10,41 @@ use super::duration::Span;
 use super::identity::address;
 use crate::{Access, Bursts, Link, Machine, Network};
 
-/// Links and places of a scenario.
+/// The network topology of a scenario.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkSpec {
-    /// The link between all members, unless places have their own.
+    /// The default link between any two members. Entries in `between` override it.
     pub link: LinkSpec,
-    /// Places, such as data centres or regions. Members are assigned to them in the order of their numbers.
+    /// Sites, such as data centres or regions. Members are assigned to them in index order.
     pub places: Vec<Place>,
-    /// Links between places, or within one.
+    /// Links between two sites, or within one.
     pub between: Vec<Between>,
-    /// The access of single members that differs from the default.
+    /// Loss and bandwidth overrides for individual members.
     pub access: Vec<AccessSpec>,
 }
 
-/// The properties of a link.
+/// Latency, loss and other properties of a network link.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LinkSpec {
-    /// Shortest travel time of a datagram, before jitter.
+    /// Minimum one-way latency, before jitter.
     pub latency_min: Span,
-    /// Longest travel time of a datagram, before jitter.
+    /// Maximum one-way latency, before jitter.
     pub latency_max: Span,
-    /// Mean of an exponentially distributed time on top of that.
+    /// Mean of the exponentially distributed jitter that is added to the latency.
     pub jitter_mean: Span,
-    /// Datagrams lost, independently of each other, in percent.
+    /// Independent packet loss, in percent.
     pub loss_percent: f64,
-    /// Bursts of loss on top.
+    /// Burst loss, in addition to `loss_percent`.
     pub bursts: Option<BurstsSpec>,
-    /// Datagrams that arrive twice, in percent of those not lost.
+    /// Percentage of delivered datagrams that are duplicated.
     pub duplicate_percent: f64,
-    /// Datagrams that are delayed so that others overtake them, in percent.
+    /// Percentage of datagrams that are delayed by `reordered_by`, so that others overtake them.
     pub reordered_percent: f64,
-    /// The delay of those datagrams.
+    /// Extra delay of reordered datagrams.
     pub reordered_by: Span,
-    /// Routers on the way: a datagram with a smaller time to live does not arrive.
+    /// Number of routers on the path. Datagrams with a smaller TTL are dropped.
     pub hops: u8,
 }
 
@@ -64,63 +64,63 @@ impl Default for LinkSpec {
     }
 }
 
-/// Bursts of loss: the path between two members alternates between good and bad.
+/// A burst loss model, in which each path alternates between a good and a bad state.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct BurstsSpec {
-    /// Mean length of a good time.
+    /// Mean duration of the good state.
     pub good_mean: Span,
-    /// Mean length of a bad time.
+    /// Mean duration of the bad state.
     pub bad_mean: Span,
-    /// Datagrams lost in a bad time, in percent.
+    /// Packet loss in the bad state, in percent.
     pub loss_percent: f64,
 }
 
-/// A place of members.
+/// A site that hosts members, such as a data centre or region.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Place {
-    /// The name that `between` uses.
+    /// The name by which [`Between`] links refer to the site.
     pub name: String,
-    /// Its share of the members, in proportion to the other places.
+    /// The site's share of the members, as a weight relative to the other sites.
     #[serde(default = "one")]
     pub share: u32,
 }
 
-/// The link between two places, in both directions unless it is `one_way`.
+/// A link between two sites, bidirectional unless `one_way` is set.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Between {
-    /// One place.
+    /// Name of the source site.
     pub from: String,
-    /// The other, or the same for the link within a place.
+    /// Name of the destination site. Equal to `from` for the link within a site.
     pub to: String,
-    /// Whether the link is only for the direction from the first to the second.
+    /// Whether the link applies only in the direction from `from` to `to`.
     #[serde(default)]
     pub one_way: bool,
-    /// The link.
+    /// The link's latency, loss and other properties.
     pub link: LinkSpec,
 }
 
-/// The access of some members.
+/// Loss and bandwidth overrides for the network access of some members.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct AccessSpec {
-    /// Which members, by number from 0.
+    /// Zero-based indices of the affected members.
     pub members: Vec<usize>,
-    /// Datagrams lost on their way to these members, in percent.
+    /// Inbound packet loss, in percent.
     #[serde(default)]
     pub loss_in_percent: f64,
-    /// Datagrams lost that these members send, in percent.
+    /// Outbound packet loss, in percent.
     #[serde(default)]
     pub loss_out_percent: f64,
-    /// Bytes that each of them can send in a second; without it there is no limit.
+    /// Upload limit per member, in bytes per second. Unlimited by default.
     #[serde(default)]
     pub bytes_per_second_out: Option<NonZeroU32>,
-    /// Bytes that its send queue holds; more are dropped.
+    /// Send queue capacity in bytes. Datagrams that do not fit are dropped.
     #[serde(default)]
     pub queue_bytes_max: Option<usize>,
-    /// Time to live of its datagrams, in hops.
+    /// TTL of outgoing datagrams, in hops.
     #[serde(default)]
     pub ttl: Option<u8>,
 }
@@ -129,7 +129,7 @@ const fn one() -> u32 {
     1
 }
 
-/// Losses at the access of a member, or in the whole network, as parts of one.
+/// Inbound and outbound loss probabilities, from 0 to 1.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Losses {
     pub(super) inward: f64,
@@ -137,7 +137,7 @@ pub(super) struct Losses {
 }
 
 impl NetworkSpec {
-    /// Sets places, links and accesses for this many members.
+    /// Configures the sites, links and access of a network with `members` members.
     pub(super) fn build<M: Machine<Addr = SocketAddr>>(
         &self,
         network: &mut Network<M>,
@@ -150,7 +150,7 @@ impl NetworkSpec {
         self.set_links(network, 0.0);
     }
 
-    /// Sets all links, with this additional loss.
+    /// Configures all links, adding the loss probability `loss`.
     pub(super) fn set_links<M: Machine<Addr = SocketAddr>>(
         &self,
         network: &mut Network<M>,
@@ -169,7 +169,7 @@ impl NetworkSpec {
         }
     }
 
-    /// Sets the access of a member, with these additional losses.
+    /// Configures a member's network access, adding `losses`.
     pub(super) fn set_access<M: Machine<Addr = SocketAddr>>(
         &self,
         network: &mut Network<M>,
@@ -200,13 +200,13 @@ impl NetworkSpec {
         network.set_access(&address(member), access);
     }
 
-    /// The number of the place of this name.
+    /// Returns the index of the site called `name`.
     pub(super) fn place(&self, name: &str) -> Option<u16> {
         let position = self.places.iter().position(|place| place.name == name)?;
         u16::try_from(position).ok()
     }
 
-    /// The place of a member; 0 without places, and for members that join later.
+    /// Returns a member's site, or 0 if there are no sites or the member joins later.
     fn place_of(&self, member: usize, members: usize) -> u16 {
         let shares: u64 = self.places.iter().map(|place| u64::from(place.share)).sum();
         let mut until = 0;
@@ -239,7 +239,7 @@ impl LinkSpec {
     }
 }
 
-/// The probability that one or the other happens.
+/// Returns the probability that at least one of two independent events occurs.
 pub(super) fn either(one: f64, other: f64) -> f64 {
     1.0 - (1.0 - one) * (1.0 - other)
 }

@@ -1,4 +1,4 @@
-//! The interface between a scenario and members of any implementation.
+//! The interface between the scenario runner and a membership implementation.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -9,88 +9,89 @@ use foca_core::Instant;
 use super::identity::{Id, number};
 use crate::Machine;
 
-/// A member of a simulated cluster.
+/// A membership implementation that scenarios can run. Each value is one simulated process.
 pub trait Participant: Machine<Addr = SocketAddr> + Sized {
-    /// The configuration of members of this kind; the same for all of a cluster.
+    /// The configuration type, shared by all members of a cluster.
     type Recipe;
 
-    /// A member that knows no other and writes its reports into `diary`.
+    /// Starts a member that has no peers yet and reports its membership events to `diary`.
     fn start(recipe: &Self::Recipe, id: Id, seed: u64, now: Instant, diary: Diary) -> Self;
 
-    /// Asks the member at this address to join.
+    /// Sends a join request to the member at `to`.
     fn announce(&mut self, now: Instant, to: SocketAddr);
 
-    /// Adds these members, without itself, as if known from before.
+    /// Adds `all_members` to the member list, as if restored from disk. Must skip the member
+    /// itself.
     fn know(&mut self, now: Instant, all_members: &[Id]);
 
-    /// Leaves the cluster.
+    /// Leaves the cluster gracefully.
     fn leave(&mut self, now: Instant);
 
-    /// Its identity.
+    /// Returns the member's current identity.
     fn identity(&self) -> Id;
 
-    /// All active members that it lists, without itself, in no particular order.
+    /// Returns the active peers, in no particular order.
     fn listed(&self) -> Vec<Id>;
 
-    /// The number of those members.
+    /// Returns the number of active peers.
     fn listed_len(&self) -> usize;
 
-    /// Says that hosts refuse datagrams in this scenario. Without effect on members that do not listen to that.
+    /// Called if the scenario's hosts send ICMP port unreachable errors. Does nothing by default.
     fn expect_refusals(&mut self) {}
 }
 
-/// What a member reports, in the common form of all implementations.
+/// A membership event, in a form common to all implementations.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum News {
-    /// A member is active.
+    /// A peer became active.
     Up(Id),
-    /// A member is suspected.
+    /// A peer is suspected of having failed.
     Suspect(Id),
-    /// A suspicion was refuted.
+    /// A peer refuted a suspicion.
     Refuted(Id),
-    /// A member was declared down. The published crate reports the same for members that left.
+    /// A peer was declared down. `foca` 2.0.0 also reports graceful leaves this way.
     Down(Id),
-    /// A member left.
+    /// A peer left gracefully.
     Left(Id),
-    /// A later generation replaced an earlier one.
+    /// A peer's identity was replaced by a later generation.
     Renamed {
-        /// The earlier generation.
+        /// The previous identity.
         from: Id,
-        /// The later one.
+        /// The new identity.
         to: Id,
     },
-    /// The member itself was declared down and returned as this later generation.
+    /// The local member was declared down and rejoined with this new identity.
     Renewed(Id),
-    /// The member itself was declared down and cannot return.
+    /// The local member was declared down and cannot rejoin.
     Defunct,
-    /// Events did not fit into the queue of the member: its list has to be read again.
+    /// The event queue overflowed, so the member list must be read again.
     Missed,
 }
 
-/// A report with its observer and time.
+/// A membership event, with its time and the member that observed it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Report {
-    /// When.
+    /// When the event occurred, on the observer's clock.
     pub at: Instant,
-    /// The number of the member that reports.
+    /// Index of the member that observed the event.
     pub observer: usize,
-    /// The report.
+    /// The membership event.
     pub news: News,
 }
 
-/// The reports of all members of one cluster, in the order of time. Clones share them.
+/// A chronological log of the membership events of all members. Clones share the same log.
 #[derive(Clone, Debug, Default)]
 pub struct Diary(Rc<RefCell<Vec<Report>>>);
 
 impl Diary {
-    /// Adds a report of the member at this address.
+    /// Appends an event seen by the member at `observer`.
     pub fn write(&self, at: Instant, observer: &SocketAddr, news: News) {
         if let Some(observer) = number(observer) {
             self.0.borrow_mut().push(Report { at, observer, news });
         }
     }
 
-    /// Moves all reports since the last call to the end of `reports`.
+    /// Drains the log, appending its entries to `reports`.
     pub fn move_to(&self, reports: &mut Vec<Report>) {
         reports.append(&mut self.0.borrow_mut());
     }

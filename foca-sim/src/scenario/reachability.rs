@@ -1,8 +1,8 @@
-//! Which members can send to which others under all current cuts, partitions and isolations.
+//! Reachability between members under the active network faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// All current separations, each under the number of its fault.
+/// The active cuts, partitions and isolations, by occurrence token.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reach {
     barriers: BTreeMap<u64, Barrier>,
@@ -10,9 +10,9 @@ pub(super) struct Reach {
 
 #[derive(Clone, Debug)]
 pub(super) enum Barrier {
-    /// The part of each member, by its number. Members that joined later are in part 0.
+    /// The partition of each member, by index. Members that joined later are in partition 0.
     Parts(Vec<u32>),
-    /// The first members cannot send to the second ones.
+    /// A one-way cut: the first set cannot send to the second.
     Cut(BTreeSet<usize>, BTreeSet<usize>),
 }
 
@@ -29,7 +29,7 @@ impl Reach {
         self.barriers.is_empty()
     }
 
-    /// Whether datagrams of the first member do not reach the second.
+    /// Returns whether datagrams from `from` to `to` are dropped.
     pub(super) fn blocks(&self, from: usize, to: usize) -> bool {
         self.barriers.values().any(|barrier| match barrier {
             Barrier::Parts(parts) => {
@@ -40,7 +40,7 @@ impl Reach {
         })
     }
 
-    /// Whether both can send to each other.
+    /// Returns whether two members can reach each other in both directions.
     pub(super) fn joins(&self, one: usize, other: usize) -> bool {
         !self.blocks(one, other) && !self.blocks(other, one)
     }

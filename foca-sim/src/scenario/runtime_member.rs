@@ -1,4 +1,4 @@
-//! Runs scenarios on nodes and on production drivers.
+//! Scenario members backed by a `foca-runtime` node or driver.
 
 use std::net::SocketAddr;
 
@@ -11,16 +11,17 @@ use super::participant::{Diary, Participant};
 use crate::Machine;
 use crate::levels::{DriverMachine, Level};
 
-/// What runs around the protocol in each member.
+/// The runtime layer that wraps the protocol in a [`Deployed`] member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Around {
-    /// Seeds that are tried again. Scenarios name none: members announce themselves again.
+    /// A `foca_runtime::Node`. Its seed list is empty, because the scenario runner retries joins
+    /// itself.
     Node,
-    /// The loop around a socket as well.
+    /// A `foca_runtime::Driver`: a node plus the production event loop, on a simulated socket.
     Driver,
 }
 
-/// One of our members on a higher level, whose events go to a diary.
+/// A [`Participant`] backed by a `foca-runtime` node or driver.
 pub struct Deployed {
     recipe: Recipe,
     seed: u64,
@@ -28,19 +29,19 @@ pub struct Deployed {
     diary: Diary,
 }
 
-/// The configuration of members and what runs around them.
+/// The configuration of [`Deployed`] members.
 #[derive(Clone, Debug)]
 pub struct Recipe {
-    /// The configuration of the protocol.
+    /// The protocol configuration.
     pub config: Config,
-    /// What runs around it.
+    /// Whether to run a node or a full driver.
     pub around: Around,
 }
 
 impl Recipe {
     /// # Panics
     ///
-    /// If a datagram has no room for such identities. Built configurations were checked for that.
+    /// Panics if the identity does not fit in a datagram, which config validation rules out.
     fn make(&self, id: Id, seed: u64, now: Instant, knows: &[Id]) -> Level<Id, PostcardCodec> {
         let config = NodeConfig::new(id, PostcardCodec)
             .config(self.config.clone())
@@ -83,11 +84,11 @@ impl Participant for Deployed {
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {
-        // Refused for a member that has left or is its own contact: there is nothing to do then.
+        // Fails if the member has left or `to` is its own address; both are harmless.
         let _ = self.level.join(now, &to);
     }
 
-    /// Known members are an argument of the start, so the member starts again.
+    /// Recreates the node, because saved members can only be passed at startup.
     fn know(&mut self, now: Instant, all_members: &[Id]) {
         let myself = self.identity();
         let others: Vec<Id> = all_members
@@ -135,7 +136,7 @@ impl Machine for Deployed {
         self.write_down(now);
     }
 
-    /// A driver runs when it is asked for datagrams.
+    /// Polling runs the driver, so it may produce events.
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         let transmit = self.level.poll_transmit(now, out);
         self.write_down(now);

@@ -1,41 +1,42 @@
-//! The types of a scenario file. `docs/SIMULATOR.md` describes them field by field, with examples.
+//! The scenario file format. `docs/SIMULATOR.md` documents each key.
 
 use serde::{Deserialize, Serialize};
 
 use super::duration::Span;
 use super::network::NetworkSpec;
 
-/// A cluster, its faults, and how long it is measured.
+/// A simulation scenario: a cluster, its network, its faults and how long to measure.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Scenario {
-    /// The name.
+    /// The name shown in reports.
     pub name: String,
     /// A summary in one sentence.
     pub description: String,
-    /// Members at the start, 2 to [`MEMBERS_MAX`](super::MEMBERS_MAX).
+    /// Initial cluster size, from 2 to [`MEMBERS_MAX`](super::MEMBERS_MAX).
     pub nodes: usize,
-    /// Time before anything is counted. All other times begin when it ends.
+    /// Time before measurement starts. All other times are relative to its end.
     pub warm_up: Span,
     /// How long the cluster is measured.
     pub duration: Span,
-    /// The seed of the first run; further runs take the numbers after it.
+    /// The seed of the first run. Further runs use consecutive seeds.
     pub seed: u64,
-    /// How members learn of each other.
+    /// How the cluster bootstraps.
     pub start: Start,
     /// Interval between two samples of the state of the cluster.
     pub sample_every: Span,
-    /// Ends a run once all faults are over, all members know of all crashes and all views are exact.
+    /// Whether to end a run once all faults are over, all crashes are detected and views have
+    /// converged.
     pub ends_early: bool,
-    /// The preset that settings start from.
+    /// The base protocol configuration, which `settings` overrides.
     pub preset: Preset,
-    /// The wire format.
+    /// The wire format and protocol rules.
     pub wire: WireKind,
-    /// Settings of `foca_core::Settings` that differ from the preset, in its names.
+    /// Overrides of the preset, keyed by the field names of `foca_core::Settings`.
     pub settings: toml::Table,
-    /// Links and places.
+    /// The network topology.
     pub network: NetworkSpec,
-    /// The faults.
+    /// The faults to inject.
     pub faults: Vec<Fault>,
 }
 
@@ -60,106 +61,110 @@ impl Default for Scenario {
     }
 }
 
-/// How members learn of each other.
+/// How a scenario's cluster bootstraps.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Start {
-    /// All start at once and learn of all others within the first second, as if restored from disk.
+    /// All members start at once and get the full member list within a second, as if restored from
+    /// disk.
     Known,
-    /// All start within the first second and ask member 0 to join.
+    /// All members start within the first second and join through member 0.
     Join,
 }
 
-/// The preset that settings start from.
+/// A protocol configuration preset.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Preset {
-    /// One data centre.
+    /// For a cluster within one data centre.
     Lan,
-    /// Across the internet.
+    /// For a cluster that spans the internet.
     Wan,
-    /// One machine.
+    /// For a cluster on a single host.
     Local,
-    /// Fixed timing, no periodic task.
+    /// Fixed timeouts and no periodic tasks.
     Simple,
 }
 
-/// The wire format.
+/// The wire format and protocol rules that members use.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WireKind {
     /// The native format and rules.
     Native,
-    /// The format and rules of the published `foca`.
+    /// The format and rules of `foca` 2.0.0.
     Foca2,
 }
 
-/// A fault, once or repeated.
+/// A one-off or recurring fault in a scenario.
 ///
-/// A field that the kind of fault does not use is an error.
+/// Setting a field that does not apply to the fault's `kind` is an error.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
     /// The kind of fault.
     pub kind: Kind,
-    /// When it first occurs.
+    /// Time of the first occurrence, relative to the end of the warm-up.
     #[serde(default)]
     pub at: Span,
-    /// Each occurrence is delayed by a random time up to this.
+    /// Maximum random delay added to each occurrence.
     #[serde(default)]
     pub within: Span,
-    /// Interval from one beginning to the next.
+    /// Interval from the start of one occurrence to the start of the next.
     #[serde(default)]
     pub every: Option<Span>,
-    /// Interval from an end to the next beginning.
+    /// Interval from the end of one occurrence to the start of the next.
     #[serde(default)]
     pub rest: Option<Span>,
-    /// When it ends for good, cutting short what lasts; without it, at the end of the scenario.
+    /// When the fault stops, cutting short any active occurrence. Defaults to the end of the run.
     #[serde(default)]
     pub until: Option<Span>,
-    /// Largest number of occurrences.
+    /// Maximum number of occurrences.
     #[serde(default)]
     pub times: Option<u32>,
-    /// Duration of each occurrence; without it, to `until`.
+    /// Duration of each occurrence (`for` in TOML). By default it lasts to `until`.
     #[serde(default, rename = "for")]
     pub lasts: Option<Span>,
     /// The affected members.
     #[serde(default)]
     pub members: Selection,
-    /// `cut`: the members that their datagrams do not reach; without it, all.
+    /// For `cut`: the members that stop receiving from `members`. Defaults to all.
     #[serde(default)]
     pub towards: Option<Selection>,
-    /// `restart`: how long the process is away.
+    /// For `restart`: how long the process stays down. Defaults to one second.
     #[serde(default)]
     pub back_after: Option<Span>,
-    /// `restart`: the identity afterwards.
+    /// For `restart`: whether the process restarts with a new generation (the default) or the same
+    /// one.
     #[serde(default)]
     pub generation: Option<Generation>,
-    /// `restart`: whether it says goodbye first. `crash`: whether its host lives, and refuses what is sent to it.
+    /// For `restart`: whether the member leaves gracefully first. For `crash`: whether its host
+    /// stays up and responds with ICMP port unreachable.
     #[serde(default)]
     pub graceful: Option<bool>,
-    /// `partition`: number of equal parts; without it, the members against the rest.
+    /// For `partition`: the number of equal parts. By default `members` are split from the rest.
     #[serde(default)]
     pub parts: Option<usize>,
-    /// `loss`: datagrams lost, in percent.
+    /// For `loss`: the packet loss, in percent.
     #[serde(default)]
     pub percent: Option<f64>,
-    /// `loss` with `members`: the direction of their datagrams.
+    /// For `loss` with `members`: whether inbound or outbound datagrams are lost. Defaults to both.
     #[serde(default)]
     pub direction: Option<Direction>,
-    /// `slow`: processing time of each datagram.
+    /// For `slow`: the processing time per datagram.
     #[serde(default)]
     pub per_datagram: Option<Span>,
-    /// `clock-jump`: how far their clocks jump ahead.
+    /// For `clock-jump`: how far the clocks jump ahead.
     #[serde(default)]
     pub by: Option<Span>,
-    /// `join`: number of new members.
+    /// For `join`: the number of new members. Defaults to one.
     #[serde(default)]
     pub count: Option<usize>,
 }
 
 impl Fault {
-    /// Whether only a process dies. Its host refuses what is sent to it.
+    /// Returns whether the fault kills only the process, so that its host sends ICMP port
+    /// unreachable.
     pub(crate) fn spares_host(&self) -> bool {
         self.kind == Kind::Crash && self.graceful == Some(true)
     }
@@ -169,77 +174,79 @@ impl Fault {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// The process ends without a goodbye.
+    /// The process stops without a leave notice.
     Crash,
-    /// The process ends and returns with an empty view.
+    /// The process stops and restarts with an empty member list.
     Restart,
-    /// The member leaves, and its process ends.
+    /// The member leaves gracefully and its process exits.
     Leave,
-    /// New members start and ask a random one to join.
+    /// New members start and join the cluster.
     Join,
-    /// The process is stopped: neither timers nor datagrams are served.
+    /// The process is suspended: it handles neither timers nor datagrams.
     Pause,
-    /// Nothing is sent or received while timers run on, as in the Lifeguard paper.
+    /// The process can neither send nor receive while its timers keep running, as in the Lifeguard
+    /// paper.
     Block,
-    /// Each datagram takes time to be processed.
+    /// The process takes `per_datagram` to handle each datagram.
     Slow,
-    /// Datagrams are lost: in the whole network, or those of some members.
+    /// Datagrams are lost, across the whole network or only for the selected members.
     Loss,
-    /// Datagrams of some members to some members do not arrive, in that direction.
+    /// A one-way partition: datagrams from `members` to `towards` are dropped.
     Cut,
     /// The network splits into parts that cannot reach each other.
     Partition,
-    /// Each of the members is cut off from all others.
+    /// Each selected member is cut off from all other members.
     Isolate,
-    /// The clocks of the members jump ahead.
+    /// The clocks of the selected members jump ahead.
     ClockJump,
 }
 
-/// The direction of lost datagrams.
+/// The direction of traffic that a `loss` fault affects.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Direction {
-    /// Those that the members send.
+    /// Datagrams sent by the selected members.
     Out,
-    /// Those sent to the members.
+    /// Datagrams sent to the selected members.
     In,
-    /// Both.
+    /// Datagrams in both directions.
     Both,
 }
 
-/// The identity of a process that returns.
+/// The generation with which a process restarts.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Generation {
-    /// A later generation of its address.
+    /// The next generation at the same address.
     New,
-    /// The same generation.
+    /// The generation that the process had before.
     Same,
 }
 
-/// A selection of members: all, or those that one of the fields names.
+/// The members that a fault affects. Selects all unless `index`, `count` or `fraction` is set.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Selection {
-    /// These, by number from 0.
+    /// Selects members by zero-based index.
     pub index: Option<Vec<usize>>,
-    /// This many, drawn under the seed.
+    /// Selects this many members at random.
     pub count: Option<usize>,
-    /// This share of all, 0 to 1, drawn under the seed, rounded to the nearest and at least one.
+    /// Selects this fraction (0 to 1) of the members at random, rounded to the nearest count but at
+    /// least one.
     pub fraction: Option<f64>,
-    /// Whether members are drawn once, each time, or in turn.
+    /// How the selection changes between occurrences.
     pub pick: Pick,
 }
 
-/// Whether members are drawn once, each time, or in turn.
+/// How a recurring fault selects its members for each occurrence.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Pick {
-    /// The same members every time.
+    /// Select once and reuse the same members.
     #[default]
     Once,
-    /// Drawn again each time, from the running members.
+    /// Select again from the running members each time.
     Each,
-    /// The next ones in the order of their numbers, beginning with 0, until each had a turn.
+    /// Take the next members in index order, starting at 0, until each has had a turn.
     Next,
 }

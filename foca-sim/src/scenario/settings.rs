@@ -1,6 +1,4 @@
-//! Sets the settings of members by name.
-//!
-//! Names and values go through the serialised form of `foca_core::Settings`, so new settings need no code here.
+//! Overrides of protocol settings by name.
 
 use foca_core::{Config, Settings};
 use serde_json::{Map, Value, json};
@@ -9,11 +7,11 @@ use super::duration::Span;
 use super::error::ScenarioError;
 use super::schema::{Preset, Scenario, WireKind};
 
-/// The configuration of the members of a scenario.
+/// Builds the members' protocol configuration from a scenario's preset and settings.
 ///
 /// # Errors
 ///
-/// If a setting does not exist, cannot have its value, or the settings do not go together.
+/// Fails if a setting is unknown, invalid or inconsistent with another.
 pub fn config_of(scenario: &Scenario) -> Result<Config, ScenarioError> {
     let preset = match scenario.preset {
         Preset::Lan => Config::lan(),
@@ -29,7 +27,7 @@ pub fn config_of(scenario: &Scenario) -> Result<Config, ScenarioError> {
     Config::new(settings).map_err(|error| ScenarioError::Setting(format!("settings: {error}")))
 }
 
-/// Whether there is a top-level setting of this name.
+/// Returns whether `name` is a top-level protocol setting.
 #[must_use]
 pub(super) fn is_setting(name: &str) -> bool {
     as_value(&Settings::default()).is_ok_and(|value| value.get(name).is_some())
@@ -76,7 +74,7 @@ fn set<'a>(
     if let Some(place) = root.pointer_mut(&pointer) {
         *place = present;
     }
-    // The error names the serialised form of durations.
+    // Replace Rust type names in the error with the syntax that users write.
     let why = why
         .replace("struct Duration", "a duration such as 250ms or 2s")
         .replace(
@@ -89,7 +87,7 @@ fn set<'a>(
     )))
 }
 
-/// The possible meanings of a value, the likeliest first.
+/// Returns the possible JSON interpretations of a TOML value, the most likely first.
 fn candidates(wanted: &toml::Value) -> Vec<Value> {
     match wanted {
         toml::Value::String(text) if text == "none" => vec![Value::Null],

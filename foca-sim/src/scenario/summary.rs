@@ -1,32 +1,33 @@
-//! Summarises a figure of several runs: median, 99th percentile, maximum.
+//! Summary statistics over several runs.
 
 use serde::Serialize;
 
 use super::run::Outcome;
 
-/// One figure over several runs. Infinite values and NaN are `null` in JSON.
+/// Summary statistics of one metric over several runs. Infinity and NaN serialize as `null` in
+/// JSON.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Figure {
-    /// The name of the figure.
+    /// The name of the metric.
     pub name: &'static str,
-    /// Number of values, without events that never happened.
+    /// Number of observed values, excluding `missing` ones.
     pub count: usize,
     /// Number of events that never happened, such as crashes that no member noticed.
     pub missing: usize,
-    /// Whether it is a time, whose typical value is the median; everything else has the mean.
+    /// Whether the metric is a latency, which is summarized by its median instead of its mean.
     pub is_time: bool,
-    /// Mean of the values; NaN without any.
+    /// Mean of the observed values, or NaN if there are none.
     pub mean: f64,
-    /// The median. Here and below, events that never happened count as infinite.
+    /// The median. Missing values count as infinite.
     pub median: f64,
-    /// The value that 99 of 100 do not exceed (nearest rank).
+    /// The 99th percentile, by nearest rank. Missing values count as infinite.
     pub p99: f64,
-    /// The largest value.
+    /// The maximum, which is infinite if any value is missing.
     pub max: f64,
 }
 
 impl Figure {
-    /// The figure of these values; `None` is an event that never happened.
+    /// Summarizes `values`, in which `None` stands for an event that never happened.
     #[must_use]
     pub fn of(name: &'static str, values: impl IntoIterator<Item = Option<f64>>) -> Self {
         let all: Vec<Option<f64>> = values.into_iter().collect();
@@ -58,7 +59,7 @@ impl Figure {
         }
     }
 
-    /// The median of times, the mean of everything else.
+    /// Returns the median for latencies and the mean for other metrics.
     #[must_use]
     pub const fn typical(&self) -> f64 {
         match self.is_time {
@@ -68,8 +69,8 @@ impl Figure {
     }
 }
 
-/// The percentile by nearest rank; the median of an even number is half-way between the two in the middle. NaN without
-/// values.
+/// Returns a nearest-rank percentile, or NaN without values. The median of an even count is the
+/// mean of the two middle values.
 fn percentile(sorted: &[f64], percent: f64) -> f64 {
     let rank = percent / 100.0 * sorted.len() as f64;
     let at = |rank: f64| {
@@ -84,7 +85,7 @@ fn percentile(sorted: &[f64], percent: f64) -> f64 {
     }
 }
 
-/// The figures that outcomes have, over these runs of one scenario, in a fixed order.
+/// Summarizes every applicable metric over the runs of one scenario, in a fixed order.
 #[must_use]
 pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
     let crashes = || detections(outcomes, false);
@@ -115,21 +116,21 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
     figures
 }
 
-/// Stops that some member could notice, without members that returned before all knew.
+/// Iterates over the crashes or graceful leaves that were permanent and observable.
 fn detections(outcomes: &[Outcome], graceful: bool) -> impl Iterator<Item = &super::Detection> {
     let all = outcomes.iter().flat_map(|outcome| &outcome.detections);
     all.filter(move |it| it.graceful == graceful && !it.returned && !it.unseen)
 }
 
-/// Name of the figure: seconds from a crash to the first `Down`.
+/// Metric name: seconds from a crash to the first `Down` event.
 pub const FIRST_DOWN: &str = "first Down after a crash, s";
-/// Name of the figure: seconds from a crash until no member lists the crashed one.
+/// Metric name: seconds from a crash until no peer lists the crashed member.
 pub const ALL_INFORMED: &str = "all informed of a crash, s";
-/// Name of the figure: seconds from a goodbye until no member lists the leaving one.
+/// Metric name: seconds from a graceful leave until no peer lists the departed member.
 pub const GOODBYE_HEARD: &str = "all informed of a goodbye, s";
-/// Name of the figure: seconds from the last fault until all list all, in any generation.
+/// Metric name: seconds from the last fault until views converge, ignoring generations.
 pub const ALL_LISTED: &str = "all listed after the last fault, s";
-/// Name of the figure: seconds from the last fault until all views are exact.
+/// Metric name: seconds from the last fault until views converge, including generations.
 pub const VIEWS_RIGHT: &str = "all views right after the last fault, s";
 
 type Metric = (&'static str, fn(&Outcome) -> f64);

@@ -1,4 +1,4 @@
-//! Checks a scenario that could be parsed.
+//! Semantic validation of parsed scenarios.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,7 @@ use super::error::ScenarioError;
 use super::network::{LinkSpec, NetworkSpec};
 use super::schema::{Fault, Kind, Scenario, Selection};
 
-/// Checks a scenario.
-///
-/// # Errors
-///
-/// The first error.
+/// Validates everything except the protocol settings, and returns the first error.
 pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {
     let invalid = |what: String| Err(ScenarioError::Invalid(what));
     if !(2..=MEMBERS_MAX).contains(&scenario.nodes) {
@@ -53,7 +49,7 @@ fn joining_in(scenario: &Scenario) -> usize {
     joining.fold(0, usize::saturating_add)
 }
 
-/// Largest number of members that a fault adds.
+/// Returns the maximum number of members that a fault adds.
 pub(super) fn joining(fault: &Fault) -> usize {
     if fault.kind != Kind::Join {
         return 0;
@@ -213,7 +209,7 @@ fn validate_repetition(fault: &Fault) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks the affected members, as far as they depend on the kind.
+/// Validates the target members against the kind of fault.
 fn validate_target(fault: &Fault) -> Result<(), String> {
     let all_members = fault.members == Selection::default();
     if fault.kind == Kind::Join && !all_members {
@@ -263,7 +259,7 @@ fn validate_selection(selection: &Selection, nodes: usize) -> Result<(), String>
     Ok(())
 }
 
-/// Checks numbers of members. Each may occur once: a member crashes once at a time.
+/// Validates member indices. Duplicates are rejected, because a member cannot crash twice at once.
 fn validate_numbers(numbers: &[usize], nodes: usize) -> Result<(), String> {
     if numbers.is_empty() {
         return Err("it names nobody".to_owned());
@@ -291,7 +287,7 @@ const LASTING: &[Kind] = &[
     Kind::Isolate,
 ];
 
-/// The optional fields, whether they are set, and the kinds that use them.
+/// Returns each optional field's name, whether it is set, and the kinds that accept it.
 fn fields(fault: &Fault) -> [(&'static str, bool, &'static [Kind]); 12] {
     use Kind::{ClockJump, Crash, Cut, Join, Loss, Partition, Restart, Slow};
     [
@@ -310,7 +306,7 @@ fn fields(fault: &Fault) -> [(&'static str, bool, &'static [Kind]); 12] {
     ]
 }
 
-/// The fields that a kind requires, and whether they are missing.
+/// Returns each conditionally required field's name, and whether it is missing.
 fn required(fault: &Fault) -> [(&'static str, bool); 3] {
     [
         (
@@ -325,8 +321,8 @@ fn required(fault: &Fault) -> [(&'static str, bool); 3] {
     ]
 }
 
-/// Largest number of samples of a run.
+/// Maximum number of samples per run.
 const SAMPLES_MAX: u128 = 100_000;
 
-/// Largest number of places of a scenario.
+/// Maximum number of sites per scenario.
 const PLACES_MAX: usize = 64;

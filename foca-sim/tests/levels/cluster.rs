@@ -1,4 +1,4 @@
-//! Clusters of members on any level that join through member 0.
+//! Helpers that build clusters of nodes or drivers with member 0 as the seed.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub(crate) fn node<M: Machine>(number: u8, network: &Network<M>) -> Node<NodeId,
     Node::new(config(number), network.now()).expect("a valid configuration")
 }
 
-/// Drivers that have just started.
+/// Starts `members` drivers without running the network.
 pub(crate) fn drivers(seed: u64, members: u8, link: Link) -> Network<Driver> {
     let mut network = Network::new(seed).with_link(link);
     for number in 0..members {
@@ -47,7 +47,7 @@ pub(crate) fn drivers(seed: u64, members: u8, link: Link) -> Network<Driver> {
     network
 }
 
-/// Drivers that know each other, without the events of that.
+/// Returns a converged cluster of drivers with empty event queues.
 pub(crate) fn acquainted(members: u8) -> Network<Driver> {
     let mut network = drivers(1, members, Link::default());
     let deadline = network.now() + seconds(30);
@@ -63,13 +63,13 @@ pub(crate) fn acquainted(members: u8) -> Network<Driver> {
     network
 }
 
-/// The unread events of a member.
+/// Drains a member's pending events.
 pub(crate) fn events(network: &Network<Driver>, number: u8) -> Vec<Event<NodeId>> {
     let driver = network.machine(&addr(number)).expect("it is there");
     std::iter::from_fn(|| driver.handle().try_event()).collect()
 }
 
-/// The state in which a member lists another.
+/// Returns the state in which `observer` lists `subject`.
 pub(crate) fn state(network: &Network<Driver>, observer: u8, subject: u8) -> Option<State> {
     let driver = network.machine(&addr(observer)).expect("it is there");
     let member = driver.handle().member(addr(subject))?;

@@ -1,4 +1,4 @@
-//! Commands of handles take effect at the time of the command.
+//! Handle commands take effect immediately in virtual time.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -9,7 +9,7 @@ use foca_sim::Network;
 
 use crate::cluster::{Driver, acquainted, addr, command, events, id, seconds};
 
-/// Two members without seeds.
+/// Starts two members without seeds.
 fn strangers() -> Network<Driver> {
     let mut network = Network::new(3);
     for number in 0..2 {

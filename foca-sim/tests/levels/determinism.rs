@@ -1,4 +1,4 @@
-//! A run is a function of its seed, on every level.
+//! Runs of nodes and drivers are determined by their seed.
 
 use foca_runtime::Config;
 use foca_sim::{Link, Machine, Network};
@@ -12,7 +12,7 @@ fn lossy() -> Link {
     }
 }
 
-/// Every kind of fault in the process of a driver.
+/// Runs drivers through every kind of process fault. Returns the trace hash and the event count.
 fn eventful(seed: u64) -> (u64, u64) {
     let mut network = drivers(seed, 6, lossy());
     network.run_for(seconds(5));
@@ -47,7 +47,7 @@ fn trace<M: Machine<Addr = std::net::SocketAddr>>(make: impl Fn(u8, &Network<M>)
     network.trace_hash()
 }
 
-/// Without errors of the socket, the loop around a node adds nothing to its behaviour.
+/// Without socket errors, a driver behaves exactly like the node that it wraps.
 #[test]
 fn driver_sends_what_its_node_sends() {
     assert_eq!(trace(driver), trace(node));

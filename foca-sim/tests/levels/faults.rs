@@ -1,4 +1,4 @@
-//! Drivers under faults of their processes.
+//! Drivers under loss, pauses, blocked sockets and restarts.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A process that dies while its host runs: the host refuses datagrams, and nodes and drivers hear that.
+//! Nodes and drivers detect a killed process faster through ICMP port unreachable.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,7 +19,7 @@ fn member(number: u8, is_driver: bool, network: &Network<Any>) -> Any {
     Level::Node(node)
 }
 
-/// How long after its end all others have declared a process down.
+/// Stops one process with `end`, and returns the time until all peers have declared it down.
 fn noticed_after(
     is_driver: bool,
     end: fn(&mut Network<Any>, &SocketAddr) -> Option<Any>,

@@ -1,4 +1,4 @@
-//! Members of all three levels in one cluster.
+//! Clusters that mix bare protocol instances, nodes and drivers.
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Foca, NoBroadcasts, Setup, State};
@@ -8,7 +8,7 @@ use foca_sim::levels::Level;
 
 use crate::cluster::{Any, addr, driver, id, node, seconds};
 
-/// Two members of each level.
+/// Starts a cluster with two members of each level.
 fn mixed() -> Network<Any> {
     let mut network = Network::new(9);
     for number in 0..6 {
@@ -38,7 +38,7 @@ fn foca(number: u8) -> Foca<foca_runtime::NodeId, PostcardCodec> {
     Foca::new(setup, foca_core::Instant::ZERO).expect("a valid configuration")
 }
 
-/// The members that a member lists, including itself.
+/// Returns the identities that `member` lists, including its own, sorted.
 fn view(member: &Any) -> Vec<foca_runtime::NodeId> {
     let mut view: Vec<_> = member.members().into_iter().map(|m| m.id).collect();
     view.push(member.identity());

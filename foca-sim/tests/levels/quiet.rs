@@ -1,4 +1,4 @@
-//! What agents pay for names, tags and a secret while nothing happens.
+//! Steady-state bandwidth cost of names, tags and encryption.
 
 use std::net::SocketAddr;
 
@@ -15,14 +15,14 @@ type Configured = NodeConfig<NodeId, PostcardCodec>;
 
 fn id(n: u16) -> NodeId {
     let [high, low] = n.to_be_bytes();
-    // A time in milliseconds, as in production.
+    // The generation is a Unix timestamp in milliseconds, as in production.
     NodeId::new(
         SocketAddr::from(([10, 0, high, low], 7_000)),
         1_790_000_000_000,
     )
 }
 
-/// Bytes that each of them sends in a second.
+/// Returns the bytes sent per member per second in an idle cluster.
 fn sent(configure: impl Fn(u16, Configured) -> Configured) -> u64 {
     let mut network = Network::new(1);
     for n in 0..MEMBERS {
@@ -42,7 +42,7 @@ fn sent(configure: impl Fn(u16, Configured) -> Configured) -> u64 {
 
 #[test]
 fn names_and_tags_cost_quiet_members_little() {
-    // Agents without a name and tags take part as well.
+    // Agents run the metadata protocol even without a name or tags.
     let nothing_to_tell = sent(|_, config| config.tags([("", ""); 0]));
     assert!(nothing_to_tell <= 180, "{nothing_to_tell} bytes a second");
     let sealed = sent(|n, config| {

@@ -1,12 +1,12 @@
-//! Checks that traffic, queues and tables of a member stay within its settings, whatever arrives.
+//! The `bounds` rule: traffic, queues and tables stay within the configured limits for any input.
 //!
-//! - It remembers at most `members_max` members. It queues at most `events_max` events (and the report of lost ones)
-//!   and `outbox_max` datagrams (and the `Ping` of its probe).
+//! - A node stores at most `members_max` members. It queues at most `events_max` events (plus the
+//!   overflow event) and `outbox_max` datagrams (plus the `Ping` of its probe).
 //! - No datagram is longer than `datagram_bytes_max`.
-//! - Over any time it sends at most the cost of its own tasks in that time and one second more, and two datagrams for
-//!   each one received: the answer and an update.
-//! - With a ceiling, datagrams beyond bare headers stay within that ceiling over any time and two seconds more: the
-//!   token bucket holds one second and can owe another.
+//! - In any interval a node sends at most what its periodic tasks cost in that interval plus one
+//!   second, and two datagrams per datagram received: a response and an update.
+//! - With a rate limit, datagrams that carry more than a header stay within the limit over any
+//!   interval plus two seconds, because the token bucket holds one second and can owe another.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,11 +18,11 @@ use crate::check::cluster::Stage;
 use crate::check::plan::Plan;
 use crate::check::trace::{Happening, Process};
 
-/// Longest datagram of the failure detector without updates: envelope, kind, two identities, incarnation, number, a
-/// third identity, and the record of a suspect.
+/// Maximum size of a probe datagram without updates: envelope, kind, two identities, incarnation,
+/// probe number, a third identity and one suspect record.
 const BARE_BYTES_MAX: usize = 11 + 1 + 2 * 8 + 5 + 4 + 8 + 2 + 14;
 
-/// A leaky bucket that measures the bytes spent.
+/// A leaky bucket of sent bytes.
 #[derive(Clone, Copy, Debug, Default)]
 struct Spent {
     bytes: f64,
@@ -111,7 +111,7 @@ impl Checker for Bounds {
             Happening::Commanded { process } => {
                 self.allow(process, 2 * self.config.indirect_probes + 2);
             }
-            // The bucket of the member's own clock is full again.
+            // The jump refills the node's own token bucket.
             Happening::Jumped { process } => {
                 self.accounts.remove(&process);
             }
@@ -155,16 +155,17 @@ impl Checker for Bounds {
     }
 }
 
-/// Bytes per second of the tasks of a member that receives no requests.
+/// Returns an upper bound on the bytes per second that a node sends without being asked.
 fn own_bytes_per_second(config: &Config) -> f64 {
     let datagram = config.datagram_bytes_max as f64;
     let per_second = |every: Duration| 1.0 / every.as_secs_f64();
     let task =
         |task: Option<Periodic>| task.map_or(0.0, |it| it.members as f64 * per_second(it.every));
-    // A `Ping`, its indirect probes, and four rounds of refutation. The fault `Change` may shorten the period.
+    // A `Ping`, its indirect probes and four rounds of refutation. `Fault::Change` may shorten the
+    // period.
     let helpers = config.indirect_probes as f64;
     let probes = (1.0 + 5.0 * helpers) * 2.5 * per_second(config.probe_period);
-    // The first intervals between announces are a fifth of a period.
+    // The announce backoff starts at a fifth of a probe period.
     let announces = 5.0 * per_second(config.probe_period) + per_second(config.lonely_retry_min);
     let gossip = task(config.periodic_gossip) + probes;
     let down =

@@ -1,4 +1,5 @@
-//! Checks that the events of an observer about a member come in a valid order and add up to its member table.
+//! The `alternation` rule: membership events arrive in a valid order and agree with the member
+//! table.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use crate::check::cluster::Stage;
 use crate::check::identity::Id;
 use crate::check::trace::{Happening, Process};
 
-/// The state of a member according to the events.
+/// A peer's state, reconstructed from events.
 #[derive(Clone, Copy, Debug, Default)]
 struct Told {
     id: Option<Id>,
@@ -17,13 +18,13 @@ struct Told {
     suspect: bool,
 }
 
-/// The members of a cluster according to the events of one observer.
+/// Reconstructs a node's member list from its events, and validates their order.
 #[derive(Debug, Default)]
 pub struct EventAccount {
     members: BTreeMap<u16, Told>,
-    /// Unknown after a joined or left event was lost.
+    /// Whether the node has joined. `None` at the start and after an identity change.
     joined: Option<bool>,
-    /// Whether events were lost, and reported as lost: then nothing can be checked.
+    /// Whether the node reported dropped events, after which nothing can be checked.
     lost: bool,
 }
 
@@ -49,7 +50,7 @@ impl Checker for Alternation {
         })
     }
 
-    /// The events add up to the member table.
+    /// Compares the number of active members according to the events with the member table.
     fn look(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
         for subject in stage.participants() {
             let process = subject.process();
@@ -72,23 +73,23 @@ impl Checker for Alternation {
 }
 
 impl EventAccount {
-    /// Number of active members; `None` after events were lost.
+    /// Returns the number of active peers, or `None` if events were dropped.
     #[must_use]
     pub fn up(&self) -> Option<usize> {
         let up = self.members.values().filter(|it| it.up).count();
         (!self.lost).then_some(up)
     }
 
-    /// The member left or has a new identity: it joins again.
+    /// Resets the join state. Call this when the node leaves or changes its identity.
     pub const fn begin_anew(&mut self) {
         self.joined = None;
     }
 
-    /// Takes the next event.
+    /// Applies the node's next event.
     ///
     /// # Errors
     ///
-    /// The condition that should hold before such an event, and does not.
+    /// Returns a description of the violated precondition if the event is out of order.
     pub fn take(&mut self, event: &Event<Id>) -> Result<(), String> {
         if self.lost {
             return Ok(());

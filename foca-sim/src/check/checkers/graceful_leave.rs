@@ -1,9 +1,11 @@
-//! Checks that a member which received a goodbye does not report a failure.
+//! The `goodbye` rule: a member that received a leave notice does not report the sender as failed.
 //!
-//! A member has received it if it accepted a datagram of the leaving process while it listed that generation as active
-//! at no later incarnation, or if it reported `MemberLeft`. A member that the goodbye did not reach may detect the
-//! missing answers and report a failure. Under `Rules::Foca2` leaving looks like a failure to all members. Not checked
-//! with an insider, or where members forget dead ones soon.
+//! A member counts as notified if it reported `MemberLeft`, or accepted a datagram from the leaving
+//! process while listing that generation as active at no higher incarnation. A member that missed
+//! the notice may legitimately report a failure.
+//!
+//! The rule is skipped under `Rules::Foca2`, where every leave looks like a failure, with an
+//! insider, and when tombstones expire quickly.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +19,8 @@ use crate::check::trace::{Happening, Process};
 
 pub(crate) struct Goodbye {
     told_apart: bool,
-    /// A goodbye that arrives after its sender returned with the same identity is outdated.
+    /// Running identities. A leave notice is stale if its sender has rejoined with the same
+    /// identity.
     running: BTreeSet<Id>,
     heard: BTreeSet<(Id, Process)>,
 }

@@ -1,4 +1,5 @@
-//! Checks that the incarnation of a generation only grows: no other member raises it, and nothing lowers it.
+//! The `incarnation` rule: the incarnation that a process sends never decreases within a
+//! generation.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +9,8 @@ use crate::check::checker::{Checker, Rule, Violation};
 use crate::check::identity::Id;
 use crate::check::trace::{Happening, Process};
 
-/// The greatest incarnation of each generation, per process. A process that restarts with the same identity does not
-/// know the earlier one.
+/// Tracks the highest incarnation sent. It is kept per process, because a process that restarts
+/// with the same identity does not know its previous incarnation.
 #[derive(Default)]
 pub(crate) struct Incarnation {
     shown: BTreeMap<(Process, Id), u32>,

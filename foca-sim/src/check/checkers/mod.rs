@@ -1,4 +1,5 @@
-//! The rules that are checked all the time, one in each file. `views.rs` has those that are checked at certain moments.
+//! Checkers for the rules that hold at all times. `convergence.rs` covers those that hold
+//! eventually.
 #![expect(
     clippy::wildcard_enum_match_arm,
     reason = "each rule is about a few of all happenings"
@@ -15,7 +16,7 @@ pub use event_order::EventAccount;
 use super::checker::Checker;
 use super::plan::Plan;
 
-/// All checkers.
+/// Creates one checker per rule.
 pub(crate) fn all(plan: &Plan) -> Vec<Box<dyn Checker>> {
     vec![
         Box::new(resurrection::Resurrection::new(plan)),

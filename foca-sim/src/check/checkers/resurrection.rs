@@ -1,15 +1,16 @@
-//! Checks that outdated updates do not resurrect a dead member.
+//! The `resurrection` rule: stale updates never bring a dead member back.
 //!
-//! A generation is *buried* when it runs nowhere and each active process that knows it lists it as down, at its last
-//! incarnation, or knows a later generation of its address. From then on none of those processes reports that
-//! generation as up, nor an earlier generation as a later one, unless it runs again.
+//! A generation is *confirmed dead* when no process runs it, and every active process that knows it
+//! either lists it as down at its last incarnation or knows a later generation at its address. From
+//! then on none of those processes may report it as up, or as replacing another generation, unless
+//! it runs again.
 //!
-//! Not checked:
+//! Exemptions:
 //!
-//! - processes that knew no active member, or refuted a suspicion of themselves, since they listed it as down: their
-//!   own declarations are void and give way to any other record;
-//! - processes that learned of that generation later;
-//! - clusters that forget dead members soon, in which an old datagram is new;
+//! - processes that have been alone or refuted a suspicion since listing it as down, because that
+//!   withdraws their own Down declarations;
+//! - processes that learned of the generation later;
+//! - clusters whose tombstones expire quickly, where an old datagram looks new;
 //! - clusters with an insider, which can report any member as alive.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,25 +24,26 @@ use crate::check::identity::Id;
 use crate::check::plan::Plan;
 use crate::check::trace::{Happening, Process};
 
-/// The processes that list a dead generation as down, once all do.
+/// The processes that list a generation as down, or `None` until it is confirmed dead.
 type Observers = Option<BTreeSet<Process>>;
 
 pub(crate) struct Resurrection {
-    /// Whether outdated or false updates may be believed.
+    /// Whether this run allows stale or forged updates to be accepted.
     is_exempt: bool,
     final_declarations: bool,
     running: BTreeMap<Id, BTreeSet<Process>>,
-    /// The greatest incarnation of each generation, in any process.
+    /// The highest incarnation of each generation across all its processes.
     incarnations: BTreeMap<Id, u32>,
     dead: BTreeMap<Id, Observers>,
     /// When each process last reported a generation as down or left.
     reported_gone: BTreeMap<(Process, Id), Instant>,
-    /// When each process last withdrew its declarations, and its incarnation.
+    /// When each process last withdrew its Down declarations.
     withdrew: BTreeMap<Process, Instant>,
     shown: BTreeMap<Process, (Id, u32)>,
-    /// Reports that may be legitimate: a refutation just before them shows only in the next datagram.
+    /// Suspected violations. A refutation just before would excuse them, but it only becomes
+    /// visible in the next datagram.
     uncertain: Vec<(Process, Violation)>,
-    /// The identity and incarnation of each process at the last look.
+    /// The identity and incarnation of each process at the previous tick.
     seen: BTreeMap<Process, (Id, u32)>,
 }
 
@@ -97,14 +99,14 @@ impl Resurrection {
         self.uncertain.push((process, violation));
     }
 
-    /// The process has a higher incarnation than before.
+    /// Handles a refutation: the process sent a higher incarnation than before.
     fn raised(&mut self, at: Instant, process: Process) {
         self.withdrew(at, process);
         let at_once = |(by, it): &(Process, Violation)| *by == process && it.at == at;
         self.uncertain.retain(|uncertain| !at_once(uncertain));
     }
 
-    /// The first uncertain report that no refutation since the last look explains.
+    /// Fails on the first suspected violation that no refutation since the previous tick excuses.
     fn unexplained(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
         let present = stage.participants();
         let now: BTreeMap<_, _> = present
@@ -171,7 +173,8 @@ impl Checker for Resurrection {
                 let process = subject.process();
                 let gone = self.reported_gone.get(&(process, *id));
                 let withdrew = self.withdrew.get(&process);
-                // A record from other members is not withdrawn, but looks the same from here.
+                // Only a node's own declarations are withdrawn, but the checker cannot tell them
+                // from gossiped ones.
                 if down && (withdrew.is_none() || withdrew < gone) {
                     mourners.insert(process);
                 }

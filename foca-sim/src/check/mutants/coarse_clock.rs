@@ -1,4 +1,4 @@
-//! A member whose clock has whole seconds only.
+//! A member whose clock is truncated to whole seconds.
 
 use foca_core::Instant;
 

@@ -6,10 +6,10 @@ use super::assert_caught;
 use super::wire::{COMPARE, DIFFERENCES, Packet};
 use crate::check::{CheckedFoca, Mutation, Rule};
 
-/// Was suspected once, so that its incarnation is above zero.
+/// Refutes one suspicion, so that its incarnation is above zero.
 struct SuspectedOnce;
 
-/// Ignores records of itself as active.
+/// Ignores Alive updates about itself.
 struct IgnoresIncarnation;
 
 const ALIVE: u8 = 0;

@@ -1,4 +1,4 @@
-//! A member whose goodbye looks like a failure.
+//! A member that gossips graceful leaves as failures.
 
 use super::assert_caught;
 use super::wire::{DOWN, LEFT, changed};

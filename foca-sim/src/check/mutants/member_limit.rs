@@ -1,11 +1,11 @@
-//! A member that remembers more members than its settings allow.
+//! A member that exceeds `members_max`.
 
 use foca_core::{Instant, Member, State};
 
 use super::assert_caught;
 use crate::check::{CheckedFoca, Id, Mutation, Rule};
 
-/// Raises its own bound and never forgets a member.
+/// Raises its own limit and fills its table with tombstones.
 struct KeepsMembers;
 
 /// Addresses that no other member uses.

@@ -1,6 +1,7 @@
-//! Members that break one rule each, to show that its checker notices.
+//! Mutation tests for the checkers: each mutant violates one rule, and its checker must notice.
 //!
-//! Each runs under seeds until its rule is broken. The same seeds without the mutation break no rule.
+//! A test tries seeds until the rule is violated, then verifies that the same seed passes without
+//! the mutation.
 
 mod coarse_clock;
 mod events;
@@ -22,22 +23,22 @@ use std::collections::BTreeSet;
 use super::mutation::Mutate;
 use super::{NODES_MIN, Plan, Rule, Selection, check_mutated, unmutated};
 
-/// Largest number of seeds for a mutation.
+/// Maximum number of seeds tried per mutation.
 const SEEDS: u64 = 40;
 
-/// Largest number of members: enough for indirect probes and partitions.
+/// Maximum cluster size, large enough for indirect probes and partitions.
 const NODES: u16 = NODES_MIN + 5;
 
 fn plan(seed: u64) -> Plan {
     Plan::new(seed, NODES, &Selection::default())
 }
 
-/// Asserts that some seed breaks `rule` because of the mutation: without it the same seed breaks no rule.
+/// Asserts that some seed violates `rule` with the mutation and passes without it.
 fn assert_caught(rule: Rule, mutate: &Mutate) {
     assert_caught_unlike(rule, mutate, &unmutated);
 }
 
-/// The same for a mutation of a behaviour that needs a trigger. `control` has the trigger and the correct behaviour.
+/// Like `assert_caught`, for a bug that needs a trigger. `control` has the trigger but not the bug.
 fn assert_caught_unlike(rule: Rule, mutate: &Mutate, control: &Mutate) {
     let mut others = BTreeSet::new();
     for seed in 0..SEEDS {

@@ -6,7 +6,8 @@ use super::assert_caught;
 use super::wire::{COMPARE, DIFFERENCES, LEFT, Packet, SUSPECT};
 use crate::check::{CheckedFoca, Mutation, Rule};
 
-/// Its time stands still once it has joined, so no answer is late, and it reads only records of active members.
+/// Freezes its clock after joining, so that no probe times out, and ignores all updates except
+/// Alive.
 struct NeverDetects;
 
 const STANDS_STILL: Instant = Instant::from_micros(20_000_000);

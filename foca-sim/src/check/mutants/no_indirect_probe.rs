@@ -1,4 +1,4 @@
-//! Members that miss an answer now and then, and declare the other member down at once.
+//! Members that declare a peer down after one missed ack, without indirect probes.
 
 use foca_core::{Instant, Member, State};
 
@@ -6,16 +6,16 @@ use super::assert_caught_unlike;
 use super::wire::{ACK, PING_REQ, Packet};
 use crate::check::{CheckedFoca, Id, Mutation, Rule};
 
-/// One of this many answers is missed.
+/// One in this many acks is dropped.
 const MISSES_ONE_IN: u32 = 10;
 
-/// Confirms the failed probe with relays, as it should.
+/// Drops some acks and correctly falls back to indirect probes.
 #[derive(Default)]
 struct MissesAnswers {
     answers: u32,
 }
 
-/// Declares the other member down instead.
+/// Drops some acks and declares the target down instead of probing indirectly.
 #[derive(Default)]
 struct DeclaresAtOnce {
     hears: MissesAnswers,

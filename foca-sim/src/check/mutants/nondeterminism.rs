@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use super::assert_caught;
 use crate::check::{CheckedFoca, Mutation, Rule};
 
-/// Keeps its value from run to run, as a global does.
+/// Global state that carries over from one run to the next.
 static COUNT: AtomicU32 = AtomicU32::new(0);
 
 struct UsesGlobal;

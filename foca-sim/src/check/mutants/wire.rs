@@ -1,4 +1,4 @@
-//! Parses and writes datagrams of `Wire::Native`.
+//! A minimal `Wire::Native` parser and encoder, for mutants that rewrite datagrams.
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Envelope as _, MAGIC};
@@ -18,24 +18,24 @@ pub(super) const SUSPECT: u8 = 1;
 pub(super) const DOWN: u8 = 2;
 pub(super) const LEFT: u8 = 3;
 
-/// The parts of a datagram.
+/// A parsed datagram.
 #[derive(Clone, Debug)]
 pub(super) struct Packet {
     pub(super) kind: u8,
     pub(super) source: Id,
     pub(super) incarnation: u32,
-    /// The third member that it names, if any.
+    /// The target or origin of an indirect probe.
     pub(super) third: Option<Id>,
-    /// From the destination up to the members.
+    /// Raw bytes from the destination field up to the updates.
     middle: Vec<u8>,
-    /// State, incarnation, identity.
+    /// Updates as (state, incarnation, identity).
     pub(super) members: Vec<(u8, u32, Id)>,
-    /// The bytes after the members.
+    /// Raw bytes after the updates.
     pub(super) rest: Vec<u8>,
 }
 
 impl Packet {
-    /// `None` for a datagram of another format.
+    /// Parses a datagram. Returns `None` if it is not in the native format.
     pub(super) fn parse(datagram: &[u8]) -> Option<Self> {
         let end = datagram.len().checked_sub(ENVELOPE_BYTES.1)?;
         let mut input = datagram.get(ENVELOPE_BYTES.0..end)?;
@@ -73,7 +73,7 @@ impl Packet {
             for _ in 0..u16::from_be_bytes(*count) {
                 let (state, rest) = input.split_first()?;
                 input = rest;
-                // The high bits may hold the origin of the record.
+                // The high bits of `state` may encode the origin of the update.
                 let incarnation = take_varint(&mut input)?;
                 members.push((*state, incarnation, take_identity(&mut input)?));
             }
@@ -111,7 +111,7 @@ impl Packet {
     }
 }
 
-/// Parses, changes and writes a datagram. One of the other format stays as it is.
+/// Applies `change` to a native datagram and re-encodes it. Other formats pass through unchanged.
 pub(super) fn changed(datagram: &[u8], change: impl FnOnce(&mut Packet)) -> Vec<u8> {
     match Packet::parse(datagram) {
         None => datagram.to_vec(),

@@ -1,6 +1,4 @@
-//! The calls that version 0.1.0 of the runtime lacks.
-//!
-//! `ci/invariants-on-released` replaces this file, to show that the invariants fail on that version.
+//! Wrappers for the runtime calls that version 0.1.0 lacks.
 
 use std::sync::Arc;
 use std::task::{Poll, Waker};
@@ -10,7 +8,7 @@ use foca_runtime::{Election, Handle, Liveness, MemberView, NodeId, Update, View}
 
 use super::process::{is_candidate, poll_once};
 
-/// The election object of an application.
+/// An application's handle on the leader election.
 pub(super) struct Elector(Election);
 
 impl Elector {
@@ -23,13 +21,13 @@ impl Elector {
         while poll_once(self.0.changed(), waker) == Poll::Ready(Ok(())) {}
     }
 
-    /// The token and the holder, while this node leads.
+    /// Returns the fencing token and holder if this node is the leader.
     pub(super) fn leadership(&self) -> Option<(u64, String)> {
         let leadership = self.0.leadership()?;
         Some((leadership.token, leadership.holder))
     }
 
-    /// The member that this node names as the leader, if that is not the expected one.
+    /// Describes the leader that this node sees, if it differs from `expected`.
     pub(super) fn dissent(&self, expected: NodeId) -> Option<String> {
         let named = self.0.leader().map(|member| member.id);
         (named != Some(expected)).then(|| format!("{named:?}"))
@@ -44,7 +42,7 @@ impl Elector {
     }
 }
 
-/// Leaves the cluster and ends the driver. Returns whether the node reports success.
+/// Leaves gracefully and stops the driver. Returns whether the leave succeeded.
 pub(super) async fn leave(node: Handle, timeout: Duration) -> bool {
     node.leave_gracefully(timeout).await.is_ok()
 }
@@ -53,7 +51,7 @@ pub(super) fn is_live(node: &Handle) -> bool {
     node.liveness() == Liveness::Live
 }
 
-/// The entries of a member before and after a change.
+/// A member's roster entry before and after a change.
 type Step = (Option<Arc<MemberView>>, Option<Arc<MemberView>>);
 
 pub(super) fn roster(view: &View) -> impl Iterator<Item = Arc<MemberView>> + use<> {

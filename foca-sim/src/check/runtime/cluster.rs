@@ -1,4 +1,4 @@
-//! Hosts, the processes on them, and the record of a run.
+//! The simulated cluster of a runtime check: hosts, processes and the run log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -21,22 +21,22 @@ use crate::levels::DriverMachine;
 /// The wall clock at the start of a run, in milliseconds since the Unix epoch.
 const EPOCH_MILLIS: u64 = 1_800_000_000_000;
 
-/// Largest error of a wall clock, in either direction.
+/// Maximum wall-clock skew of a host, in either direction.
 const SKEW_MILLIS_MAX: u64 = 3_600_000;
 
-/// The first hosts are the seeds of all.
+/// Maximum number of seeds. The lowest-numbered hosts are the seeds.
 const SEEDS_MAX: u16 = 5;
 
-/// The first processes start within this time.
+/// The initial processes start at random times within this window.
 pub(super) const START_WINDOW: Duration = Duration::from_millis(1_500);
 
-/// The agent's default.
+/// The agent's default timeout for a graceful leave.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The agent's default, which no run reaches.
+/// The agent's default retention of departed members. No run lasts this long.
 const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 
-/// How a process has ended, or is ending.
+/// The lifecycle state of a process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Fate {
     Running,
@@ -44,7 +44,7 @@ pub(super) enum Fate {
     Crashed,
 }
 
-/// How the applications of a run use elections.
+/// The leader election API that the applications of a run use.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Recipe {
     /// `leading` and `step_down`, with a store that compares tokens only.
@@ -59,19 +59,19 @@ pub(super) struct Cluster<'a> {
     pub(super) stops: Stops<SocketAddr>,
     pub(super) dice: Dice,
     pub(super) recipe: Recipe,
-    /// By host.
+    /// Running processes, by host.
     pub(super) processes: BTreeMap<u16, Process>,
-    /// By the number of the process.
+    /// The state of every process so far, indexed by process number.
     pub(super) fates: Vec<Fate>,
     /// How often each host has changed its address.
     pub(super) moves: BTreeMap<u16, u8>,
-    /// Hosts whose process is to start again as soon as it has left.
+    /// Hosts that restart as soon as their graceful leave completes.
     pub(super) restarts_pending: BTreeSet<u16>,
-    /// The name of the next process, if it is not that of its host.
+    /// Overrides the member name of the next process, which defaults to that of its host.
     pub(super) next_name: Option<String>,
-    /// The length of the tag `padding`.
+    /// Length of the `padding` tag, in bytes.
     pub(super) padding: usize,
-    /// Every report of a failure: the observing host, and the failed one.
+    /// Every reported failure, as (observer, failed host).
     pub(super) declared_down: Vec<(u16, u16)>,
     pub(super) violations: Vec<Violation>,
     pub(super) log: Vec<(Instant, String)>,
@@ -113,7 +113,7 @@ impl<'a> Cluster<'a> {
         host_addr(host, self.moves.get(&host).copied().unwrap_or_default())
     }
 
-    /// The correct time.
+    /// Returns the wall-clock time without skew.
     pub(super) fn clock_millis(&self) -> u64 {
         EPOCH_MILLIS + self.now().as_micros() / 1_000
     }
@@ -125,7 +125,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Starts a process with the usual seeds.
+    /// Starts a process on `host` with the default seeds.
     pub(super) fn start(&mut self, host: u16) {
         let seeds = (0..self.plan.nodes.min(SEEDS_MAX)).map(|seed| self.addr(seed));
         let is_candidate = self.quorum() > 1 || host % 4 != 3;
@@ -188,7 +188,7 @@ impl<'a> Cluster<'a> {
         self.note(format!("{host} starts as {addr}#{generation}"));
     }
 
-    /// Runs application code of a host at the present time, if it has a process.
+    /// Runs `call` as the application on `host`. Returns `None` if no process runs there.
     pub(super) fn call<R>(
         &mut self,
         host: u16,
@@ -201,7 +201,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Gives a process new tags.
+    /// Updates the tags of the process on `host` and bumps its `version` tag.
     pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
         let padding = self.padding;
         self.call(host, |process, node| {
@@ -213,7 +213,7 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    /// Starts a graceful leave. The process exits when that is over.
+    /// Starts a graceful leave. The process exits when it completes.
     pub(super) fn leave(&mut self, host: u16) {
         let number = self.call(host, |process, node| {
             let mut leaving = Box::pin(api::leave(node.clone(), LEAVE_TIMEOUT));
@@ -231,7 +231,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Ends a process without a leave. Returns whether there was one.
+    /// Crashes the process on `host`. Returns whether there was one.
     pub(super) fn crash(&mut self, host: u16) -> bool {
         let Some(process) = self.processes.get(&host) else {
             return false;
@@ -242,7 +242,7 @@ impl<'a> Cluster<'a> {
         true
     }
 
-    /// Removes a process. Half of the hosts answer with ICMP errors afterwards.
+    /// Removes a process. In half of the cases its host then responds with ICMP port unreachable.
     pub(super) fn exit(&mut self, host: u16) {
         let Some(process) = self.processes.remove(&host) else {
             return;
@@ -254,7 +254,8 @@ impl<'a> Cluster<'a> {
         };
     }
 
-    /// The first difference between a view and the running processes.
+    /// Describes the first mismatch between a view and the running processes, or returns `None` if
+    /// all views have converged.
     pub(super) fn disagreement(&self) -> Option<String> {
         let running: Vec<_> = self
             .processes
@@ -278,7 +279,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Whether some member has been running since well before all present seeds started.
+    /// Returns whether some member started well before all currently running seeds.
     pub(super) fn has_outlived_its_seeds(&self) -> bool {
         let started = |(_, process): (_, &Process)| process.started;
         let first_seed = self.processes.range(..SEEDS_MAX).map(started).min();
@@ -286,7 +287,7 @@ impl<'a> Cluster<'a> {
         first_other.is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
     }
 
-    /// The hosts that led at the last tick.
+    /// Returns the hosts that were leaders at the last tick.
     pub(super) fn leaders(&self) -> Vec<u16> {
         let leading = self.processes.iter().filter(|(_, process)| process.leads);
         leading.map(|(host, _)| *host).collect()
@@ -301,7 +302,7 @@ impl<'a> Cluster<'a> {
         self.log.push((self.now(), line));
     }
 
-    /// Keeps the first violation of each invariant.
+    /// Records a violation, unless its invariant already has one.
     pub(super) fn violate(&mut self, invariant: Invariant, seen: String) {
         let mut known = self.violations.iter();
         if !known.any(|violation| violation.invariant == invariant) {

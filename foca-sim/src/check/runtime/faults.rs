@@ -1,4 +1,4 @@
-//! Applies the faults of a plan to a cluster of drivers.
+//! Fault injection for runtime checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -10,14 +10,14 @@ use crate::check::fault::expendable;
 use crate::check::process_faults::Stop;
 use crate::check::{Fault, Planned};
 
-/// Says whether datagrams from one host to another are dropped.
+/// A predicate that returns whether datagrams from one host to another are dropped.
 type Cut = Rc<dyn Fn(u16, u16) -> bool>;
 
 /// The faults that are in effect, by their index in the plan.
 #[derive(Default)]
 pub(super) struct Faults {
     cuts: BTreeMap<usize, Cut>,
-    /// Faults at whose end a process starts.
+    /// Indices of the faults that restart a process when they end.
     restarts: BTreeSet<usize>,
 }
 
@@ -67,7 +67,7 @@ impl Faults {
                 });
             }
             Fault::Isolate { who } => self.isolate(cluster, index, vec![who % nodes]),
-            // To its process a jump of the monotonic clock is a pause.
+            // A process cannot tell a jump of its monotonic clock from a pause.
             Fault::Jump { who, by } if cluster.plan.has(crate::check::Feature::Pauses) => {
                 let addr = cluster.addr(who % nodes);
                 if cluster.network.machine(&addr).is_some() {
@@ -107,7 +107,7 @@ impl Faults {
         }
     }
 
-    /// Cuts these hosts off from all others.
+    /// Partitions `hosts` from all other hosts.
     pub(super) fn isolate(&mut self, cluster: &mut Cluster<'_>, index: usize, hosts: Vec<u16>) {
         self.cut(cluster, index, move |a, b| {
             hosts.contains(&a) != hosts.contains(&b)

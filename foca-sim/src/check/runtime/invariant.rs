@@ -1,4 +1,4 @@
-//! The invariants of the runtime.
+//! Runtime invariants and their violations.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use foca_core::Instant;
 
 macro_rules! invariants {
     ($($(#[$doc:meta])* $variant:ident => $name:literal;)+) => {
-        /// A guarantee of the runtime.
+        /// A guarantee of `foca-runtime` that `foca-sim check --runtime` verifies.
         #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
         #[non_exhaustive]
         pub enum Invariant { $($(#[$doc])* $variant,)+ }
@@ -20,27 +20,29 @@ macro_rules! invariants {
 }
 
 invariants! {
-    /// A store never accepts two processes under one token.
+    /// A fenced store never accepts writes from two processes with the same token.
     Fencing => "fencing";
-    /// Ten seconds after views agree, exactly one candidate leads, all name it, and its writes are accepted.
+    /// Ten seconds after views converge there is exactly one leader, all members agree on it, and
+    /// its writes are accepted.
     Leader => "leader";
     /// Without network faults or pauses, two members never lead at once.
     Overlap => "overlap";
-    /// A leader that was declared down does not get the lead back, and an isolated follower does not unseat it.
+    /// A leader that was declared down does not regain leadership, and an isolated follower does
+    /// not unseat the leader.
     Demotion => "demotion";
     /// A change of leader is not reported as a failure or a restart.
     Handover => "handover";
-    /// The first job after a start has a leader.
+    /// After a restart of all processes, the first job finds a leader.
     FirstJob => "first-job";
     /// With a quorum, the minority side of a partition loses its leader.
     Quorum => "quorum";
-    /// Newcomers do not become ready as a cluster of their own.
+    /// Joining members that briefly cannot reach the cluster do not become ready on their own.
     Island => "island";
     /// A member that becomes ready has the tags of all established members.
     ReadyTags => "ready-tags";
-    /// A stalled member is not live, and a partitioned one is.
+    /// A stalled member fails its liveness check, and a partitioned one passes it.
     Liveness => "liveness";
-    /// A seed is reachable at an address that it does not advertise.
+    /// A member can join through an address that the seed does not advertise.
     SeedAlias => "seed-alias";
     /// Tags arrive over a path that drops large datagrams.
     SmallMtu => "small-mtu";
@@ -50,35 +52,36 @@ invariants! {
     Flush => "flush";
     /// On a lossless network, no graceful leave is reported as a failure.
     Leave => "leave";
-    /// A query is read at most once.
+    /// A query is delivered to the application at most once.
     QueryOnce => "query-once";
     /// Replaying the changes of the roster, with any filter, yields the filtered roster.
     RosterReplay => "roster-replay";
     /// A failed member stays listed with its name and tags until that name returns or is forgotten.
     Retention => "retention";
-    /// A forgotten member disappears on every running one once the network heals.
+    /// A forgotten member disappears from every roster once the network heals.
     Forget => "forget";
-    /// A restart moves no key in the ring.
+    /// Restarting a member does not reassign any key in the hash ring.
     Ring => "ring";
     /// A process receives an event at most once.
     EventOnce => "event-once";
-    /// After the faults, all members list exactly the running ones, with their current tags.
+    /// After the faults end, every member lists exactly the running members, with their current
+    /// tags.
     Views => "views";
-    /// Equal seeds give equal runs.
+    /// Runs with the same seed are identical.
     Replay => "replay";
-    /// Nothing panics or spins.
+    /// Nothing panics or busy-loops.
     Panic => "panic";
 }
 
-/// An invariant that was violated.
+/// A violation of a runtime [`Invariant`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Violation {
-    /// The invariant.
+    /// The violated invariant.
     pub invariant: Invariant,
-    /// When it was noticed.
+    /// The virtual time at which the violation was detected.
     pub at: Instant,
-    /// What was observed.
+    /// A description of the observed state.
     pub seen: String,
 }
 

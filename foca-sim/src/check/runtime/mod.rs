@@ -1,8 +1,9 @@
-//! Checks the guarantees of the runtime under random faults: elections, readiness, graceful leave, events, queries and the roster.
+//! Randomized fault-injection testing of `foca-runtime`: elections, readiness, graceful leave,
+//! events, queries and the roster.
 //!
-//! Each process is a real driver with a name, tags and a small application. A run has three phases: the faults of the
-//! [`plan`], recovery, and a few drills that inject one fault each into the recovered cluster, for guarantees that need a
-//! known starting point. `docs/SIMULATOR.md` lists the [`Invariant`]s.
+//! Each process is a real driver with a name, tags and a small application. A run has three phases:
+//! the faults of the [`plan`], recovery, and a few *drills*. A drill injects one scripted fault
+//! into the recovered cluster, to test an [`Invariant`] that needs a known starting state.
 
 mod api;
 mod cluster;
@@ -26,13 +27,13 @@ use self::run::Run;
 use super::shrink::minimize;
 use super::{Feature, Plan, Selection};
 
-/// Default largest number of members, except for crowds.
+/// Default maximum cluster size without [`Feature::Crowds`].
 pub const NODES_MAX: u16 = 9;
 
-/// Longest delay of a datagram.
+/// Maximum delay of a reordered datagram.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
-/// Features that a reliable run may have: processes come and go, and clocks disagree.
+/// Features allowed in runs with a reliable network: membership churn and clock skew.
 const RELIABLE: [Feature; 6] = [
     Feature::Crashes,
     Feature::Restarts,
@@ -42,7 +43,7 @@ const RELIABLE: [Feature; 6] = [
     Feature::Crowds,
 ];
 
-/// Network faults and pauses. The features in neither list concern the protocol alone.
+/// Network faults and pauses. Features in neither list only apply to protocol checks.
 const UNRELIABLE: [Feature; 11] = [
     Feature::Loss,
     Feature::Bursts,
@@ -57,25 +58,27 @@ const UNRELIABLE: [Feature; 11] = [
     Feature::Narrowness,
 ];
 
-/// The result of one run.
+/// The result of one runtime check.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Outcome {
     /// The first violation of each invariant.
     pub violations: Vec<Violation>,
-    /// A hash over everything that was sent and delivered.
+    /// A hash of all datagrams sent and delivered.
     pub trace_hash: u64,
-    /// What happened: processes, leaders, drills and changes of views.
+    /// A timestamped log of process starts and exits, leader changes, drills and membership
+    /// changes.
     pub log: Vec<(Instant, String)>,
-    /// Datagrams sent.
+    /// Total number of datagrams sent.
     pub datagrams: u64,
-    /// Virtual time that passed.
+    /// The length of the run in virtual time.
     pub virtual_time: Duration,
     /// How long the minority side of a partition kept its leader despite a quorum, if the run had that drill.
     pub minority_led_for: Option<Duration>,
 }
 
-/// The plan of a seed, with the preset `lan`. Every fourth seed has neither network faults nor pauses.
+/// Generates the plan for `seed`, using the `lan` preset. Every fourth seed has neither network
+/// faults nor pauses.
 #[must_use]
 pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
     let is_reliable = seed.is_multiple_of(4);
@@ -107,8 +110,8 @@ pub fn check(plan: &Plan) -> Outcome {
     outcome
 }
 
-/// Looks for a shorter plan that violates the same invariant, as [`shrink`](super::shrink()) does. `None` if the plan
-/// does not violate it.
+/// Searches for a smaller plan that still violates `invariant`, like [`shrink`](super::shrink()).
+/// Returns `None` if the original plan does not violate it.
 #[must_use]
 pub fn shrink(
     seed: u64,

@@ -1,4 +1,4 @@
-//! A simulated process: a driver, and the state of the application around it.
+//! A simulated process: a driver and its application state.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -21,7 +21,7 @@ const PORT: u16 = 7946;
 /// A second port of every host, which is forwarded to [`PORT`] like a virtual IP.
 pub(super) const ALIAS_PORT: u16 = 17946;
 
-/// The address of a host after so many moves.
+/// Returns the address of `host` after it has changed address `moves` times.
 pub(super) fn host_addr(host: u16, moves: u8) -> SocketAddr {
     let [high, low] = host.to_be_bytes();
     SocketAddr::from(([10, moves, high, low], PORT))
@@ -42,10 +42,10 @@ pub(super) fn poll_once<F: Future>(future: F, waker: &Waker) -> Poll<F::Output> 
     pin!(future).poll(&mut Context::from_waker(waker))
 }
 
-/// A driver behind the network stack of its host.
+/// A driver behind a simulated network stack with an MTU and port forwarding.
 pub(super) struct Endpoint {
     pub(super) driver: DriverMachine,
-    /// Longer datagrams are dropped silently.
+    /// Inbound datagrams longer than this are silently dropped.
     pub(super) mtu: usize,
 }
 
@@ -80,21 +80,21 @@ impl Machine for Endpoint {
     }
 }
 
-/// The application of a running process.
+/// The application state of a running process.
 pub(super) struct Process {
-    /// Counts all processes of a run.
+    /// A sequence number, unique within the run.
     pub(super) number: usize,
     pub(super) addr: SocketAddr,
     pub(super) node: Handle,
     pub(super) started: Instant,
     pub(super) is_ready: bool,
     pub(super) is_candidate: bool,
-    /// The tag `version`.
+    /// The current value of the `version` tag.
     pub(super) version: u32,
-    /// `None` in an application that calls `leading` and `step_down`.
+    /// `None` if the application polls with `leading` and `step_down` instead.
     pub(super) elector: Option<Elector>,
     pub(super) election_changed: Arc<Flag>,
-    /// Whether it led at the last tick, and whether its write was accepted then.
+    /// Whether the process was the leader at the last tick.
     pub(super) leads: bool,
     pub(super) has_written: bool,
     pub(super) updates: Updates,
@@ -116,7 +116,7 @@ impl Process {
     }
 }
 
-/// A waker that remembers being woken.
+/// A waker that sets a flag.
 pub(super) struct Flag(AtomicBool);
 
 impl Flag {

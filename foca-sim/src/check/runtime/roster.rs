@@ -1,4 +1,4 @@
-//! A listener that replays the changes of the roster, and checks what the roster retains.
+//! Checks for the `roster-replay` and `retention` invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use super::process::is_candidate;
 
 type Entries = BTreeMap<(SocketAddr, u64), Arc<MemberView>>;
 
-/// No filter, one that members start and stop matching, and one that missing tags would match.
+/// Roster filters: match all, one that members enter and leave, and one that matches missing tags.
 const FILTERS: [fn(&MemberView) -> bool; 3] =
     [|_| true, is_candidate, |member| !is_candidate(member)];
 
@@ -24,7 +24,8 @@ pub(super) struct Replicas {
 }
 
 impl Replicas {
-    /// Returns the violations in an update. `forgotten` has the names that an application has asked to forget.
+    /// Replays an update and returns any violations. `forgotten` lists the names that were
+    /// explicitly forgotten.
     pub(super) fn check(
         &mut self,
         update: &Update,
@@ -51,7 +52,7 @@ impl Replicas {
                 violations.push((Invariant::RosterReplay, seen));
             }
         }
-        // No run reaches the time or the size limit.
+        // No run reaches the retention time or size limit, so every other name must stay listed.
         let own_name = self
             .last
             .values()

@@ -15,10 +15,11 @@ use crate::check::{Plan, heals_within};
 /// Interval at which applications run and invariants are checked.
 pub(super) const TICK: Duration = Duration::from_millis(250);
 
-/// Time in which an election must have a leader once views agree.
+/// Time limit for electing a leader once views have converged.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// The same with `step_down`, which has to guess the stored token. Clocks are up to two hours apart.
+/// The election time limit with `step_down`, which has to guess the stored token while clocks are
+/// up to two hours apart.
 const GUESSES_WITHIN: Duration = Duration::from_secs(120);
 
 /// How long a leader must stay to count as established.
@@ -66,7 +67,7 @@ impl<'a> Run<'a> {
                 return;
             }
         }
-        // What is left belongs to processes that another fault has restarted.
+        // Any restarts still pending are for processes that another fault already restarted.
         self.cluster.restarts_pending.clear();
         self.run_drills();
     }
@@ -97,7 +98,8 @@ impl<'a> Run<'a> {
         self.advance_to(Instant::ZERO + plan.calm_at);
     }
 
-    /// Waits for agreed views and an established leader. Returns whether there are.
+    /// Runs until views converge and a leader is stable. Returns `false` after recording a
+    /// violation.
     pub(super) fn recover(&mut self) -> bool {
         let plan = self.cluster.plan;
         let deadline = self.cluster.now() + heals_within(&plan.config, plan.nodes);
@@ -119,7 +121,8 @@ impl<'a> Run<'a> {
                 continue;
             }
             let agreed = *agreed_since.get_or_insert(now);
-            // Ranks may lag behind the views, so a fault is over only when the election has had its time.
+            // Ranks may lag behind the views, so the run only counts as reliable again after the
+            // election time limit.
             let is_over = self.workload.is_reliable || now >= agreed + ELECTS_WITHIN;
             match self.election_problem() {
                 None if now >= *elected_since.get_or_insert(now) + STABLE_FOR && is_over => {
@@ -160,7 +163,7 @@ impl<'a> Run<'a> {
         self.advance_to(self.cluster.now() + time);
     }
 
-    /// Advances tick by tick until `is_done`, for at most `limit`. Returns whether it is done.
+    /// Runs until `is_done` returns true or `limit` elapses. Returns `false` on timeout.
     pub(super) fn advance_until(
         &mut self,
         limit: Duration,

@@ -1,4 +1,4 @@
-//! The store that leaders write to.
+//! A model of the fenced store that leaders write to.
 
 /// A row with a fencing token, as in `docs/METADATA.md`.
 #[derive(Default)]
@@ -9,7 +9,7 @@ pub(super) struct Store {
     writer: Option<usize>,
 }
 
-/// What became of a write.
+/// The result of a write to the store.
 pub(super) enum Write {
     Accepted,
     /// Accepted, although this other process has written under the same token.
@@ -19,7 +19,7 @@ pub(super) enum Write {
 }
 
 impl Store {
-    /// Without a holder it follows the recipe of version 0.1.0, which compares tokens only.
+    /// Attempts a fenced write. Without `holder`, only tokens are compared, as in version 0.1.0.
     pub(super) fn write(&mut self, process: usize, token: u64, holder: Option<String>) -> Write {
         if token < self.token || (token == self.token && holder != self.holder) {
             return Write::Rejected(self.token);
@@ -33,7 +33,7 @@ impl Store {
         }
     }
 
-    /// A process outside the cluster writes once.
+    /// Simulates a write from a process outside the cluster.
     pub(super) fn stray_write(&mut self, token: u64) {
         if token > self.token {
             *self = Self {

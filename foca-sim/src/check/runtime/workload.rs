@@ -1,4 +1,4 @@
-//! What the applications do at each tick, and the invariants that hold at all times.
+//! The per-tick application workload, and checks for the invariants that hold at all times.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::invariant::Invariant;
 use super::process::{host_of, is_candidate, poll_once};
 use super::store::{Store, Write};
 
-/// The default of `NodeConfig::patience`.
+/// The runtime's default join timeout.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Workload {
@@ -26,10 +26,10 @@ pub(super) struct Workload {
     pub(super) is_reliable: bool,
     /// A host that cannot reach the store.
     pub(super) cut_off_from_store: Option<u16>,
-    /// Numbers events and queries.
+    /// Sequence number of the latest event or query.
     messages: u64,
     queries_read: BTreeSet<u64>,
-    /// The members that events ask to forget, by event, and their names.
+    /// The member to forget, by the number of the event that requests it.
     forgets: BTreeMap<u64, Arc<MemberView>>,
     forgotten: BTreeSet<String>,
     /// Hosts whose leave reported a failure.
@@ -88,12 +88,12 @@ impl Workload {
         });
         if let Some(age) = age.flatten() {
             cluster.note(format!("{host} is ready"));
-            // A member that no seed can introduce to the running ones is as good as partitioned.
+            // A member whose seeds cannot introduce it to the cluster is effectively partitioned.
             self.is_reliable &= age < JOIN_TIMEOUT && !cluster.has_outlived_its_seeds();
         }
     }
 
-    /// Reads events, and answers queries.
+    /// Drains incoming events and responds to queries.
     fn receive(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let Some(process) = cluster.processes.get_mut(&host) else {
             return;
@@ -171,7 +171,8 @@ impl Workload {
         );
     }
 
-    /// Follows the documented recipe. An election object is consulted only by a leader, or after it has woken us.
+    /// Runs the leader's job as documented. An `Election` is only polled while leading or after a
+    /// wakeup, so that missed wakeups show.
     fn run_job(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
         let has_changed = process.election_changed.take();
@@ -219,7 +220,7 @@ impl Workload {
         }
     }
 
-    /// Does something now and then.
+    /// Occasionally sends a query or event, changes tags or steps down.
     fn act(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
         let (leads, is_candidate) = (process.leads, process.is_candidate);
@@ -236,7 +237,7 @@ impl Workload {
         }
     }
 
-    /// Returns the number of the event if the node accepted it.
+    /// Sends an event and returns its number, or `None` if the node rejected it.
     pub(super) fn send_event(&mut self, cluster: &mut Cluster<'_>, host: u16) -> Option<u64> {
         self.messages += 1;
         let number = self.messages;
@@ -244,7 +245,8 @@ impl Workload {
         sent.ok().map(|()| number)
     }
 
-    /// Asks all members to forget one, as the agent does. Returns whether the node accepted the event.
+    /// Asks all members to forget `member`, as the agent does. Returns whether the node accepted
+    /// the event.
     pub(super) fn send_forget(
         &mut self,
         cluster: &mut Cluster<'_>,

@@ -1,4 +1,4 @@
-//! The experiments of `foca-sim goals`: a built-in scenario with changes, its figures and their goals.
+//! The experiments of `foca-sim goals`: built-in scenarios with overrides and performance targets.
 
 use super::figures::{
     bytes, changes, declarations, downs, first, informed, knows_all, late, listed, longest, mean,
@@ -8,19 +8,20 @@ use crate::command::batch::Runs;
 
 pub(super) struct Experiment {
     pub(super) name: &'static str,
-    /// The built-in scenario and its changes.
+    /// Name of the built-in scenario to which `changes` are applied.
     pub(super) scenario: &'static str,
     pub(super) changes: &'static [&'static str],
-    /// Default number of runs: enough for what is judged.
+    /// Default number of runs, chosen to make the measured statistics meaningful.
     pub(super) runs: u64,
     pub(super) targets: &'static [Target],
 }
 
 pub(super) struct Target {
     pub(super) figure: &'static str,
-    /// Upper limit of the figure; `None` without a goal.
+    /// Upper limit for the measured value, or `None` if it is informational.
     pub(super) goal: Option<f64>,
-    /// The figure of the published foca 2.0.0, `new_lan`, in another harness; empty if it was not measured.
+    /// Reference value for foca 2.0.0 with `new_lan`, from a different harness. Empty if not
+    /// measured.
     pub(super) published: &'static str,
     pub(super) measure: fn(&Runs) -> Option<f64>,
 }
@@ -52,8 +53,8 @@ const fn note(
     }
 }
 
-/// One member crashes. `first_goals` are for the median and the 99th percentile; `first_published` and
-/// `informed_published` are medians of the published crate.
+/// Returns the targets for detecting one crash. `first_goals` is (median, 99th percentile); the
+/// `*_published` arguments are medians of foca 2.0.0.
 const fn crash(
     first_goals: (f64, f64),
     first_published: &'static str,
@@ -82,7 +83,7 @@ const fn crash(
     ]
 }
 
-/// No member crashes; a run may have this many false declarations.
+/// Returns the targets for a run without crashes, allowing `declarations_goal` false positives.
 const fn nobody_gone(declarations_goal: f64) -> [Target; 2] {
     [
         target(
@@ -95,7 +96,7 @@ const fn nobody_gone(declarations_goal: f64) -> [Target; 2] {
     ]
 }
 
-/// A constant of rows: the name, the scenario, its changes, the runs and the targets.
+/// Defines `EXPERIMENTS` from rows of `name: scenario, overrides, runs, targets`.
 macro_rules! experiments {
     ($($name:literal: $scenario:literal, $changes:expr, $runs:literal, $targets:expr;)*) => {
         pub(super) const EXPERIMENTS: &[Experiment] = &[$(Experiment {
@@ -108,7 +109,7 @@ macro_rules! experiments {
     };
 }
 
-// The sizes of the goals first, then other sizes.
+// The reference cluster sizes come first, then the `size-*` variants.
 experiments! {
     "crash-128": "crash", &["nodes=128"], 200, &crash((3.5, 7.5), "10.2", "10.9", 4.5);
     "crash-1000": "crash", &["nodes=1000"], 40, &crash((4.0, 8.0), "13.8", "14.6", 5.0);
@@ -159,7 +160,7 @@ const THREE: &str = "faults.block.members={ count = 3 }";
 const EIGHT: &str = "faults.block.members={ count = 8 }";
 const MANY: &str = "faults.block.members={ count = 250 }";
 
-/// The host lives and refuses what is sent to the dead process.
+/// Targets for a killed process whose host responds with ICMP port unreachable.
 const KILLED: &[Target] = &[
     target("all informed, median, s", 1.8, "", |it| {
         informed(it, median)
@@ -240,7 +241,7 @@ const ROLLING_RESTART: &[Target] = &[
     }),
 ];
 
-/// One member instead of eight, and slower.
+/// Overrides for a single, slower member instead of eight.
 const SLOW_ONE: &[&str] = &[
     "nodes=100",
     "faults.slow.members={ count = 1 }",
@@ -280,7 +281,7 @@ const ROLLING_CRASH_RESTART: &[Target] = &[
     target("bytes per node and second", 441.0, "", bytes),
 ];
 
-/// Members crash one by one while others have faults.
+/// Returns the targets for crashes that happen while other members are degraded.
 const fn crashes_among(bytes_goal: f64) -> [Target; 4] {
     [
         note("first Down, median, s", "", |it| first(it, median)),
@@ -302,7 +303,7 @@ const fn quiet(bytes_published: &'static str) -> [Target; 3] {
     ]
 }
 
-/// A new member joins; the goals are for medians.
+/// Returns the targets for the median join time of a new member.
 const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target; 2] {
     [
         Target {
@@ -320,7 +321,7 @@ const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target;
     ]
 }
 
-/// A quarter of the members crash before it comes.
+/// Override that crashes a quarter of the members before the join.
 const AFTER_CRASH: &str = "faults=[{ kind = 'crash', members = { fraction = 0.25 } }, \
                            { kind = 'join', at = '20s', within = '10s' }]";
 
@@ -338,8 +339,8 @@ const LATE: &[Target] = &[
 
 const LOSS_2: &str = "network.link.loss_percent=2";
 
-/// All members join within a second, and are watched for 30 s. The goals are for 1,000 members; with loss, they are
-/// higher by a factor.
+/// Returns the targets for a cluster whose members all join within one second, measured for 30 s.
+/// `factor` scales the goals for 1,000 members to allow for loss; `None` sets no goals.
 const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
     let [seconds, mean, busiest] = match factor {
         Some(factor) => [

@@ -1,4 +1,4 @@
-//! The figures of an experiment, each computed from many runs.
+//! Statistics over the runs of an experiment.
 
 use foca_sim::scenario::{Detection, Figure, Newcomer, Outcome};
 
@@ -52,12 +52,12 @@ pub(super) fn informed(outcomes: &Runs, of: Of) -> Option<f64> {
 
 fn detected(outcomes: &Runs, of: Of, value: fn(&Detection) -> Option<f64>) -> Option<f64> {
     let detections = outcomes.iter().flat_map(|outcome| &outcome.detections);
-    // Without a member that lists the crashed one there is nothing to detect.
+    // Skip crashes of members that no peer listed, since there was nothing to detect.
     let detections = detections.filter(|it| !it.unseen);
     come(&Figure::of("", detections.map(value)), of)
 }
 
-/// Crashes that no member declared, without those of members that none listed.
+/// Counts the crashes that went undetected although some peer listed the member.
 pub(super) fn never_declared(outcomes: &Runs) -> usize {
     let crashes = outcomes.iter().flat_map(|outcome| &outcome.detections);
     let never = crashes.filter(|it| it.first_seconds.is_none() && !it.unseen);
@@ -79,7 +79,7 @@ pub(super) fn knows_all(runs: &Runs, of: Of) -> Option<f64> {
     come(&Figure::of("", seconds), of)
 }
 
-/// From the start until 99.9 % of the pairs of members know each other.
+/// Measures the time until 99.9 % of all member pairs know each other.
 pub(super) fn nearly(outcomes: &Runs, of: Of) -> Option<f64> {
     let seconds = outcomes.iter().map(|run| {
         let all = run.samples.last()?.running;
@@ -90,14 +90,14 @@ pub(super) fn nearly(outcomes: &Runs, of: Of) -> Option<f64> {
     come(&Figure::of("", seconds), of)
 }
 
-/// Runs in which this took 2.5 seconds or more, in percent.
+/// Returns the percentage of runs in which the join time `seconds` was 2.5 s or more.
 pub(super) fn late(runs: &Runs, seconds: fn(&Newcomer) -> Option<f64>) -> Option<f64> {
     let is_late = |it: &&Newcomer| seconds(it).is_none_or(|it| it >= 2.5);
     let late = runs.newcomers.iter().filter(is_late).count();
     Some(late as f64 * 100.0 / runs.newcomers.len() as f64)
 }
 
-/// The figure, unless it is one of events that never happened.
+/// Returns the statistic, or `None` if it is infinite or undefined.
 fn come(figure: &Figure, of: Of) -> Option<f64> {
     Some(of(figure)).filter(|value| value.is_finite())
 }

@@ -9,20 +9,20 @@ pub(super) struct Row {
     pub(super) experiment: &'static str,
     pub(super) runs: u64,
     pub(super) target: &'static Target,
-    /// `None` if it never happened.
+    /// The measured value, or `None` if the event never happened.
     pub(super) ours: Option<f64>,
-    /// The figure of the published foca, if it ran.
+    /// The value for foca 2.0.0, if it was run.
     pub(super) theirs: Option<Option<f64>>,
 }
 
 impl Row {
-    /// Whether the goal holds; `None` without a goal.
+    /// Returns whether the goal is met, or `None` if there is no goal.
     pub(super) fn holds(&self) -> Option<bool> {
         let goal = self.target.goal?;
         Some(self.ours.is_some_and(|value| value <= goal))
     }
 
-    /// The cells of the table. Only the first row of an experiment names it.
+    /// Formats the table cells. Only an experiment's first row shows its name.
     pub(super) fn cells(&self, is_first: bool) -> [String; 6] {
         let Target {
             figure,
@@ -54,7 +54,7 @@ impl Row {
         ]
     }
 
-    /// The row as JSON, with all digits.
+    /// Returns the row as JSON, without rounding.
     pub(super) fn to_json(&self) -> Value {
         let published = Some(self.target.published).filter(|text| !text.is_empty());
         let mut row = json!({
@@ -73,7 +73,7 @@ impl Row {
     }
 }
 
-/// A figure with fitting digits; `never` if it never happened.
+/// Formats a value with a precision that suits its magnitude, or as `never`.
 fn show(value: Option<f64>) -> String {
     match value {
         None => "never".to_owned(),

@@ -1,4 +1,4 @@
-//! Measures how long it takes until all members know of a crash or a goodbye.
+//! Detection latency of crashes and graceful leaves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,26 +6,27 @@ use std::time::Duration;
 use foca_core::Instant;
 use serde::Serialize;
 
-/// A member that stopped, and how others learned of it.
+/// The detection times of one crash or graceful leave.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Detection {
-    /// The number of the member.
+    /// Index of the member that stopped.
     pub member: usize,
-    /// When it stopped, in seconds since the end of the warm-up.
+    /// When the member stopped, in seconds since the end of the warm-up.
     pub at_seconds: f64,
-    /// Whether it said goodbye.
+    /// Whether the member left gracefully instead of crashing.
     pub graceful: bool,
-    /// Seconds until the first member declared it down or received its goodbye.
+    /// Seconds until the first peer reported the member as down or left. `None` if none did.
     pub first_seconds: Option<f64>,
-    /// Seconds until no member listed it.
+    /// Seconds until no peer listed the member any more. `None` if that never happened.
     pub all_seconds: Option<f64>,
-    /// Whether it came back before all members knew.
+    /// Whether the member restarted later in the run.
     pub returned: bool,
-    /// Whether all members that listed it stopped before any reported it: there was nothing to detect.
+    /// Whether there was nothing to detect, because every peer that listed the member stopped
+    /// before reporting it.
     pub unseen: bool,
 }
 
-/// Members that stopped, in that order.
+/// Tracks the detection of each member that stopped, in chronological order.
 #[derive(Default)]
 pub(in crate::scenario) struct Detections {
     all: Vec<Detection>,
@@ -35,14 +36,14 @@ pub(in crate::scenario) struct Detections {
 struct Open {
     index: usize,
     at: Instant,
-    /// Its last generation.
+    /// The member's generation when it stopped.
     generation: u16,
     /// Number of running members that list it in that generation or an earlier one.
     listed_by: u64,
 }
 
 impl Detections {
-    /// A member stops while this many running members list it.
+    /// Records that `member` stopped while `listed_by` running peers listed it.
     pub(in crate::scenario) fn went(
         &mut self,
         at: (Instant, Duration),
@@ -73,7 +74,8 @@ impl Detections {
         self.settle_without_observer(at, member);
     }
 
-    /// An observer stopped, and its list no longer counts.
+    /// Discounts a stopped observer's entry for `member`. `before` is the generation that it
+    /// listed.
     pub(in crate::scenario) fn unlisted(
         &mut self,
         at: Instant,
@@ -88,14 +90,14 @@ impl Detections {
         }
     }
 
-    /// A member is back.
+    /// Records that `member` restarted.
     pub(in crate::scenario) fn returned(&mut self, member: usize) {
         if let Some(open) = self.open.remove(&member) {
             self.all[open.index].returned = true;
         }
     }
 
-    /// A member reports that another is down or left.
+    /// Records that a peer reported `member` as down or left.
     pub(in crate::scenario) fn reported(&mut self, at: Instant, member: usize) {
         if let Some(open) = self.open.get(&member) {
             let first = &mut self.all[open.index].first_seconds;
@@ -103,7 +105,8 @@ impl Detections {
         }
     }
 
-    /// The list of an observer changed.
+    /// Records that an observer's entry for `member` changed from one generation, or none, to
+    /// another.
     pub(in crate::scenario) fn relisted(
         &mut self,
         at: Instant,
@@ -120,7 +123,7 @@ impl Detections {
         self.settle(at, member);
     }
 
-    /// Whether all members know of every final crash or goodbye.
+    /// Returns whether all members have learned of every permanent crash or leave.
     pub(in crate::scenario) fn are_done(&self) -> bool {
         let done = |detection: &Detection| detection.all_seconds.is_some() || detection.unseen;
         self.open.values().all(|open| done(&self.all[open.index]))
@@ -130,7 +133,8 @@ impl Detections {
         self.all
     }
 
-    /// The last members that listed it have stopped: that is no detection.
+    /// Like `settle`, but marks the member as unseen if its last observer stopped without reporting
+    /// it.
     fn settle_without_observer(&mut self, at: Instant, member: usize) {
         if let Some(open) = self.open.get(&member)
             && open.listed_by == 0

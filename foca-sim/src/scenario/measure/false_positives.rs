@@ -1,48 +1,52 @@
-//! Counts false Down declarations.
+//! Accounting of false Down declarations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use foca_core::Instant;
 use serde::Serialize;
 
-/// Counters of reports about other members, since the end of the warm-up.
+/// Failure detector accuracy counters for one run, excluding the warm-up.
+///
+/// An *event* is one report by one observer. A *declaration* groups all events about one member
+/// that overlap in time. A *healthy* member is one that no fault has targeted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Tallies {
-    /// `Down` of a member that ran, could be reached and was not paused: events at all observers.
+    /// `Down` events about a member that was running, reachable and not paused, summed over all
+    /// observers.
     pub downs_false: u64,
-    /// Those of them at observers that no fault ever affected.
+    /// False `Down` events at healthy observers.
     pub downs_false_at_healthy: u64,
-    /// False declarations: events about one member that overlap in time count as one.
+    /// False Down declarations. Overlapping events about one member count once.
     pub declarations_false: u64,
-    /// Those of them that a member without any fault declared first.
+    /// False Down declarations that a healthy member made first.
     pub declarations_false_by_healthy: u64,
     /// Seconds during which any member wrongly listed another as down.
     pub wrongly_down_seconds: f64,
-    /// `Down` of a member whose process was paused: events.
+    /// `Down` events about a paused member.
     pub downs_of_paused: u64,
-    /// The same, as declarations.
+    /// Down declarations about a paused member. Overlapping events count once.
     pub declarations_of_paused: u64,
-    /// `Down` of a member that ran where it and the observer could not reach each other: events.
+    /// `Down` events about a running member that was partitioned from the observer.
     pub downs_of_unreachable: u64,
-    /// `Down` of an earlier generation of a member whose later process runs: events.
+    /// `Down` events about an earlier generation of a member that has since restarted.
     pub downs_of_earlier_lives: u64,
-    /// `Down` of a member that said goodbye: events.
+    /// `Down` events about a member that left gracefully.
     pub downs_of_departed: u64,
-    /// `Left` of an earlier generation of a member whose later process runs: events.
+    /// `Left` events about an earlier generation of a member that has since restarted.
     pub goodbyes_heard_late: u64,
-    /// Suspicions of members that ran: events.
+    /// `Suspect` events about a running member.
     pub suspicions_of_running: u64,
-    /// Members that returned as another generation without a restart: times.
+    /// Number of times a member renewed its identity without restarting.
     pub identity_changes: u64,
-    /// Those of them at members that no fault ever affected.
+    /// Number of identity renewals by healthy members.
     pub identity_changes_of_healthy: u64,
-    /// Members that no fault ever affected and that changed their identity at least once.
+    /// Number of healthy members that renewed their identity at least once.
     pub healthy_members_renewed: u64,
-    /// Members that were declared down and could not return: times.
+    /// Number of times a member was declared down and could not rejoin.
     pub defunct: u64,
 }
 
-/// The kind of a `Down` of a running member.
+/// The true state of a running member that was reported as down.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(in crate::scenario) enum Class {
     False,
@@ -50,7 +54,7 @@ pub(in crate::scenario) enum Class {
     OfUnreachable,
 }
 
-/// Declarations that some member still believes.
+/// Tracks the Down declarations about running members that some observer still holds.
 #[derive(Default)]
 pub(in crate::scenario) struct Declarations {
     pub(in crate::scenario) tallies: Tallies,
@@ -65,7 +69,7 @@ struct Declaration {
 }
 
 impl Declarations {
-    /// An observer reports a running member as down.
+    /// Records that an observer reported a running member as down.
     pub(in crate::scenario) fn down(
         &mut self,
         at: Instant,
@@ -77,7 +81,7 @@ impl Declarations {
             self.tallies.downs_of_unreachable += 1;
             return;
         }
-        // A repetition belongs to the same declaration, whatever has changed since.
+        // Later events keep the class of the ongoing declaration, even if conditions have changed.
         let ongoing = self.ongoing.entry(subject);
         let is_new = matches!(ongoing, std::collections::btree_map::Entry::Vacant(_));
         let declaration = ongoing.or_insert_with(|| Declaration {
@@ -106,7 +110,7 @@ impl Declarations {
         }
     }
 
-    /// An observer lists a member again, or has stopped.
+    /// Records that `observer` no longer lists `subject` as down.
     pub(in crate::scenario) fn corrected(&mut self, at: Instant, observer: usize, subject: usize) {
         if let Some(declaration) = self.ongoing.get_mut(&subject)
             && declaration.believers.remove(&observer)
@@ -116,7 +120,7 @@ impl Declarations {
         }
     }
 
-    /// A process ended: no report about it is wrong any more, and its own reports are gone.
+    /// Records that `member` stopped, which ends all declarations about it and by it.
     pub(in crate::scenario) fn gone(&mut self, at: Instant, member: usize) {
         self.over(at, member);
         let subjects: Vec<usize> = self.ongoing.keys().copied().collect();
@@ -131,12 +135,12 @@ impl Declarations {
         self.wrong_since = at;
     }
 
-    /// Members that are wrongly listed as down at this moment.
+    /// Returns the number of members that are currently wrongly listed as down.
     pub(in crate::scenario) const fn false_ongoing(&self) -> u64 {
         self.false_ongoing
     }
 
-    /// The counters at the end.
+    /// Returns the final counters, counting ongoing declarations up to `at`.
     pub(in crate::scenario) fn finish(mut self, at: Instant) -> Tallies {
         if self.false_ongoing > 0 {
             self.tallies.wrongly_down_seconds += at.duration_since(self.wrong_since).as_secs_f64();

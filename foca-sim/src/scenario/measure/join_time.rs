@@ -1,11 +1,11 @@
-//! Measures how long the process that started last and the others take to know each other.
+//! Join latency of the most recently started process.
 
-/// The times of the process that started last. Only running members count, in any generation.
+/// Join latency of the most recently started process. Only running peers count, in any generation.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Newcomer {
-    /// Seconds from its start until it listed all others. `None` if that never happened.
+    /// Seconds from the process's start until it listed all peers. `None` if that never happened.
     pub knows_all_seconds: Option<f64>,
-    /// Seconds from its start until all others listed it.
+    /// Seconds from the process's start until all peers listed it. `None` if that never happened.
     pub known_by_all_seconds: Option<f64>,
 }

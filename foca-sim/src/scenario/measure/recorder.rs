@@ -1,4 +1,4 @@
-//! Compares the true state of each member with what others report of it.
+//! Comparison of the members' reports with the ground truth.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::scenario::identity::{Id, number};
 use crate::scenario::participant::{News, Report};
 use crate::scenario::reachability::Reach;
 
-/// All measurements of one run.
+/// Collects the membership measurements of one run.
 pub(in crate::scenario) struct Ledger {
     pub(in crate::scenario) views: Views,
     pub(in crate::scenario) reach: Reach,
@@ -20,9 +20,9 @@ pub(in crate::scenario) struct Ledger {
     declarations: Declarations,
     members: Vec<Truth>,
     opened: Instant,
-    /// When all views were first exact after the last fault.
+    /// When views first converged after the last fault.
     complete_at: Option<Instant>,
-    /// The same without regard to generations.
+    /// When views first converged after the last fault, ignoring generations.
     complete_by_address_at: Option<Instant>,
     /// The member whose process started last, and when that was.
     latest: (usize, Instant),
@@ -37,12 +37,12 @@ struct Truth {
     generation: u16,
     departed: bool,
     paused: bool,
-    /// Whether any fault ever affected it.
+    /// Whether any fault has targeted the member.
     touched: bool,
     renewed: bool,
 }
 
-/// What happens to members.
+/// Ground truth, as reported by the scenario runner.
 impl Ledger {
     pub(in crate::scenario) fn new(nodes: usize) -> Self {
         Self {
@@ -59,7 +59,7 @@ impl Ledger {
         }
     }
 
-    /// The warm-up is over: earlier events do not count.
+    /// Starts measuring, and discards what was counted during the warm-up.
     pub(in crate::scenario) fn open(&mut self, now: Instant) {
         self.declarations.reset(now);
         self.detections = Detections::default();
@@ -83,7 +83,7 @@ impl Ledger {
     pub(in crate::scenario) fn stopped(&mut self, now: Instant, n: usize, graceful: bool) {
         let generation = self.members[n].generation;
         self.members[n].departed = graceful;
-        // Its own list goes too, and may have been the last one with another member on it.
+        // The stopped member may have been the last one that listed another.
         for subject in 0..self.members.len() {
             let before = self.views.listed(n, subject);
             self.detections.unlisted(now, subject, before);
@@ -110,20 +110,20 @@ impl Ledger {
         self.members[n].paused = paused;
     }
 
-    /// A fault affects this member.
+    /// Marks a member as targeted by a fault, so that it no longer counts as healthy.
     pub(in crate::scenario) fn touched(&mut self, n: usize) {
         self.members[n].touched = true;
     }
 
-    /// A fault begins or ends: earlier exact views do not count.
+    /// Restarts the convergence measurement because a fault started or ended.
     pub(in crate::scenario) fn fault(&mut self, now: Instant) {
         self.forget_completeness(now);
     }
 
-    /// Takes in a report of a member.
+    /// Records an event reported by a member.
     pub(in crate::scenario) fn take(&mut self, report: &Report) {
         let Report { at, observer, news } = *report;
-        // Reports of a leaving member do not count.
+        // Ignore reports from a member that is leaving.
         if !self.views.is_running(observer) {
             return;
         }
@@ -142,7 +142,7 @@ impl Ledger {
         self.note_completeness(at);
     }
 
-    /// Reads the whole list of an observer again.
+    /// Resynchronizes an observer's whole view after it dropped events.
     pub(in crate::scenario) fn reread(&mut self, at: Instant, observer: usize, listed: &[Id]) {
         let mut generations = vec![None; self.members.len()];
         for id in listed {
@@ -157,13 +157,13 @@ impl Ledger {
     }
 }
 
-/// What members report.
+/// Handlers for the members' reports.
 impl Ledger {
     fn up(&mut self, at: Instant, observer: usize, id: Id, news: News) {
         let Some(subject) = self.known(&id) else {
             return;
         };
-        // `Renamed` of a member that is not listed does not list it.
+        // A `Renamed` event does not add a member that was not listed.
         if matches!(news, News::Renamed { .. }) && self.views.listed(observer, subject).is_none() {
             return;
         }
@@ -266,17 +266,17 @@ impl Ledger {
 
 /// Results.
 impl Ledger {
-    /// When all views were first exact after the last fault.
+    /// Returns when views first converged after the last fault.
     pub(in crate::scenario) const fn complete_at(&self) -> Option<Instant> {
         self.complete_at
     }
 
-    /// The same without regard to generations.
+    /// Returns when views first converged after the last fault, ignoring generations.
     pub(in crate::scenario) const fn complete_by_address_at(&self) -> Option<Instant> {
         self.complete_by_address_at
     }
 
-    /// Whether all members know of every final crash or goodbye.
+    /// Returns whether all members have learned of every permanent crash or leave.
     pub(in crate::scenario) fn is_everybody_informed(&self) -> bool {
         self.detections.are_done()
     }
@@ -289,12 +289,12 @@ impl Ledger {
         self.declarations.false_ongoing()
     }
 
-    /// The current or last generation of a member.
+    /// Returns a member's current or last generation.
     pub(in crate::scenario) fn generation(&self, n: usize) -> u16 {
         self.members[n].generation
     }
 
-    /// Time since the end of the warm-up.
+    /// Returns the time since the end of the warm-up.
     pub(in crate::scenario) fn since_opened(&self, now: Instant) -> Duration {
         now.duration_since(self.opened)
     }

@@ -1,6 +1,6 @@
-//! Counts which members list which others, and how many entries are right.
+//! Incremental tracking of view convergence.
 
-/// The lists of all members beside the true state. Members go by their numbers.
+/// A matrix of which member lists which, compared with the ground truth. Indexed by member number.
 pub(in crate::scenario) struct Views {
     nodes: usize,
     /// `[observer * nodes + subject]`: the listed generation plus one; 0 for not listed.
@@ -10,7 +10,7 @@ pub(in crate::scenario) struct Views {
     running: u64,
     /// Pairs of running members of which the first lists the second in its current generation.
     right: u64,
-    /// Entries of running members about members that do not run, or not in that generation.
+    /// Entries for a stopped member or an outdated generation.
     wrong: u64,
     /// Entries about running members, in any generation.
     known: u64,
@@ -29,13 +29,13 @@ impl Views {
         }
     }
 
-    /// A process starts with an empty view.
+    /// Records that a process started, with an empty view.
     pub(in crate::scenario) fn start(&mut self, n: usize, generation: u16) {
         self.change_truth(n, Some(generation));
         self.running += 1;
     }
 
-    /// A process ends: its view is gone, and entries about it are wrong.
+    /// Records that a process stopped. Its view is dropped and entries about it become stale.
     pub(in crate::scenario) fn stop(&mut self, n: usize) {
         for subject in 0..self.nodes {
             self.set(n, subject, None);
@@ -44,12 +44,12 @@ impl Views {
         self.running -= 1;
     }
 
-    /// A process changes its generation.
+    /// Records that a process changed its generation.
     pub(in crate::scenario) fn renew(&mut self, n: usize, generation: u16) {
         self.change_truth(n, Some(generation));
     }
 
-    /// An observer lists a member, or removes it. Returns the earlier entry.
+    /// Sets or removes an observer's entry for `subject`, and returns the previous one.
     pub(in crate::scenario) fn set(
         &mut self,
         observer: usize,
@@ -67,7 +67,7 @@ impl Views {
         before.checked_sub(1)
     }
 
-    /// The generation in which an observer lists a member.
+    /// Returns the generation at which `observer` lists `subject`, if it does.
     pub(in crate::scenario) fn listed(&self, observer: usize, subject: usize) -> Option<u16> {
         self.listed[observer * self.nodes + subject].checked_sub(1)
     }
@@ -80,19 +80,19 @@ impl Views {
         self.running
     }
 
-    /// Whether all running members list exactly all other running members.
+    /// Returns whether every running member lists exactly its running peers.
     pub(in crate::scenario) const fn are_complete(&self) -> bool {
         self.wrong == 0 && self.right == self.running * self.running.saturating_sub(1)
     }
 
-    /// The same without regard to generations: a member that was declared down and renewed its identity may still be
-    /// listed under the earlier one.
+    /// Like `are_complete`, but ignores generations, because a member that renewed its identity may
+    /// still be listed under the old one.
     pub(in crate::scenario) const fn are_complete_by_address(&self) -> bool {
         self.right + self.wrong == self.known
             && self.known == self.running * self.running.saturating_sub(1)
     }
 
-    /// Whether this member lists all other running members, and whether they all list it.
+    /// Returns `[n lists all running peers, all running peers list n]`.
     pub(in crate::scenario) fn acquainted(&self, n: usize) -> [bool; 2] {
         let others = || (0..self.nodes).filter(|it| *it != n && self.is_running(*it));
         [
@@ -101,7 +101,7 @@ impl Views {
         ]
     }
 
-    /// Share of the pairs of running members that know each other, 0 to 1.
+    /// Returns the fraction of running member pairs with a correct entry, from 0 to 1.
     pub(in crate::scenario) fn completeness(&self) -> f64 {
         let pairs = self.running * self.running.saturating_sub(1);
         match pairs {
@@ -110,7 +110,7 @@ impl Views {
         }
     }
 
-    /// Entries of running members about members that do not run, or not in that generation.
+    /// Returns the number of entries for a stopped member or an outdated generation.
     pub(in crate::scenario) const fn wrong(&self) -> u64 {
         self.wrong
     }
@@ -127,7 +127,8 @@ impl Views {
         }
     }
 
-    /// Only running members have entries, so every entry counts.
+    /// Adds an entry to the counters or removes it. Every entry counts, because stopped members
+    /// have none.
     fn count(&mut self, listed: u16, subject: usize, comes: bool) {
         let Some(generation) = listed.checked_sub(1) else {
             return;

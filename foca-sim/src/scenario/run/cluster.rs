@@ -1,4 +1,4 @@
-//! The cluster of one run: its processes, its network and the measurements.
+//! The simulated cluster of a scenario run: processes, network and measurements.
 
 use foca_core::{Config, Instant};
 
@@ -15,7 +15,6 @@ use crate::scenario::participant::{Diary, News, Participant, Report};
 use crate::scenario::schema::{Fault, Scenario};
 use foca_sim_network::random::Dice;
 
-/// The cluster of one run.
 pub(super) struct World<'a, P: Participant> {
     pub(super) scenario: &'a Scenario,
     pub(super) network: Network<P>,
@@ -28,15 +27,15 @@ pub(super) struct World<'a, P: Participant> {
     seed: u64,
     diary: Diary,
     reports: Vec<Report>,
-    /// Number of processes that each member has had.
+    /// Number of processes started so far, per member.
     processes: Vec<u64>,
-    /// Members that have numbers, running or not.
+    /// Number of member indices assigned so far, whether running or not.
     pub(super) numbered: usize,
     traffic: Traffic,
     samples: Vec<Sample>,
 }
 
-/// Processes.
+/// Process lifecycle.
 impl<'a, P: Participant> World<'a, P> {
     pub(super) fn new(
         scenario: &'a Scenario,
@@ -68,7 +67,7 @@ impl<'a, P: Participant> World<'a, P> {
         self.network.now()
     }
 
-    /// Lets time pass and reads the reports of that time.
+    /// Runs the network until `to` and records the resulting events.
     pub(super) fn advance(&mut self, to: Instant) {
         self.network.run_until(to);
         self.read_reports();
@@ -76,7 +75,7 @@ impl<'a, P: Participant> World<'a, P> {
         self.traffic.read(to, running, self.network.stats());
     }
 
-    /// Starts a process that knows no other member.
+    /// Starts a process with an empty member list.
     pub(super) fn start(&mut self, member: usize, generation: u16) {
         let now = self.now();
         let id = Id {
@@ -91,13 +90,13 @@ impl<'a, P: Participant> World<'a, P> {
             participant.expect_refusals();
         }
         self.ledger.started(now, member, generation);
-        // An earlier process that is still leaving is removed.
+        // Replace an earlier process that is still leaving.
         let _ = self.network.remove(&id.addr);
         self.network.insert(id.addr, participant);
         self.read_reports();
     }
 
-    /// Adds all members in their first generations to a first process.
+    /// Gives a member the full initial member list, unless it has restarted since.
     pub(super) fn meet(&mut self, member: usize) {
         let all_members: Vec<Id> = (0..self.scenario.nodes).map(Id::new).collect();
         if self.processes[member] == 1 {
@@ -107,13 +106,14 @@ impl<'a, P: Participant> World<'a, P> {
         self.read_reports();
     }
 
-    /// Starts a process that knows no other member and asks to join.
+    /// Starts a process and makes it join the cluster.
     pub(super) fn join(&mut self, member: usize, generation: u16) {
         self.start(member, generation);
         self.ask(member, self.processes[member], 0);
     }
 
-    /// Asks a running member to let this process join, if it still runs and knows no member.
+    /// Sends a join request and schedules a retry, if the process is still running and has no
+    /// peers.
     pub(super) fn ask(&mut self, member: usize, process: u64, unanswered: u32) {
         let addr = address(member);
         let is_lonely = self
@@ -138,7 +138,7 @@ impl<'a, P: Participant> World<'a, P> {
         self.queue.push(again, ask);
     }
 
-    /// Ends the process without a goodbye.
+    /// Stops a member's process without a leave notice.
     pub(super) fn crash(&mut self, spec: &Fault, member: usize) {
         let _ = match spec.spares_host() {
             true => self.network.kill(&address(member)),
@@ -147,7 +147,8 @@ impl<'a, P: Participant> World<'a, P> {
         self.ledger.stopped(self.now(), member, false);
     }
 
-    /// The process leaves. It runs on for a moment to send its goodbye.
+    /// Starts a graceful leave. The process keeps running for a grace period to send its leave
+    /// notice.
     pub(super) fn leave(&mut self, member: usize) {
         let now = self.now();
         self.network.with(&address(member), |it, now| it.leave(now));
@@ -158,14 +159,14 @@ impl<'a, P: Participant> World<'a, P> {
             .push(now + GOODBYE, Act::Gone { member, process });
     }
 
-    /// Ends a process that has left.
+    /// Removes a process that has left, unless it was already replaced.
     pub(super) fn gone(&mut self, member: usize, process: u64) {
         if self.processes[member] == process {
             let _ = self.network.remove(&address(member));
         }
     }
 
-    /// Members that run, in the order of their numbers.
+    /// Returns the indices of the running members, in ascending order.
     pub(super) fn running(&self) -> Vec<usize> {
         let all_members = 0..self.numbered;
         all_members
@@ -173,12 +174,12 @@ impl<'a, P: Participant> World<'a, P> {
             .collect()
     }
 
-    /// The number of the current process of a member.
+    /// Returns the sequence number of a member's current process.
     pub(super) fn process(&self, member: usize) -> u64 {
         self.processes[member]
     }
 
-    /// The member to ask: member 0, or any other if that is the asking one or does not run.
+    /// Picks the peer to join through: member 0 if possible, otherwise a random running peer.
     fn contact_of(&mut self, member: usize) -> Option<usize> {
         if member != 0 && self.ledger.views.is_running(0) {
             return Some(0);
@@ -189,12 +190,12 @@ impl<'a, P: Participant> World<'a, P> {
         others.get(choice).copied()
     }
 
-    /// Reads the reports since the last call.
+    /// Passes the members' pending events to the recorder.
     pub(super) fn read_reports(&mut self) {
         let mut reports = std::mem::take(&mut self.reports);
         self.diary.move_to(&mut reports);
         for mut report in reports.drain(..) {
-            // Reports carry the time of the member's own clock.
+            // Convert from the member's own clock to network time.
             let ahead = self.network.clock_ahead(&address(report.observer));
             report.at = Instant::ZERO + report.at.duration_since(Instant::ZERO + ahead);
             self.ledger.take(&report);
@@ -230,7 +231,8 @@ impl<P: Participant> World<'_, P> {
         sample
     }
 
-    /// The state of the cluster without its traffic. Time counts from the end of the warm-up.
+    /// Returns the cluster state with zero traffic rates. Time is relative to the end of the
+    /// warm-up.
     pub(super) fn look(&self) -> Sample {
         let views = &self.ledger.views;
         let since_start = self.now().duration_since(Instant::ZERO);
@@ -250,7 +252,7 @@ impl<P: Participant> World<'_, P> {
         }
     }
 
-    /// Whether the run can end early.
+    /// Returns whether all faults are over, all crashes are detected and views have converged.
     pub(super) fn is_over(&self) -> bool {
         !self.queue.has_changes()
             && self.ledger.is_everybody_informed()
@@ -294,7 +296,7 @@ impl<P: Participant> World<'_, P> {
         }
     }
 
-    /// Whether the lists of all members match their reports.
+    /// Returns whether each member's list matches the one reconstructed from its events.
     fn views_are_as_told(&self) -> bool {
         self.running().into_iter().all(|observer| {
             let reported = (0..self.numbered).filter_map(|subject| {

@@ -1,13 +1,12 @@
-//! What each kind of fault does, and which faults are going on.
+//! Classification of faults by effect, and the set of active faults.
 
 use std::collections::BTreeMap;
 
 use crate::scenario::schema::{Fault, Kind, Scenario};
 
-/// What a fault does when it begins.
+/// Whether a fault is instantaneous or has a duration.
 pub(super) enum Effect {
     Once(Once),
-    /// It has a duration.
     Lasting(Lasting),
 }
 
@@ -21,11 +20,11 @@ pub(super) enum Once {
 
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Lasting {
-    /// Something happens to each process.
+    /// The fault pauses, blocks or slows each selected process.
     Process(Hold),
     Loss,
     Cut,
-    /// Members are in parts that do not reach each other.
+    /// The network is partitioned.
     Parts,
 }
 
@@ -54,7 +53,7 @@ impl Effect {
     }
 }
 
-/// Faults that are going on, under numbers of their own.
+/// The active fault occurrences, each under a unique token.
 #[derive(Default)]
 pub(super) struct Active {
     pub(super) faults: BTreeMap<u64, Occurrence>,
@@ -66,12 +65,12 @@ pub(super) struct Active {
 pub(super) struct Occurrence {
     pub(super) fault: usize,
     pub(super) effect: Lasting,
-    /// The members and their processes at the beginning.
+    /// The affected members, each with the number of the process that ran when the fault started.
     pub(super) members: Vec<(usize, u64)>,
 }
 
 impl Active {
-    /// The latest fault with this effect that still affects a process.
+    /// Returns the most recent active fault that has `effect` on `process`.
     pub(super) fn latest<'a>(
         &self,
         scenario: &'a Scenario,

@@ -1,4 +1,4 @@
-//! Begins and ends the faults of a scenario.
+//! Fault injection for scenarios.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,12 +15,12 @@ use crate::scenario::participant::Participant;
 use crate::scenario::reachability::Barrier;
 use crate::scenario::schema::{Direction, Fault, Generation, Kind, Selection};
 
-/// The time of the first occurrence, after the warm-up.
+/// Returns the time of a fault's first occurrence, before any random delay.
 pub(super) fn first_due<P: Participant>(world: &World<'_, P>, fault: &Fault) -> Instant {
     Instant::ZERO + world.scenario.warm_up.0 + fault.at.0
 }
 
-/// Schedules an occurrence at a random time within `within`.
+/// Schedules a fault occurrence at `due` plus a random delay of up to `within`.
 pub(super) fn push_begin<P: Participant>(world: &mut World<'_, P>, fault: usize, due: Instant) {
     let within = world.scenario.faults[fault].within.0;
     let span_us = u64::try_from(within.as_micros()).unwrap_or(u64::MAX);
@@ -29,7 +29,7 @@ pub(super) fn push_begin<P: Participant>(world: &mut World<'_, P>, fault: usize,
 }
 
 impl<P: Participant> World<'_, P> {
-    /// A fault begins.
+    /// Starts an occurrence of a fault that was scheduled for `due`.
     pub(super) fn begin(&mut self, fault: usize, due: Instant) {
         let scenario = self.scenario;
         let spec = &scenario.faults[fault];
@@ -42,7 +42,7 @@ impl<P: Participant> World<'_, P> {
         } else {
             self.choose(fault, Place::Members)
         };
-        // A fault of the whole network leaves its members healthy.
+        // Members still count as healthy under a network-wide fault.
         if !matches!(spec.kind, Kind::Partition) && spec.members != Selection::default() {
             members
                 .iter()
@@ -63,7 +63,7 @@ impl<P: Participant> World<'_, P> {
         self.ledger.fault(now);
     }
 
-    /// A fault ends.
+    /// Ends a fault occurrence.
     pub(super) fn end(&mut self, token: u64) {
         let Some(over) = self.active.faults.remove(&token) else {
             return;
@@ -73,7 +73,7 @@ impl<P: Participant> World<'_, P> {
         match over.effect {
             Lasting::Process(hold) => {
                 for (member, process) in over.members {
-                    // A process that has ended took its fault along.
+                    // The fault does not carry over to a restarted process.
                     if self.process(member) == process && self.ledger.views.is_running(member) {
                         let active = &self.active;
                         let other = active.latest(scenario, over.effect, (member, process));
@@ -147,7 +147,7 @@ impl<P: Participant> World<'_, P> {
         }
     }
 
-    /// Applies a fault until its end.
+    /// Applies a lasting fault and schedules its end.
     fn take_hold(&mut self, effect: Lasting, fault: usize, members: &[usize], over: Instant) {
         let scenario = self.scenario;
         let spec = &scenario.faults[fault];
@@ -179,7 +179,7 @@ impl<P: Participant> World<'_, P> {
         self.apply_reach();
     }
 
-    /// Applies a fault to one process, or ends it there if there is none.
+    /// Applies `spec` to a member's process, or clears that kind of fault if `spec` is `None`.
     fn hold(&mut self, hold: Hold, spec: Option<&Fault>, member: usize) {
         let (addr, begins) = (address(member), spec.is_some());
         if hold == Hold::Pause {
@@ -247,7 +247,7 @@ impl<P: Participant> World<'_, P> {
         });
     }
 
-    /// Applies the sum of all current losses, for the members of this fault.
+    /// Reapplies the combined active loss faults to the targets of `spec`.
     fn apply_loss(&mut self, spec: &Fault, members: &[(usize, u64)]) {
         let scenario = self.scenario;
         if spec.members == Selection::default() {
@@ -263,7 +263,7 @@ impl<P: Participant> World<'_, P> {
         }
     }
 
-    /// The current losses of a member, or of the whole network.
+    /// Returns the combined loss rates of a member, or of the whole network for `None`.
     fn losses_of(&self, member: Option<usize>) -> Losses {
         let mut losses = Losses::default();
         let losses_now = self.active.faults.values();
@@ -290,5 +290,5 @@ impl<P: Participant> World<'_, P> {
     }
 }
 
-/// Default time away of a process that restarts.
+/// Default downtime of a restarting process.
 const BACK_AFTER: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! Runs a scenario under a seed.
+//! Scenario execution.
 
 mod cluster;
 mod effect;

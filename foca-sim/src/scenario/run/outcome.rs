@@ -5,75 +5,78 @@ use serde::Serialize;
 use crate::NodeStats;
 use crate::scenario::measure::{Detection, Newcomer, Tallies};
 
-/// The result of a run. Equal scenarios, systems and seeds give equal outcomes.
+/// The measurements of one scenario run. The same scenario, system and seed always give the same
+/// outcome.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Outcome {
-    /// The seed.
+    /// The seed of this run.
     pub seed: u64,
-    /// Seconds measured, without the warm-up.
+    /// Measured duration in seconds, excluding the warm-up.
     pub seconds: f64,
-    /// Counters of reports about other members.
+    /// Counts of false positives and identity changes.
     pub tallies: Tallies,
-    /// Members that stopped, and how others learned of it.
+    /// Detection times of each crash or graceful leave.
     pub detections: Vec<Detection>,
-    /// Seconds from the beginning or end of the last fault until all running members listed exactly all running
-    /// members; without faults, from the start. `None` if that never happened.
+    /// Convergence time: seconds from the last start or end of a fault (or from the start, without
+    /// faults) until every member listed exactly the running members. `None` if that never
+    /// happened.
     pub heal_seconds: Option<f64>,
-    /// The same without regard to generations: until all listed exactly the addresses of all others.
+    /// Like `heal_seconds`, but comparing only addresses and ignoring generations.
     pub listed_seconds: Option<f64>,
-    /// Whether all views were exact at the end.
+    /// Whether all views were converged at the end of the run.
     pub complete_at_end: bool,
-    /// Datagrams that a running member sent per second.
+    /// Mean datagrams sent per running member per second.
     pub messages_per_node_second: f64,
-    /// Their bytes, without headers of lower layers.
+    /// Mean bytes sent per running member per second, excluding UDP and IP headers.
     pub bytes_per_node_second: f64,
     /// The state of the cluster over time.
     pub samples: Vec<Sample>,
-    /// The hash over all datagrams, in hexadecimal.
+    /// A hash of all datagrams, in hexadecimal.
     pub trace: String,
     /// Datagrams sent, including the warm-up.
     pub datagrams_sent: u64,
 }
 
-/// The result of a run with more about single members.
+/// An [`Outcome`] with additional per-member statistics.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Counted {
-    /// The result.
+    /// The cluster-wide measurements.
     pub outcome: Outcome,
-    /// The counters of each member that runs at the end, in the order of their numbers. They begin when its process
-    /// starts, in the warm-up too.
+    /// Traffic counters of the members running at the end, in index order. They count from process
+    /// start, including the warm-up.
     pub members: Vec<NodeStats>,
-    /// How the process that started last and the others got to know each other.
+    /// Join latency of the most recently started process.
     pub newcomer: Newcomer,
 }
 
-/// The state of the cluster at one moment, and its traffic since the sample before.
+/// A snapshot of the cluster, with its traffic since the previous sample.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Sample {
     /// Seconds since the end of the warm-up.
     pub at_seconds: f64,
-    /// Share of the pairs of running members that know each other, 0 to 1.
+    /// Fraction of running member pairs in which one lists the other's current generation, from 0
+    /// to 1.
     pub completeness: f64,
-    /// Entries of members about members that do not run, or not in that generation.
+    /// Number of view entries for a stopped member or an outdated generation.
     pub wrong_entries: u64,
-    /// Running members.
+    /// Number of running members.
     pub running: u64,
-    /// False declarations so far.
+    /// Number of false Down declarations so far.
     pub declarations_false: u64,
-    /// Members that are wrongly listed as down at this moment.
+    /// Number of members that are currently wrongly listed as down.
     pub wrongly_down: u64,
-    /// Datagrams that a running member sent per second.
+    /// Datagrams sent per running member per second.
     pub messages_per_node_second: f64,
-    /// Their bytes, without headers of lower layers.
+    /// Bytes sent per running member per second, excluding UDP and IP headers.
     pub bytes_per_node_second: f64,
 }
 
 /// The progress of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
-    /// The finished part of the run, 0 to 1.
+    /// Completed fraction of the run, from 0 to 1.
     pub done: f64,
-    /// The state of the cluster. During the warm-up it has no traffic, and its time is negative.
+    /// The current cluster state. During the warm-up its rates are zero and its time is negative.
     pub sample: Sample,
 }

@@ -1,4 +1,4 @@
-//! The queue of coming actions of a run, in the order of time.
+//! The scenario runner's time-ordered action queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,34 +8,34 @@ use foca_core::Instant;
 /// An action of the runner.
 #[derive(Clone, Debug)]
 pub(super) enum Act {
-    /// A member starts and asks to join.
+    /// Start a member and make it join.
     Start(usize),
-    /// A running member learns of all others.
+    /// Give a running member the full member list.
     Meet(usize),
-    /// A process asks to join again if it still knows no member.
+    /// Retry the join if the process still has no peers.
     Ask {
         member: usize,
         process: u64,
         unanswered: u32,
     },
-    /// Shows the progress of the warm-up. It has no effect on the measurements.
+    /// Report progress during the warm-up, without affecting the measurements.
     Watch,
-    /// The warm-up ends.
+    /// End the warm-up and start measuring.
     WarmedUp,
-    /// Records the state of the cluster.
+    /// Record a sample of the cluster state.
     Sample,
-    /// A fault begins. `due` is its time before the random delay.
+    /// Start a fault. `due` is its scheduled time before the random delay.
     Begin { fault: usize, due: Instant },
-    /// A fault ends.
+    /// End a fault occurrence.
     End { token: u64 },
-    /// A stopped process returns with this generation.
+    /// Restart a stopped member with this generation.
     Return { member: usize, generation: u16 },
-    /// A leaving process has had its time to say goodbye.
+    /// Remove a process whose grace period for leaving has expired.
     Gone { member: usize, process: u64 },
 }
 
 impl Act {
-    /// Whether it starts a member, or begins or ends a fault.
+    /// Returns whether the action starts a member, or starts or ends a fault.
     const fn is_change(&self) -> bool {
         matches!(
             self,
@@ -52,7 +52,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Adds an action. Actions of one instant keep their order.
+    /// Schedules an action. Actions at the same instant run in insertion order.
     pub(super) fn push(&mut self, at: Instant, act: Act) {
         self.changes += usize::from(act.is_change());
         self.pushed += 1;
@@ -70,14 +70,14 @@ impl Queue {
         Some((at, act))
     }
 
-    /// Whether members are still to start, or faults to begin or to end.
+    /// Returns whether any member start, fault start or fault end is still pending.
     pub(super) const fn has_changes(&self) -> bool {
         self.changes > 0
     }
 }
 
-/// How long a leaving process runs on to send its goodbye.
+/// How long a leaving process keeps running to send its leave notice.
 pub(super) const GOODBYE: Duration = Duration::from_secs(5);
 
-/// Members start, or learn of each other, at moments spread over this time, so that their timers are not in step.
+/// Member starts are spread over this window, so that their timers are not synchronized.
 pub(super) const START_WITHIN: Duration = Duration::from_secs(1);

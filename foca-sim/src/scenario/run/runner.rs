@@ -1,4 +1,4 @@
-//! Runs a scenario under a seed.
+//! Entry points and main loop of the scenario runner.
 
 use foca_core::Instant;
 
@@ -15,27 +15,27 @@ use crate::scenario::runtime_member::{Around, Deployed, Recipe};
 use crate::scenario::schema::{Scenario, Start};
 use crate::scenario::validate::joining;
 
-/// The implementation of the members.
+/// The implementation that the members of a scenario run.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum System {
     /// `foca-core`, configured by the scenario.
     Ours,
-    /// The same as `foca_runtime::Node`.
+    /// `foca_runtime::Node`, configured by the scenario.
     Nodes,
-    /// The same in the production `foca_runtime::Driver`.
+    /// The production `foca_runtime::Driver` on a simulated socket, configured by the scenario.
     Drivers,
-    /// The published `foca` 2.0.0 with `Config::new_lan` (`new_wan`) for the number of members; the settings of the
-    /// scenario do not apply. Needs the feature `peers`.
+    /// `foca` 2.0.0 from crates.io, with `Config::new_lan` (or `new_wan`) for the cluster size.
+    /// Ignores the scenario's settings. Requires the `peers` feature.
     Published,
 }
 
-/// Runs a scenario, which [`validate`](Scenario::validate) accepts, under a seed.
+/// Runs a scenario once with the given seed.
 ///
-/// `progress` is called at each sample, and equally often during the warm-up.
+/// `progress` is called at each sample, and at the same interval during the warm-up.
 ///
 /// # Errors
 ///
-/// If the scenario is not valid, or the system is not built in.
+/// Fails if the scenario is [invalid](Scenario::validate) or `system` is not compiled in.
 pub fn run(
     scenario: &Scenario,
     system: System,
@@ -45,11 +45,11 @@ pub fn run(
     run_counted(scenario, system, seed, progress).map(|it| it.outcome)
 }
 
-/// The same as [`run`], with more about single members.
+/// Like [`run`], but also returns per-member statistics.
 ///
 /// # Errors
 ///
-/// If the scenario is not valid, or the system is not built in.
+/// Fails if the scenario is invalid or `system` is not compiled in.
 pub fn run_counted(
     scenario: &Scenario,
     system: System,
@@ -98,13 +98,13 @@ fn run_published(
     ))
 }
 
-/// Runs a scenario with members of any implementation, such as one with your identity, codec and configuration.
+/// Like [`run`], but with a custom [`Participant`], such as one with your own identity and codec.
 ///
-/// The recipe configures them; the settings of the scenario do not apply. Otherwise it is the same as [`run`].
+/// Members are configured by `recipe`; the scenario's protocol settings are ignored.
 ///
 /// # Errors
 ///
-/// If the scenario is not valid.
+/// Fails if the scenario is invalid.
 pub fn run_members<P: Participant>(
     scenario: &Scenario,
     recipe: &P::Recipe,

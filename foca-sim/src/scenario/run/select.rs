@@ -1,18 +1,18 @@
-//! Selects the members that a fault affects.
+//! Selection of the members that a fault affects.
 
 use std::collections::BTreeMap;
 
 use crate::scenario::schema::{Pick, Selection};
 use foca_sim_network::random::Dice;
 
-/// The choices made so far in a run, by the number of the fault and the place in it.
+/// Selection state that persists between occurrences, by fault index and field.
 #[derive(Default)]
 pub(super) struct Choices {
     once: BTreeMap<(usize, Place), Vec<usize>>,
     turns: BTreeMap<(usize, Place), usize>,
 }
 
-/// The selection of a fault: `members` or `towards`.
+/// The field of a fault that holds a selection: `members` or `towards`.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Place {
     Members,
@@ -20,8 +20,8 @@ pub(super) enum Place {
 }
 
 impl Choices {
-    /// Chooses among `all_members`, the running members in the order of their numbers. `nodes` is the number of members
-    /// at the start.
+    /// Selects from `all_members`, the running members in index order. `nodes` is the initial
+    /// cluster size.
     pub(super) fn choose(
         &mut self,
         place: (usize, Place),
@@ -55,7 +55,7 @@ impl Choices {
     }
 }
 
-/// Draws this many of them and keeps their order.
+/// Returns `count` random members, sorted by index.
 pub(super) fn draw(all_members: &[usize], count: usize, random: &mut Dice) -> Vec<usize> {
     let mut pool = all_members.to_vec();
     let count = count.min(pool.len());

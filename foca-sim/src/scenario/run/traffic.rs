@@ -1,4 +1,4 @@
-//! Measures datagrams and bytes per running member and second.
+//! Traffic rates per running member.
 
 use foca_core::Instant;
 
@@ -11,7 +11,7 @@ pub(super) struct Traffic {
     latest: Reading,
 }
 
-/// Counters at one moment.
+/// A snapshot of the cumulative traffic counters.
 #[derive(Clone, Copy, Default)]
 struct Reading {
     at: Instant,
@@ -20,14 +20,14 @@ struct Reading {
     bytes: u64,
 }
 
-/// Datagrams and bytes of one member per second.
+/// Datagrams and bytes sent per member per second.
 pub(super) struct Rates {
     pub(super) messages: f64,
     pub(super) bytes: f64,
 }
 
 impl Traffic {
-    /// Reads the counters; `running` members ran since the last call.
+    /// Updates the counters. `running` is the number of members that ran since the last call.
     pub(super) fn read(&mut self, now: Instant, running: u64, stats: Stats) {
         let seconds = now.duration_since(self.latest.at).as_secs_f64();
         self.latest = Reading {
@@ -42,13 +42,13 @@ impl Traffic {
         (self.opened, self.sampled) = (self.latest, self.latest);
     }
 
-    /// Rates since the last sample.
+    /// Returns the rates since the previous sample, and starts a new sampling interval.
     pub(super) fn sample(&mut self) -> Rates {
         let since = std::mem::replace(&mut self.sampled, self.latest);
         self.latest.since(since)
     }
 
-    /// Rates since the end of the warm-up.
+    /// Returns the mean rates since the end of the warm-up.
     pub(super) fn total(&self) -> Rates {
         self.latest.since(self.opened)
     }

@@ -10,10 +10,10 @@ use crate::check::runtime::run::{Run, TICK};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Time in which the majority has a new leader, with room to spare.
+/// A generous limit for the majority to elect a new leader.
 const FAILOVER_WITHIN: Duration = Duration::from_secs(60);
 
-/// How long a leader may stay in a minority, as `docs/METADATA.md` states it.
+/// Returns how long a leader may remain in a minority of this size, per `docs/METADATA.md`.
 fn minority_leads_within(minority: u16) -> Duration {
     SECOND * (2 * u32::from(minority) + 3)
 }
@@ -32,7 +32,8 @@ pub(super) fn step_down(run: &mut Run<'_>) {
     }
 }
 
-/// A process outside the cluster writes once. For an election object its clock may be decades ahead.
+/// Writes to the store once from outside the cluster. With the `Election` API the writer's clock
+/// may be decades ahead.
 pub(super) fn stray_writer(run: &mut Run<'_>) {
     let ahead = match run.cluster.recipe {
         Recipe::Polling => 0,
@@ -42,8 +43,8 @@ pub(super) fn stray_writer(run: &mut Run<'_>) {
     run.workload.store.stray_write(token);
 }
 
-/// The leader is paused, cut off, or cannot send, until another member has taken over. It never reaches the store
-/// meanwhile, so nothing but its return tells it to yield.
+/// Pauses, isolates or mutes the leader until a peer takes over, and checks that it does not lead
+/// again. It cannot reach the store meanwhile, so no rejected write tells it to step down.
 pub(super) fn outage_of_leader(run: &mut Run<'_>) {
     let leader = leader(run);
     let addr = run.cluster.addr(leader);
@@ -79,7 +80,8 @@ pub(super) fn outage_of_leader(run: &mut Run<'_>) {
     }
 }
 
-/// Another member than the leader is cut off for a while, and declares some or all of its peers down.
+/// Isolates a follower until it declares some or all peers down, and checks that its return does
+/// not unseat the leader.
 pub(super) fn outage_of_follower(run: &mut Run<'_>) {
     let leader = leader(run);
     let follower = (leader + 1) % run.cluster.plan.nodes;
@@ -93,7 +95,8 @@ pub(super) fn outage_of_follower(run: &mut Run<'_>) {
     run.advance_until(FAILOVER_WITHIN, |cluster| cluster.disagreement().is_none());
     run.advance(10 * SECOND);
     run.workload.cut_off_from_store = None;
-    // The returning member may spread its verdicts. A leader that others declare down has to yield.
+    // The follower may gossip its Down declarations, and a leader that other members declare down
+    // must step down.
     let verdicts = &run.cluster.declared_down[mark..];
     let was_declared_down = verdicts
         .iter()
@@ -104,7 +107,8 @@ pub(super) fn outage_of_follower(run: &mut Run<'_>) {
     }
 }
 
-/// A partition leaves the leader with fewer than half of the members.
+/// Partitions the leader into a minority, and checks that it steps down in time if there is a
+/// quorum.
 pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     // Earlier probe failures stretch the probe period for a while.
     run.advance(40 * SECOND);
@@ -138,7 +142,7 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     run.faults.heal(&mut run.cluster, FAULT);
 }
 
-/// All processes restart, and run their first job long after they are ready.
+/// Restarts all processes, and checks that a job first run long after startup finds one leader.
 pub(super) fn cold_start(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     for host in 0..nodes {

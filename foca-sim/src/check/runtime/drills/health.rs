@@ -1,4 +1,4 @@
-//! Drills for members whose own host fails them.
+//! Drills for local failures: stalls and send errors.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -12,7 +12,8 @@ use crate::check::runtime::run::Run;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// One member is paused and another one cut off.
+/// Pauses one member and isolates another, and checks that only the paused one fails its liveness
+/// check.
 pub(super) fn stall(run: &mut Run<'_>) {
     let stalled = run.random_host();
     let isolated = (stalled + 1) % run.cluster.plan.nodes;
@@ -35,7 +36,8 @@ pub(super) fn stall(run: &mut Run<'_>) {
     run.faults.heal(&mut run.cluster, FAULT);
 }
 
-/// Every send of one member fails as with `ENOBUFS`, and all others crash.
+/// Fails every send of one member, as with `ENOBUFS`, and checks that it still detects the crash of
+/// all its peers.
 pub(super) fn send_errors(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     let host = run.random_host();

@@ -10,26 +10,27 @@ use crate::check::runtime::process::ALIAS_PORT;
 use crate::check::runtime::run::Run;
 use crate::check::runtime::workload::JOIN_TIMEOUT;
 
-/// Hosts beyond those of the plan, on which newcomers start.
+/// Number of extra hosts reserved for joining members.
 pub(super) const SPARE_HOSTS: u16 = 2;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A spare host, at an address that no member remembers.
+/// Returns a spare host with a fresh address that no member remembers.
 fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
     let host = run.cluster.plan.nodes + index;
     *run.cluster.moves.entry(host).or_default() += 1;
     host
 }
 
-/// Established members whose tags this host has.
+/// Counts the established members whose tags `host` has received.
 fn tags_known(run: &Run<'_>, host: u16) -> u16 {
     let view = run.cluster.processes[&host].node.view();
     let workers = view.iter().filter(|member| member.tag("role") == "worker");
     workers.count() as u16
 }
 
-/// Two newcomers reach each other at once, and the running cluster a moment later.
+/// Starts two members that reach each other before they reach the cluster, and checks that they do
+/// not become ready on their own.
 pub(super) fn two_newcomers(run: &mut Run<'_>) {
     let hosts = [spare_host(run, 0), spare_host(run, 1)];
     let seeds = [run.random_host(), hosts[0], hosts[1]].map(|host| run.cluster.addr(host));
@@ -52,7 +53,8 @@ pub(super) fn two_newcomers(run: &mut Run<'_>) {
     }
 }
 
-/// A newcomer joins over a link on which the metadata takes several round trips of up to half a second.
+/// Joins over a link with round trips of up to 500 ms, and checks that readiness waits for all
+/// tags.
 pub(super) fn slow_join(run: &mut Run<'_>) {
     let host = spare_host(run, 0);
     let latency = run.random_time(SECOND / 4);
@@ -91,7 +93,7 @@ pub(super) fn seed_alias(run: &mut Run<'_>) {
     }
 }
 
-/// A newcomer receives no packet above 1,200 bytes.
+/// Joins with an MTU of 1,200 bytes, and checks that all tags still arrive.
 pub(super) fn small_mtu(run: &mut Run<'_>) {
     const IP_AND_UDP_HEADERS: usize = 28;
     let host = spare_host(run, 0);

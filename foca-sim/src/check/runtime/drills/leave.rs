@@ -5,10 +5,11 @@ use std::time::Duration;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 
-/// Time in which a flushed event reaches all members, by anti-entropy if gossip missed one.
+/// Time limit for a flushed event to reach all members, through anti-entropy if gossip missed one.
 const DELIVERS_WITHIN: Duration = Duration::from_secs(60);
 
-/// Some or most members send an event and leave, together or in quick succession.
+/// Makes many members send an event and leave in quick succession, and checks that the remaining
+/// members receive every event.
 pub(super) fn wave(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     let staying = 1 + run.cluster.dice.below(2) as u16 * (run.random_host() % (nodes - 1));

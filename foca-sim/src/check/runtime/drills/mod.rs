@@ -1,4 +1,4 @@
-//! Single faults that are injected into a recovered cluster.
+//! Drills: scripted single faults injected into a recovered cluster.
 
 mod election;
 mod health;
@@ -12,10 +12,9 @@ use foca_sim_network::random::Dice;
 
 use super::run::Run;
 
-/// Drills in one run.
 const DRILLS_PER_RUN: usize = 3;
 
-/// The index of a drill's fault. Those of the plan have ended by then.
+/// The fault index that drills use. It is free because all planned faults have ended.
 const FAULT: usize = 0;
 
 type Drill = fn(&mut Run<'_>);
@@ -41,7 +40,7 @@ const DRILLS: [(&str, Drill); 16] = [
 
 impl Run<'_> {
     pub(super) fn run_drills(&mut self) {
-        // Dice of their own, so that a shrunk plan has the same drills.
+        // Use a separate RNG, so that a shrunk plan runs the same drills.
         let mut dice = Dice::new(self.cluster.plan.seed).aside(u64::MAX);
         for _ in 0..DRILLS_PER_RUN {
             if self.restore_cluster() && !self.recover() {
@@ -57,7 +56,8 @@ impl Run<'_> {
         }
     }
 
-    /// Brings the cluster back to its planned hosts, all of them candidates. Returns whether that changed anything.
+    /// Restores the planned set of hosts and makes all of them candidates. Returns whether the
+    /// cluster differed from that.
     fn restore_cluster(&mut self) -> bool {
         let cluster = &mut self.cluster;
         let nodes = cluster.plan.nodes;
@@ -77,7 +77,7 @@ impl Run<'_> {
         !was_complete
     }
 
-    /// A random time below `limit`.
+    /// Returns a random duration below `limit`.
     fn random_time(&mut self, limit: Duration) -> Duration {
         Duration::from_micros(self.cluster.dice.below(limit.as_micros() as u64))
     }

@@ -13,17 +13,18 @@ use crate::check::runtime::run::Run;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Time in which a connected member detects a crash.
+/// Time limit for a connected member to detect a crash.
 const DETECTS_WITHIN: Duration = Duration::from_secs(60);
 
-/// Keys whose owners are compared.
+/// Number of ring keys whose owners are compared.
 const KEYS: u8 = 24;
 
 fn entry(cluster: &Cluster<'_>, host: u16, id: NodeId) -> Option<Arc<MemberView>> {
     api::roster(&cluster.processes[&host].node.view()).find(|member| member.id == id)
 }
 
-/// A member with another name takes the address of a crashed one, before or after the crash is detected.
+/// Starts a differently named member at a crashed member's address, and checks that the roster
+/// still lists the crashed one.
 pub(super) fn address_reuse(run: &mut Run<'_>) {
     let host = run.random_host();
     let me = run.cluster.processes[&host].node.view().me().cloned();
@@ -49,7 +50,7 @@ pub(super) fn address_reuse(run: &mut Run<'_>) {
     }
 }
 
-/// A crashed member is forgotten while another one is cut off.
+/// Forgets a crashed member while a peer is isolated, and checks that it disappears everywhere.
 pub(super) fn forget(run: &mut Run<'_>) {
     let first = run.random_host();
     let [crashed, isolated, operator] =
@@ -78,7 +79,7 @@ pub(super) fn forget(run: &mut Run<'_>) {
     }
 }
 
-/// A member restarts, at the same or another address, while another one watches the ring.
+/// Restarts a member at the same or a new address, and checks that no ring key changes owner.
 pub(super) fn restart(run: &mut Run<'_>) {
     const STEP: Duration = Duration::from_millis(5);
     let host = run.random_host();
