@@ -2,9 +2,10 @@
 #![cfg_attr(feature = "runtime", doc = include_str!("../README.md"))]
 #![cfg_attr(
     not(feature = "runtime"),
-    doc = "A deterministic network in virtual time."
+    doc = "A deterministic network simulator that runs in virtual time. Start with [`Network`]."
 )]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 #[cfg(feature = "scenario")]
 pub mod check;

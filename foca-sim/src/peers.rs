@@ -81,6 +81,14 @@ impl<I: Identity, C: Codec<I, Error: Error>, R: Rng> Published<I, C, R> {
     }
 }
 
+impl<I: Identity, C, R> Debug for Published<I, C, R> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Published")
+            .field("pending_timers", &self.timers.len())
+            .finish_non_exhaustive()
+    }
+}
+
 impl<I, C, R> Machine for Published<I, C, R>
 where
     I: Identity<Addr: Ord + Hash + Clone + Debug>,

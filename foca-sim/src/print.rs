@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Records a failed check, so that the exit code is 1 even if stdout is closed early.
-pub(crate) fn tells_failure() {
+pub(crate) fn record_failure() {
     HAS_FAILED.store(true, Ordering::Relaxed);
 }
 
@@ -26,16 +26,16 @@ macro_rules! println {
 pub(crate) fn line(text: Arguments<'_>) {
     let mut out = std::io::stdout().lock();
     if let Err(error) = writeln!(out, "{text}") {
-        give_up(&error);
+        exit_on_write_error(&error);
     }
 }
 
 /// Exits after a write to stdout failed. A broken pipe is not an error in itself.
-pub(crate) fn give_up(error: &std::io::Error) -> ! {
+pub(crate) fn exit_on_write_error(error: &std::io::Error) -> ! {
     if error.kind() == ErrorKind::BrokenPipe {
         std::process::exit(HAS_FAILED.load(Ordering::Relaxed).into());
     }
-    eprintln!("foca-sim: standard output: {error}");
+    eprintln!("foca-sim: cannot write to stdout: {error}");
     std::process::exit(2);
 }
 

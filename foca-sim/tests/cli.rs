@@ -8,140 +8,140 @@ fn foca_sim(arguments: &[&str]) -> Output {
     command
         .args(arguments)
         .output()
-        .expect("the program starts")
+        .expect("failed to spawn foca-sim")
 }
 
 #[track_caller]
-fn refused(arguments: &[&str], says: &str) {
+fn assert_rejected(arguments: &[&str], expected: &str) {
     let output = foca_sim(arguments);
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains(says), "{said:?} does not say {says:?}");
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{message}");
+    assert!(
+        message.contains(expected),
+        "{message:?} does not contain {expected:?}"
+    );
     assert!(output.stdout.is_empty());
 }
 
 #[test]
-fn errors_name_the_change_that_is_wrong() {
+fn errors_name_the_invalid_override() {
     let bursts = ["good_mean=1s", "bad_mean=1s", "loss_percent=1"];
-    let bursts = bursts.map(|it| format!("network.link.bursts.{it}"));
+    let bursts = bursts.map(|change| format!("network.link.bursts.{change}"));
     for place in [1, 3] {
         let mut changes: Vec<_> = bursts.iter().map(String::as_str).collect();
         changes.insert(place, "nodes=five");
         let arguments = changes.into_iter().flat_map(|change| ["--set", change]);
         let arguments: Vec<_> = ["run", "crash"].into_iter().chain(arguments).collect();
-        refused(&arguments, "foca-sim: nodes=five: ");
+        assert_rejected(&arguments, "foca-sim: nodes=five: ");
     }
-    let mut changes = bursts.map(|it| ["--set".to_owned(), it]).concat();
+    let mut changes = bursts.map(|change| ["--set".to_owned(), change]).concat();
     changes[3] = changes[3].replace("1s", "abc");
     let wrong = format!("foca-sim: {}: ", changes[3]);
     let arguments = ["run", "crash"]
         .into_iter()
         .chain(changes.iter().map(String::as_str));
-    refused(&arguments.collect::<Vec<_>>(), &wrong);
+    assert_rejected(&arguments.collect::<Vec<_>>(), &wrong);
 }
 
 #[test]
-fn invalid_arguments_are_refused_with_a_reason() {
-    refused(
+fn invalid_arguments_are_rejected_with_a_reason() {
+    assert_rejected(
         &["run", "no-such"],
-        "there is no scenario `no-such`; there are: bootstrap",
+        "unknown scenario `no-such`; available: bootstrap",
     );
-    refused(&["run", "no/such.toml"], "no/such.toml:");
-    refused(&["run"], "which scenario?");
-    refused(
-        &["run", "crash", "--set", "nods=5"],
-        "there is no key `nods`",
-    );
-    refused(&["run", "crash", "--set", "nodes=five"], "nodes=five");
-    refused(
+    assert_rejected(&["run", "no/such.toml"], "no/such.toml:");
+    assert_rejected(&["run"], "no scenario given");
+    assert_rejected(&["run", "crash", "--set", "nods=5"], "unknown key `nods`");
+    assert_rejected(&["run", "crash", "--set", "nodes=five"], "nodes=five");
+    assert_rejected(
         &["run", "crash", "--set", "network.lnk=5"],
         "unknown field `lnk`",
     );
-    refused(
+    assert_rejected(
         &["run", "crash", "--set", "faults.pause.for=5s"],
-        "there is no fault `pause`",
+        "the scenario has no fault `pause`",
     );
-    refused(
+    assert_rejected(
         &["run", "crash", "--set", "suspicion.lesat=5s"],
-        "no setting `lesat`",
+        "unknown setting `lesat`",
     );
-    refused(
+    assert_rejected(
         &["run", "crash", "--nodes", "1"],
-        "nodes = 1 must be within 2",
+        "nodes = 1 must be between 2",
     );
-    refused(&["sweep", "crash", "--vary", "nodes"], "KEY=VALUE,VALUE");
-    refused(
+    assert_rejected(&["sweep", "crash", "--vary", "nodes"], "KEY=VALUE,VALUE");
+    assert_rejected(
         &["run", "crash", "--report", "no/such/page.html"],
-        "the report no/such/page.html:",
+        "cannot write report no/such/page.html:",
     );
-    refused(&["run", "crash", "--report", "-"], "a file is needed");
-    refused(
+    assert_rejected(&["run", "crash", "--report", "-"], "expected a file path");
+    assert_rejected(
         &["paper", "swim-detection", "--plot", "-"],
-        "a file is needed",
+        "expected a file path",
     );
-    refused(
+    assert_rejected(
         &["sweep", "crash", "--vary", "nodes=3,,5"],
         "KEY=VALUE,VALUE",
     );
-    refused(
+    assert_rejected(
         &["paper", "swim-detection", "--plot", "no/such/plot.svg"],
         "no/such/plot.svg:",
     );
-    refused(
+    assert_rejected(
         &["plan", "--nodes", "3", "--loss", "nan"],
-        "within 0 to 100",
+        "between 0 and 100",
     );
-    refused(
+    assert_rejected(
         &["run", "crash", "--seed", "9223372036854775808"],
         "is not in 0..=9223372036854775807",
     );
 }
 
 #[test]
-fn goals_refuse_unknown_experiments_and_changes() {
-    refused(
+fn goals_reject_unknown_experiments_and_overrides() {
+    assert_rejected(
         &["goals", "--only", "no-such"],
-        "no experiment is called so",
+        "no experiment matches --only",
     );
-    refused(
+    assert_rejected(
         &["goals", "--set", "faults.crash.at=1s"],
-        "there is no fault `crash`",
+        "the scenario has no fault `crash`",
     );
-    refused(
+    assert_rejected(
         &["goals", "--only", "joiner-128-loss-5", "--set", "bogus=1"],
-        "there is no key `bogus`",
+        "unknown key `bogus`",
     );
 }
 
 #[test]
 fn set_error_names_the_wrong_value() {
-    let says = |change: &str, says: &str| {
-        refused(&["run", "crash", "--nodes", "4", "--set", change], says);
+    let assert_set_fails = |change: &str, expected: &str| {
+        assert_rejected(&["run", "crash", "--nodes", "4", "--set", change], expected);
     };
-    says(
+    assert_set_fails(
         "duration=5",
         "foca-sim: duration=5: invalid type: integer `5`, expected a duration",
     );
-    says("sample_every=true", "foca-sim: sample_every=true:");
-    says("nodes=five", "foca-sim: nodes=five:");
-    says("nodes=five", "expected a whole number");
-    says("network.link.loss_percent=x", "expected a number");
+    assert_set_fails("sample_every=true", "foca-sim: sample_every=true:");
+    assert_set_fails("nodes=five", "foca-sim: nodes=five:");
+    assert_set_fails("nodes=five", "expected a non-negative integer");
+    assert_set_fails("network.link.loss_percent=x", "expected a number");
 }
 
 #[test]
-fn check_without_seeds_is_refused() {
-    refused(&["check", "--seeds", "0"], "0 is not in 1..=1000000");
-    refused(
+fn check_rejects_invalid_seeds_and_faults() {
+    assert_rejected(&["check", "--seeds", "0"], "0 is not in 1..=1000000");
+    assert_rejected(
         &["check", "--seeds", "99999999999"],
         "is not in 1..=1000000",
     );
-    refused(
+    assert_rejected(
         &["check", "--seed", "5", "--keep", "9999"],
         "--keep 9999: the plan of seed 5 has no such fault",
     );
-    refused(
+    assert_rejected(
         &["check", "--seed", "5", "--keep", "0/0"],
-        "is not an index like 3, or 3/16",
+        "expected INDEX or INDEX/DIVISOR",
     );
 }
 
@@ -153,12 +153,12 @@ fn plan_simulates_the_requested_cluster() {
     let output = foca_sim(&[&arguments[..], &["--set", "nodes=4"]].concat());
     assert_eq!(output.status.code(), Some(0));
     let text = String::from_utf8(output.stdout).unwrap();
-    let answer: serde_json::Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(answer["nodes"], 4);
-    assert_eq!(answer["loss_percent"], 5.0);
-    assert_eq!(answer["crash_runs"], 2);
+    let estimates: serde_json::Value = serde_json::from_str(&text).unwrap();
+    assert_eq!(estimates["nodes"], 4);
+    assert_eq!(estimates["loss_percent"], 5.0);
+    assert_eq!(estimates["crash_runs"], 2);
     let row = |question: &str| {
-        let rows = answer["rows"].as_array().unwrap();
+        let rows = estimates["rows"].as_array().unwrap();
         let row = rows.iter().find(|row| row["question"] == question);
         row.unwrap_or_else(|| panic!("no {question}: {text}"))["simulated"]
             .as_f64()
@@ -171,62 +171,59 @@ fn plan_simulates_the_requested_cluster() {
 }
 
 #[test]
-fn invalid_scenario_file_names_the_place() {
+fn scenario_file_errors_name_the_location() {
     let file = std::env::temp_dir().join(format!("foca-sim-{}.toml", std::process::id()));
     std::fs::write(&file, "nodes = 5\n[[faults]]\nkind = 'explode'\n").unwrap();
     let path = file.to_str().unwrap();
-    refused(&["run", path], "line 3");
+    assert_rejected(&["run", path], "line 3");
     std::fs::write(
         &file,
         "nodes = 5\n[[faults]]\nkind = 'crash'\npercent = 5\n",
     )
     .unwrap();
-    refused(
+    assert_rejected(
         &["run", path],
-        "faults.0 (crash): `percent` belongs to loss",
+        "faults.0 (crash): `percent` only applies to loss",
     );
-    for (fault, says) in [
+    for (fault, expected) in [
         (
             "kind = 'join'\nmembers = { index = [0] }",
-            "`members` belongs to all kinds but join",
+            "`members` does not apply to join",
         ),
         ("kind = 'join'\ncount = 0", "`count` must be at least 1"),
         (
             "kind = 'loss'\npercent = 5\ndirection = 'out'",
-            "`direction` needs `members`",
+            "`direction` requires `members`",
         ),
         (
             "kind = 'partition'\nparts = 6",
-            "`parts` must be within 2 to 5",
+            "`parts` must be between 2 and 5",
         ),
         (
             "kind = 'crash'\ntimes = 3",
-            "`times` needs `every` or `rest`",
+            "`times` requires `every` or `rest`",
         ),
-        ("kind = 'crash'\nuntil = '3s'", "`until` needs `every`"),
+        ("kind = 'crash'\nuntil = '3s'", "`until` requires `every`"),
         (
             "kind = 'crash'\nat = '60s'",
-            "it does not happen before the end, 60s",
+            "must start before the scenario ends at 60s",
         ),
         (
             "kind = 'crash'\nmembers = { index = [1, 1] }",
-            "it names member 1 twice",
+            "member 1 is listed twice",
         ),
         (
             "kind = 'partition'\nfor = '5s'",
-            "`members` or `parts` is missing",
+            "a partition requires `members` or `parts`",
         ),
-        (
-            "kind =\u{a0}'crash'",
-            "a no-break space is not allowed here",
-        ),
+        ("kind =\u{a0}'crash'", "found a non-breaking space"),
         (
             "kind = 'crash'\nmembers = { index = [] }",
-            "it names nobody",
+            "the list is empty",
         ),
     ] {
         std::fs::write(&file, format!("nodes = 5\n[[faults]]\n{fault}\n")).unwrap();
-        refused(&["run", path], says);
+        assert_rejected(&["run", path], expected);
     }
     std::fs::remove_file(&file).unwrap();
 }
@@ -254,12 +251,12 @@ impl Drop for ScenarioFile {
 }
 
 #[test]
-fn empty_scenario_file_is_refused() {
+fn empty_scenario_file_is_rejected() {
     for text in ["", " \n\t\r\n", "# nodes = 32\n", "\u{feff}\n"] {
         let file = ScenarioFile::new("empty", text.as_bytes());
-        refused(
+        assert_rejected(
             &["run", file.path()],
-            "the file has no key. Write at least one",
+            "empty scenario; set at least one key",
         );
     }
 }
@@ -274,8 +271,8 @@ fn scenario_file_encodings_give_the_same_run() {
     let run = |name: &str, bytes: &[u8]| {
         let file = ScenarioFile::new(name, bytes);
         let output = foca_sim(&["run", file.path(), "--json"]);
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(0), "{name}: {said}");
+        let message = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(0), "{name}: {message}");
         output.stdout
     };
     let expected = run("utf-8", text.as_bytes());
@@ -292,17 +289,20 @@ fn scenario_file_encodings_give_the_same_run() {
 #[test]
 fn undecodable_scenario_file_names_the_line() {
     let file = ScenarioFile::new("latin-1", b"nodes = 4\nname = 'Z\xfcrich'\n");
-    refused(
+    assert_rejected(
         &["run", file.path()],
-        "line 2 is not UTF-8: save the file as UTF-8",
+        "invalid UTF-8 on line 2; save the file as UTF-8",
     );
     let file = ScenarioFile::new("no-mark", b"n\0o\0d\0e\0s\0");
-    refused(
+    assert_rejected(
         &["run", file.path()],
-        "contains zero bytes: save it as UTF-8",
+        "unexpected NUL byte; save the file as UTF-8",
     );
     let file = ScenarioFile::new("odd", b"\xff\xfen\0o");
-    refused(&["run", file.path()], "damaged UTF-16: save it as UTF-8");
+    assert_rejected(
+        &["run", file.path()],
+        "invalid UTF-16; save the file as UTF-8",
+    );
 }
 
 #[test]
@@ -323,7 +323,7 @@ fn equal_seeds_give_equal_output() {
 }
 
 #[test]
-fn closed_output_ends_the_program_quietly() {
+fn broken_pipe_exits_quietly() {
     // Produce more output than the pipe buffer holds.
     let arguments = [
         "run",
@@ -341,15 +341,17 @@ fn closed_output_ends_the_program_quietly() {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("the program starts");
+        .expect("failed to spawn foca-sim");
     drop(child.stdout.take());
-    let output = child.wait_with_output().expect("it ends");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!((output.status.code(), &*said), (Some(0), ""));
+    let output = child
+        .wait_with_output()
+        .expect("failed to wait for foca-sim");
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!((output.status.code(), &*message), (Some(0), ""));
 }
 
 #[test]
-fn missed_goal_is_a_failure_without_a_reader() {
+fn missed_goal_fails_despite_broken_pipe() {
     let slow = ["--runs", "1", "--set", "probe_period=9s"];
     let mut child = Command::new(env!("CARGO_BIN_EXE_foca-sim"))
         .args(["goals", "--only", "size-3-crash"])
@@ -357,9 +359,12 @@ fn missed_goal_is_a_failure_without_a_reader() {
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
-        .expect("the program starts");
+        .expect("failed to spawn foca-sim");
     drop(child.stdout.take());
-    assert_eq!(child.wait().expect("it ends").code(), Some(1));
+    assert_eq!(
+        child.wait().expect("failed to wait for foca-sim").code(),
+        Some(1)
+    );
 }
 
 #[test]
@@ -397,7 +402,8 @@ fn goals_json_matches_the_table() {
         assert_eq!(row["experiment"], "size-3-crash");
         assert_eq!(row["runs"], 2);
         assert!(line.contains(row["figure"].as_str().unwrap()), "{line}");
-        let (goal, ours) = (row["goal"].as_f64().unwrap(), row["ours"].as_f64().unwrap());
+        let goal = row["goal"].as_f64().unwrap();
+        let ours = row["ours"].as_f64().unwrap();
         assert!(line.contains(&format!("{goal:.2} ")), "{line}");
         assert!(line.contains(&format!("{ours:.2} ")), "{line}");
         assert_eq!(row["holds"], ours <= goal);
@@ -407,20 +413,25 @@ fn goals_json_matches_the_table() {
 
 /// The benchmarks enable `peers` in workspace builds; it is off when this package is tested alone.
 #[test]
-fn published_crate_is_compared_or_its_feature_is_named() {
+fn compare_runs_foca2_or_names_the_missing_feature() {
     let compare = ["compare", "crash", "--nodes", "4"];
     let goals = ["goals", "--only", "size-3-crash", "--runs", "1"];
     let goals = [&goals[..], &["--with-peer", "--json"]].concat();
     if !cfg!(feature = "peers") {
-        refused(&compare, "--features peers");
-        refused(&goals, "--features peers");
+        assert_rejected(&compare, "--features peers");
+        assert_rejected(&goals, "--features peers");
         return;
     }
     let text = String::from_utf8(foca_sim(&compare).stdout).expect("text");
-    let mut informed = text.lines().filter(|line| line.starts_with("all informed"));
-    let informed = informed.next().expect("a row about the crash");
-    let numbers = informed.split_whitespace().filter_map(|it| it.parse().ok());
-    let numbers: Vec<f64> = numbers.collect();
+    let informed = text
+        .lines()
+        .filter(|line| line.starts_with("all informed"))
+        .next()
+        .expect("a row about the crash");
+    let numbers: Vec<f64> = informed
+        .split_whitespace()
+        .filter_map(|word| word.parse().ok())
+        .collect();
     assert!(numbers.len() == 6 && numbers[3] > numbers[0], "{text}");
     let rows: Vec<serde_json::Value> =
         serde_json::from_slice(&foca_sim(&goals).stdout).expect("JSON");
@@ -433,8 +444,8 @@ fn goals_measure_the_busiest_member() {
     let output = foca_sim(&[&arguments[..], &["--json", "--set", "nodes=20"]].concat());
     let rows: Vec<serde_json::Value> = serde_json::from_slice(&output.stdout).expect("JSON");
     let figure = |name: &str| {
-        let mut rows = rows.iter().filter(|it| it["figure"] == name);
-        let ours = rows.next().and_then(|it| it["ours"].as_f64());
+        let mut rows = rows.iter().filter(|row| row["figure"] == name);
+        let ours = rows.next().and_then(|row| row["ours"].as_f64());
         ours.unwrap_or_else(|| panic!("no {name}: {rows:?}"))
     };
     let mean = figure("kB sent, 8-byte identity, mean");
@@ -452,10 +463,10 @@ fn lists_and_help_fit_a_terminal() {
         &["run", "--help"],
         &["check", "--help"],
     ] {
-        let said = foca_sim(arguments).stdout;
-        let said = String::from_utf8(said).expect("text");
-        assert!(said.lines().count() > 5, "{arguments:?}");
-        for line in said.lines() {
+        let message = foca_sim(arguments).stdout;
+        let message = String::from_utf8(message).expect("text");
+        assert!(message.lines().count() > 5, "{arguments:?}");
+        for line in message.lines() {
             assert!(line.chars().count() <= 100, "{arguments:?}: {line}");
         }
     }

@@ -49,15 +49,15 @@ struct Process {
 }
 
 impl Process {
-    fn write_down(&mut self, now: Instant) {
+    fn record_events(&mut self, now: Instant) {
         while let Some(event) = self.foca.poll_event() {
             let news = match event {
-                Event::MemberUp(it) => News::Up(it.id),
-                Event::MemberSuspect(it) => News::Suspect(it.id),
-                Event::MemberRefuted(it) => News::Refuted(it.id),
-                Event::MemberDown(it) => News::Down(it.id),
-                Event::MemberLeft(it) => News::Left(it.id),
-                Event::Renewed(it) => News::Renewed(it.id),
+                Event::MemberUp(server) => News::Up(server.id),
+                Event::MemberSuspect(server) => News::Suspect(server.id),
+                Event::MemberRefuted(server) => News::Refuted(server.id),
+                Event::MemberDown(server) => News::Down(server.id),
+                Event::MemberLeft(server) => News::Left(server.id),
+                Event::Renewed(server) => News::Renewed(server.id),
                 Event::Renamed { .. }
                 | Event::Conflict(_)
                 | Event::Defunct
@@ -83,7 +83,7 @@ impl Participant for Process {
             envelope: Box::new(CheckedEnvelope::default()),
             seed,
         };
-        let foca = Foca::new(setup, now).expect("room for such identities");
+        let foca = Foca::new(setup, now).expect("identity fits in a datagram");
         Self { foca, diary }
     }
 
@@ -91,17 +91,19 @@ impl Participant for Process {
         let _ = self.foca.announce(now, &to);
     }
 
-    fn know(&mut self, now: Instant, everybody: &[Id]) {
-        let myself = self.identity();
-        let others = everybody.iter().filter(|id| **id != myself);
-        let others = others.map(|id| Member::alive(Server::new(*id)));
+    fn know(&mut self, now: Instant, all_members: &[Id]) {
+        let local = self.identity();
+        let others = all_members
+            .iter()
+            .filter(|id| **id != local)
+            .map(|id| Member::alive(Server::new(*id)));
         self.foca.restore(now, others);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn leave(&mut self, now: Instant) {
         self.foca.leave(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn identity(&self) -> Id {
@@ -122,12 +124,12 @@ impl Machine for Process {
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         Machine::handle_datagram(&mut self.foca, now, datagram);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
         self.foca.handle_timeout(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
@@ -141,8 +143,10 @@ impl Machine for Process {
 
 #[test]
 fn custom_members_detect_a_crash() {
-    let crash = Scenario::shipped("crash").expect("a shipped scenario");
-    let crash = crash.with_changes(&["nodes=12"]).expect("valid changes");
+    let crash = Scenario::shipped("crash")
+        .expect("a built-in scenario")
+        .with_changes(&["nodes=12"])
+        .expect("valid changes");
     for config in [Config::lan(), Config::simple()] {
         let outcome = run_members::<Process>(&crash, &config, 1, &mut |_| {}).expect("a run");
         assert_eq!(outcome.detections.len(), 1);

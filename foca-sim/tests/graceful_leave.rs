@@ -1,5 +1,5 @@
-//! Graceful leaves of real drivers, over many seeds. A process exits as soon as its driver ends, so its host answers with
-//! ICMP port unreachable from then on.
+//! Graceful leaves of real drivers, over many seeds. A process exits as soon as its driver ends, so
+//! its host answers with ICMP port unreachable from then on.
 #![cfg(feature = "runtime")]
 
 use std::net::SocketAddr;
@@ -45,8 +45,9 @@ impl Cluster {
             leaving: Vec::new(),
         };
         for n in 0..size {
-            let peers = (0..size).filter(|peer| *peer != n);
-            let peers = peers.map(|peer| Member::alive(id(peer)));
+            let peers = (0..size)
+                .filter(|peer| *peer != n)
+                .map(|peer| Member::alive(id(peer)));
             cluster.start(n, |config| config.saved(peers));
         }
         cluster.run_for(Duration::from_millis(4_000 + seed * 37 % 1_000));
@@ -149,7 +150,8 @@ fn staggered_leaves_never_look_like_crashes() {
     }
 }
 
-/// Covers every stage of the join handshake, also while most of the cluster leaves, the seed included.
+/// Covers every stage of the join handshake, also while most of the cluster leaves, the seed
+/// included.
 /// Rule: ID-18
 #[test]
 fn leave_right_after_joining_never_looks_like_a_crash() {

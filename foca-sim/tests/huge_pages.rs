@@ -9,9 +9,9 @@ use std::time::Duration;
 const VARIABLE: &str = "GLIBC_TUNABLES";
 
 /// A long-running `foca-sim` process, killed on drop.
-struct AtWork(Child);
+struct Running(Child);
 
-impl AtWork {
+impl Running {
     fn new(tunables: Option<&str>) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_foca-sim"));
         command.args(["check", "--seeds", "100000"]);
@@ -20,20 +20,21 @@ impl AtWork {
             command.env(VARIABLE, tunables);
         }
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        Self(child.expect("the program"))
+        Self(child.expect("failed to spawn foca-sim"))
     }
 
     /// Returns the value of `GLIBC_TUNABLES` in the process's environment.
     fn tunables(&self) -> Option<String> {
         let environ = fs::read(format!("/proc/{}/environ", self.0.id())).expect("a process");
-        let lines = environ.split(|byte| *byte == 0);
-        let mut lines = lines.filter_map(|line| std::str::from_utf8(line).ok());
+        let mut lines = environ
+            .split(|byte| *byte == 0)
+            .filter_map(|line| std::str::from_utf8(line).ok());
         let value = lines.find_map(|line| line.strip_prefix(VARIABLE)?.strip_prefix('='));
         value.map(str::to_owned)
     }
 
     /// Waits up to ten seconds for the re-exec to set `GLIBC_TUNABLES`, and returns its value.
-    fn tunables_within_seconds(&self) -> Option<String> {
+    fn wait_for_tunables(&self) -> Option<String> {
         for _ in 0..100 {
             if let Some(tunables) = self.tunables() {
                 return Some(tunables);
@@ -44,7 +45,7 @@ impl AtWork {
     }
 }
 
-impl Drop for AtWork {
+impl Drop for Running {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -53,14 +54,14 @@ impl Drop for AtWork {
 
 #[test]
 fn program_restarts_itself_with_huge_pages() {
-    let program = AtWork::new(None);
-    let tunables = program.tunables_within_seconds();
+    let program = Running::new(None);
+    let tunables = program.wait_for_tunables();
     assert_eq!(tunables.as_deref(), Some("glibc.malloc.hugetlb=1"));
 }
 
 #[test]
 fn user_tunables_are_kept() {
-    let program = AtWork::new(Some("glibc.malloc.check=0"));
+    let program = Running::new(Some("glibc.malloc.check=0"));
     sleep(Duration::from_millis(500));
     assert_eq!(program.tunables().as_deref(), Some("glibc.malloc.check=0"));
 }

@@ -68,17 +68,17 @@ impl Cluster {
         }
         network.run_for(seconds(20));
         let mut cluster = Self { network, items: 0 };
-        cluster.happened();
+        cluster.drain_events();
         cluster
     }
 
     fn run_for(&mut self, duration: u64) {
         for _ in 0..duration {
-            let teller = addr((self.items * 7 % u32::from(MEMBERS)) as u16);
+            let sender = addr((self.items * 7 % u32::from(MEMBERS)) as u16);
             let item = self.items.to_be_bytes();
             self.items += 1;
             self.network
-                .with(&teller, |node, now| node.broadcast(now, &item))
+                .with(&sender, |node, now| node.broadcast(now, &item))
                 .expect("a member")
                 .expect("an item");
             self.network.run_for(seconds(1));
@@ -86,7 +86,7 @@ impl Cluster {
     }
 
     /// Drains the pending events of all members.
-    fn happened(&mut self) -> Vec<Event<NodeId>> {
+    fn drain_events(&mut self) -> Vec<Event<NodeId>> {
         let mut events = Vec::new();
         for n in 0..MEMBERS {
             self.network.with(&addr(n), |node, _| {
@@ -110,14 +110,14 @@ impl Cluster {
 }
 
 fn suspected(events: &[Event<NodeId>]) -> Vec<&Event<NodeId>> {
-    let failures = events.iter();
-    let failures =
-        failures.filter(|it| matches!(it, Event::MemberSuspect(_) | Event::MemberDown(_)));
+    let failures = events
+        .iter()
+        .filter(|event| matches!(event, Event::MemberSuspect(_) | Event::MemberDown(_)));
     failures.collect()
 }
 
 #[test]
-fn secret_is_replaced_under_load() {
+fn key_is_rotated_under_load() {
     let mut cluster = Cluster::formed(|n| configured(n, 1).secret(OLD));
     let both = format!("{OLD}\n{NEW}");
     let new_first = format!("{NEW}\n{OLD}");
@@ -135,10 +135,13 @@ fn secret_is_replaced_under_load() {
         }
         cluster.run_for(20);
     }
-    assert_eq!(suspected(&cluster.happened()), Vec::<&Event<NodeId>>::new());
+    assert_eq!(
+        suspected(&cluster.drain_events()),
+        Vec::<&Event<NodeId>>::new()
+    );
     assert_eq!(cluster.rejects(), BTreeMap::new());
     cluster.network.run_for(seconds(20));
-    let told: BTreeSet<u32> = (0..cluster.items).collect();
+    let sent: BTreeSet<u32> = (0..cluster.items).collect();
     let now = cluster.network.now();
     let mut missing = 0;
     for n in 0..MEMBERS {
@@ -148,7 +151,7 @@ fn secret_is_replaced_under_load() {
                 (node.broadcasts_mut().0.clone(), node.keys(now))
             })
             .expect("a member");
-        missing += told.difference(&items).count();
+        missing += sent.difference(&items).count();
         assert_eq!(keys.len(), 1);
     }
     // The network can lose all datagrams with an item for one member.
@@ -156,7 +159,7 @@ fn secret_is_replaced_under_load() {
 }
 
 #[test]
-fn cluster_begins_to_use_a_secret_under_load() {
+fn encryption_is_rolled_out_under_load() {
     let mut cluster = Cluster::formed(|n| configured(n, 1));
     let steps = [Plaintext::Send, Plaintext::Accept, Plaintext::Refuse];
     for (step, plaintext) in steps.into_iter().enumerate() {
@@ -174,7 +177,7 @@ fn cluster_begins_to_use_a_secret_under_load() {
             }
         }
         cluster.run_for(20);
-        let events = cluster.happened();
+        let events = cluster.drain_events();
         assert_eq!(suspected(&events), Vec::<&Event<NodeId>>::new());
         let mut members = cluster.network.machines();
         assert!(members.all(|(_, node)| node.members().len() == usize::from(MEMBERS) - 1));

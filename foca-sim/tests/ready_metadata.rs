@@ -63,7 +63,7 @@ impl Cluster {
             assert!(elapsed < timeout, "{joiner}: {reason}");
             self.network.run_for(SECOND / 100);
         }
-        let driver = self.network.machine(&joiner).expect("it runs");
+        let driver = self.network.machine(&joiner).expect("member is running");
         let view = driver.handle().view();
         let lacks_tags = |number: &u16| {
             let member = view.get(&addr(*number));

@@ -4,7 +4,7 @@
 use foca_sim::scenario::{Outcome, Scenario, System, run, run_counted};
 
 fn outcome(scenario: &str, changes: &[&str]) -> Outcome {
-    let shipped = Scenario::shipped(scenario).expect("a shipped scenario");
+    let shipped = Scenario::shipped(scenario).expect("a built-in scenario");
     let scenario = shipped.with_changes(changes).expect("valid changes");
     run(&scenario, System::Ours, 3, &mut |_| {}).expect("a run")
 }
@@ -15,7 +15,8 @@ fn crash_is_detected_by_all() {
     let [crash] = outcome.detections.as_slice() else {
         panic!("one member crashed: {:?}", outcome.detections);
     };
-    let (first, all) = (crash.first_seconds.unwrap(), crash.all_seconds.unwrap());
+    let first = crash.first_seconds.unwrap();
+    let all = crash.all_seconds.unwrap();
     assert!(0.0 < first && first <= all, "{crash:?}");
     assert!(outcome.complete_at_end);
     assert_eq!(outcome.tallies.declarations_false, 0);
@@ -35,7 +36,7 @@ fn partition_halves_declare_each_other_down_and_heal() {
     let apart = outcome
         .samples
         .iter()
-        .map(|it| it.completeness)
+        .map(|sample| sample.completeness)
         .fold(1.0, f64::min);
     assert_eq!(apart, 24.0 / 56.0);
     assert!(outcome.heal_seconds.unwrap() > 0.0 && outcome.complete_at_end);
@@ -58,13 +59,17 @@ fn nested_pause_does_not_end_the_longer_one() {
 fn joining_members_are_known_to_all() {
     let outcome = outcome("bootstrap", &["nodes=16"]);
     assert!(outcome.complete_at_end);
-    let completeness: Vec<f64> = outcome.samples.iter().map(|it| it.completeness).collect();
+    let completeness: Vec<f64> = outcome
+        .samples
+        .iter()
+        .map(|sample| sample.completeness)
+        .collect();
     assert_eq!(
         (completeness[0], completeness.last()),
         (1.0, Some(&1.0)),
         "alone, then all"
     );
-    assert!(completeness.iter().any(|it| *it < 1.0));
+    assert!(completeness.iter().any(|sample| *sample < 1.0));
     assert!(
         outcome.heal_seconds.unwrap() > 0.5,
         "the last starts within the first second"
@@ -74,17 +79,26 @@ fn joining_members_are_known_to_all() {
 #[test]
 fn run_does_not_end_before_all_members_have_started() {
     let outcome = outcome("bootstrap", &["nodes=16", "ends_early=true"]);
-    assert_eq!(outcome.samples.last().map(|it| it.running), Some(16));
+    assert_eq!(
+        outcome.samples.last().map(|sample| sample.running),
+        Some(16)
+    );
     assert!(outcome.complete_at_end && outcome.seconds < 30.0);
 }
 
 #[test]
 fn traffic_of_all_members_adds_up() {
-    let scenario = Scenario::shipped("bootstrap").unwrap();
-    let scenario = scenario.with_changes(&["nodes=16", "duration=5s"]).unwrap();
+    let scenario = Scenario::shipped("bootstrap")
+        .unwrap()
+        .with_changes(&["nodes=16", "duration=5s"])
+        .unwrap();
     let counted = run_counted(&scenario, System::Ours, 1, &mut |_| {}).unwrap();
     assert_eq!(counted.members.len(), 16);
-    let sent: u64 = counted.members.iter().map(|it| it.datagrams_sent).sum();
+    let sent: u64 = counted
+        .members
+        .iter()
+        .map(|member| member.datagrams_sent)
+        .sum();
     assert_eq!(sent, counted.outcome.datagrams_sent);
 }
 
@@ -105,8 +119,10 @@ fn newcomer_is_measured_apart_from_members_that_crashed() {
 #[test]
 fn killed_process_is_known_sooner_than_a_crashed_host() {
     let median = |name| {
-        let scenario = Scenario::shipped(name).unwrap();
-        let scenario = scenario.with_changes(&["nodes=16"]).unwrap();
+        let scenario = Scenario::shipped(name)
+            .unwrap()
+            .with_changes(&["nodes=16"])
+            .unwrap();
         let known = |seed| {
             let outcome = run(&scenario, System::Ours, seed, &mut |_| {}).unwrap();
             outcome.detections[0].all_seconds.unwrap()
@@ -115,7 +131,8 @@ fn killed_process_is_known_sooner_than_a_crashed_host() {
         seconds.sort_by(f64::total_cmp);
         seconds[4]
     };
-    let (process, host) = (median("killed-process"), median("crash"));
+    let process = median("killed-process");
+    let host = median("crash");
     assert!(
         process < 2.5 && host > process + 1.0,
         "{process} s, {host} s"
@@ -123,10 +140,15 @@ fn killed_process_is_known_sooner_than_a_crashed_host() {
 }
 
 #[test]
-fn restarted_members_say_goodbye_and_return() {
+fn restarted_members_leave_gracefully_and_rejoin() {
     let outcome = outcome("rolling-restart", &["nodes=6", "duration=20s"]);
     assert_eq!(outcome.detections.len(), 6);
-    assert!(outcome.detections.iter().all(|it| it.graceful));
+    assert!(
+        outcome
+            .detections
+            .iter()
+            .all(|detection| detection.graceful)
+    );
     assert!(outcome.complete_at_end);
 }
 
@@ -196,13 +218,13 @@ fn scenario_keys_are_documented() {
     }
 }
 
-/// Nodes and drivers behave like the protocol alone: a member that is blocked for two seconds is not declared down,
-/// crashes are detected, and returning members are listed.
+/// Nodes and drivers behave like the protocol alone: a member that is blocked for two seconds is
+/// not declared down, crashes are detected, and returning members are listed.
 #[test]
 fn nodes_and_drivers_run_the_same_scenarios() {
     for system in [System::Nodes, System::Drivers] {
         let outcome = |scenario: &str, changes: &[&str]| {
-            let shipped = Scenario::shipped(scenario).expect("a shipped scenario");
+            let shipped = Scenario::shipped(scenario).expect("a built-in scenario");
             let scenario = shipped.with_changes(changes).expect("valid changes");
             run(&scenario, system, 3, &mut |_| {}).expect("a run")
         };

@@ -9,21 +9,21 @@ use super::wire::ENVELOPE_BYTES;
 use foca_sim_network::random::Dice;
 
 /// Number of simulated unknown peers. They only send and never receive.
-pub(crate) const STRANGERS: u16 = 20;
+pub(crate) const UNKNOWN_PEERS: u16 = 20;
 
 /// Address of the first unknown peer.
-pub(crate) const STRANGER_FIRST: u16 = 60_000;
+pub(crate) const FIRST_UNKNOWN_PEER: u16 = 60_000;
 
 /// Returns a corrupted or random datagram that every receiver must reject.
-pub(crate) fn garbage(dice: &mut Dice, wire: Wire, ledger: &Ledger) -> Vec<u8> {
-    let captured = ledger.captured(dice.below(u64::MAX));
-    let kind = dice.below(4);
+pub(crate) fn garbage(rng: &mut Dice, wire: Wire, trace: &Ledger) -> Vec<u8> {
+    let captured = trace.captured(rng.below(u64::MAX));
+    let kind = rng.below(4);
     match (wire, captured) {
         // Only the native format has a checksum; a corrupted foca2 datagram could still be valid.
-        (Wire::Native, Some((_, bytes))) if kind > 0 => damaged(dice, kind, &bytes),
+        (Wire::Native, Some((_, bytes))) if kind > 0 => corrupt(rng, kind, &bytes),
         _ => {
-            let len = dice.below(1_500) as usize;
-            let mut bytes: Vec<_> = (0..len).map(|_| dice.below(256) as u8).collect();
+            let len = rng.below(1_500) as usize;
+            let mut bytes: Vec<_> = (0..len).map(|_| rng.below(256) as u8).collect();
             if wire == Wire::Foca2 {
                 // Start with an overlong varint, so that the bytes cannot decode by chance.
                 let longest = bytes.len().min(5);
@@ -34,28 +34,28 @@ pub(crate) fn garbage(dice: &mut Dice, wire: Wire, ledger: &Ledger) -> Vec<u8> {
     }
 }
 
-fn damaged(dice: &mut Dice, kind: u64, bytes: &[u8]) -> Vec<u8> {
+fn corrupt(rng: &mut Dice, kind: u64, bytes: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let len = bytes.len() as u64;
     match kind {
         // The checksum detects up to three flipped bits.
         1 => {
-            let bit = dice.below(len * 8);
+            let bit = rng.below(len * 8);
             bytes[(bit / 8) as usize] ^= 1 << (bit % 8);
         }
-        2 => bytes.truncate(dice.below(len) as usize),
+        2 => bytes.truncate(rng.below(len) as usize),
         _ => bytes.extend([0; 3]),
     }
     bytes
 }
 
 /// Returns a well-formed request from an unknown peer to `to`.
-pub(crate) fn from_stranger(dice: &mut Dice, wire: Wire, to: Id) -> Vec<u8> {
-    let from = Id::first(STRANGER_FIRST + dice.below(u64::from(STRANGERS)) as u16);
-    let kind = dice.below(3);
+pub(crate) fn from_unknown_peer(rng: &mut Dice, wire: Wire, to: Id) -> Vec<u8> {
+    let from = Id::first(FIRST_UNKNOWN_PEER + rng.below(u64::from(UNKNOWN_PEERS)) as u16);
+    let kind = rng.below(3);
     match wire {
         Wire::Foca2 => foca2_from(from, to, kind),
-        Wire::Native => native_from(dice, from, to, kind),
+        Wire::Native => native_from(rng, from, to, kind),
     }
 }
 
@@ -73,7 +73,7 @@ fn foca2_from(from: Id, to: Id, kind: u64) -> Vec<u8> {
     bytes
 }
 
-fn native_from(dice: &mut Dice, from: Id, to: Id, kind: u64) -> Vec<u8> {
+fn native_from(rng: &mut Dice, from: Id, to: Id, kind: u64) -> Vec<u8> {
     let mut bytes = vec![0; ENVELOPE_BYTES.0];
     // Ping, Announce, Compare.
     bytes.push([0, 6, 12][kind as usize]);
@@ -83,7 +83,7 @@ fn native_from(dice: &mut Dice, from: Id, to: Id, kind: u64) -> Vec<u8> {
         1 => put_varint(&mut bytes, to.addr.into()),
         _ => put_identity(&mut bytes, to),
     }
-    let mut words = [0, 1].map(|_| dice.below(u64::MAX).to_be_bytes());
+    let mut words = [0, 1].map(|_| rng.below(u64::MAX).to_be_bytes());
     match kind {
         0 => bytes.extend(&words[0][..4]),
         1 => bytes.extend(words.iter().flat_map(|word| &word[..4])),

@@ -4,8 +4,8 @@ use std::fmt;
 
 use foca_core::Instant;
 
-use super::cluster::Stage;
-use super::trace::Happening;
+use super::cluster::Cluster;
+use super::trace::TraceEvent;
 
 macro_rules! rules {
     ($($(#[$doc:meta])* $variant:ident => $name:literal;)+) => {
@@ -75,11 +75,11 @@ impl fmt::Display for Violation {
 /// Verifies one rule during a run.
 pub(crate) trait Checker {
     /// Checks the next event of the trace.
-    fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation>;
+    fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation>;
 
     /// Checks the current cluster state. Called on every tick.
-    fn look(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
-        let _ = stage;
+    fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
+        let _ = cluster;
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Config, Foca, Instant, Member, Setup, Wire};
 
-use super::bad_datagrams::STRANGER_FIRST;
+use super::bad_datagrams::FIRST_UNKNOWN_PEER;
 use super::broadcasts::Numbered;
 use super::coverage::Reached;
 use super::fault::{Life, SEEDS};
@@ -14,63 +14,63 @@ use super::feature::Feature;
 use super::identity::Id;
 use super::mutation::{CheckedFoca, Mutate};
 use super::plan::Plan;
-use super::trace::{Happening, Ledger, Process};
-use super::traced_node::Subject;
+use super::trace::{Ledger, Process, TraceEvent};
+use super::traced_node::TracedNode;
 use crate::{Link, Network};
 use foca_sim_network::random::Dice;
 
 /// Offset added to a member's address each time it moves.
-const MOVE: u16 = 10_000;
+const MOVE_OFFSET: u16 = 10_000;
 
 /// The state that a process persists across a restart.
 #[derive(Clone, Debug)]
-pub(crate) struct Remains {
+pub(crate) struct SavedState {
     id: Id,
     members: Vec<Member<Id>>,
 }
 
-pub(crate) struct Stage<'a> {
+pub(crate) struct Cluster<'a> {
     pub(crate) plan: &'a Plan,
-    pub(crate) network: Network<Subject>,
-    pub(crate) ledger: Ledger,
+    pub(crate) network: Network<TracedNode>,
+    pub(crate) trace: Ledger,
     /// Blocked paths as (source, destinations), by fault index.
     cuts: BTreeMap<usize, Vec<(u16, Vec<u16>)>>,
     /// The current address of members that have moved.
     moved: BTreeMap<u16, u16>,
     /// Number of processes so far at each address.
     runs: BTreeMap<u16, u32>,
-    births: u32,
+    processes_started: u32,
     /// Coverage counters of processes that have exited.
-    reached: Reached,
+    coverage: Reached,
     mutate: &'a Mutate,
 }
 
-impl<'a> Stage<'a> {
+impl<'a> Cluster<'a> {
     pub(crate) fn new(plan: &'a Plan, mutate: &'a Mutate) -> Self {
-        let mut stage = Self {
+        let mut cluster = Self {
             plan,
             network: Network::new(plan.seed),
-            ledger: Ledger::default(),
+            trace: Ledger::default(),
             cuts: BTreeMap::new(),
             moved: BTreeMap::new(),
             runs: BTreeMap::new(),
-            births: 0,
-            reached: Reached::default(),
+            processes_started: 0,
+            coverage: Reached::default(),
             mutate,
         };
-        stage.set_links(&plan.link, plan.between_regions);
+        cluster.set_links(&plan.link, plan.between_regions);
         if plan.has(Feature::Regions) {
             for index in (1..plan.nodes).step_by(2) {
-                stage.network.set_place(&index, 1);
+                cluster.network.set_place(&index, 1);
             }
         }
-        stage
+        cluster
     }
 
     /// Sets all links, adding `extra_latency` between the two regions.
-    pub(crate) fn set_links(&mut self, link: &Link, slower: Duration) {
+    pub(crate) fn set_links(&mut self, link: &Link, extra_latency: Duration) {
         let far = Link {
-            latency: *link.latency.start() + slower..=*link.latency.end() + slower,
+            latency: *link.latency.start() + extra_latency..=*link.latency.end() + extra_latency,
             ..link.clone()
         };
         self.network.set_link(link.clone());
@@ -86,34 +86,34 @@ impl<'a> Stage<'a> {
     /// Moves a member to another address.
     pub(crate) fn relocate(&mut self, index: u16) {
         let addr = self.addr_of(index);
-        let next = addr.saturating_add(MOVE);
-        let able = self.network.machine(&addr).is_some_and(Subject::takes_part)
+        let next = addr.saturating_add(MOVE_OFFSET);
+        let able = self.network.machine(&addr).is_some_and(TracedNode::is_active)
             // Reinserting the machine would reset a clock that has jumped.
             && self.network.clock_ahead(&addr).is_zero()
-            && self.plan.nodes <= MOVE
-            && next < STRANGER_FIRST;
+            && self.plan.nodes <= MOVE_OFFSET
+            && next < FIRST_UNKNOWN_PEER;
         if !able {
             return;
         }
-        let Some(mut subject) = self.network.remove(&addr) else {
+        let Some(mut node) = self.network.remove(&addr) else {
             return;
         };
         let now = self.network.now();
-        subject.with(now, |foca, now| {
+        node.with(now, |foca, now| {
             let life = foca.identity().life;
             let _ = foca.set_identity(now, Id { addr: next, life });
         });
-        let process = subject.process();
-        self.ledger.write(now, Happening::Commanded { process });
+        let process = node.process();
+        self.trace.write(now, TraceEvent::Commanded { process });
         self.moved.insert(index, next);
-        self.network.insert(next, subject);
+        self.network.insert(next, node);
     }
 
     /// Moves the clock of a process ahead.
     pub(crate) fn jump(&mut self, addr: u16, by: Duration) {
         if self.network.machine(&addr).is_some() {
             self.network
-                .with(&addr, |subject, now| subject.note_jump(now, by));
+                .with(&addr, |node, now| node.note_jump(now, by));
             self.network.jump_clock(&addr, by);
         }
     }
@@ -146,12 +146,12 @@ impl<'a> Stage<'a> {
     /// random.
     fn config_of(&self, birth: u32) -> Config {
         let config = &self.plan.config;
-        let mut dice = Dice::new(self.plan.seed ^ u64::from(birth) << 32);
-        if !self.plan.has(Feature::Migration) || dice.below(2) == 0 {
+        let mut rng = Dice::new(self.plan.seed ^ u64::from(birth) << 32);
+        if !self.plan.has(Feature::Migration) || rng.below(2) == 0 {
             return config.clone();
         }
-        let native = config.with(|it| it.wire = Wire::Native);
-        native.expect("either wire can be spoken where both are accepted")
+        let native = config.with(|settings| settings.wire = Wire::Native);
+        native.expect("either wire format is valid with Accept::Both")
     }
 
     /// Starts a process, which announces itself to the seeds.
@@ -160,37 +160,38 @@ impl<'a> Stage<'a> {
         if self.network.machine(&addr).is_some() {
             return;
         }
-        self.births += 1;
+        self.processes_started += 1;
         let process = Process {
             addr,
-            birth: self.births,
+            birth: self.processes_started,
         };
         let runs = self.runs.entry(addr).or_default();
         let mutation = (self.mutate)(addr, *runs);
         *runs += 1;
         let setup = Setup {
             identity: id,
-            config: self.config_of(self.births),
+            config: self.config_of(self.processes_started),
             codec: PostcardCodec,
             broadcasts: Numbered::default(),
             envelope: Box::new(CheckedEnvelope::default()),
-            seed: self.plan.seed.wrapping_mul(0x9e37_79b9) ^ u64::from(self.births),
+            seed: self.plan.seed.wrapping_mul(0x9e37_79b9) ^ u64::from(self.processes_started),
         };
         let mut foca = Foca::new(setup, self.network.now()).expect("every identity fits");
         foca.expect_refusals();
-        let mut subject = Subject::new(foca, process, self.ledger.clone(), mutation);
+        let mut node = TracedNode::new(foca, process, self.trace.clone(), mutation);
         let now = self.network.now();
-        self.ledger.write(now, Happening::Began { process, id });
+        self.trace
+            .write(now, TraceEvent::IdentityAcquired { process, id });
         if !saved.is_empty() {
-            subject.with(now, |foca, now| foca.restore(now, saved));
+            node.with(now, |foca, now| foca.restore(now, saved));
         }
-        self.network.insert(addr, subject);
+        self.network.insert(addr, node);
         self.announce(addr, SEEDS);
     }
 
     /// Restarts a crashed process, restoring its member list if `saved`.
-    pub(crate) fn start_again(&mut self, remains: Remains, life: Life, saved: bool) {
-        let mut id = remains.id;
+    pub(crate) fn restart(&mut self, saved_state: SavedState, life: Life, saved: bool) {
+        let mut id = saved_state.id;
         match life {
             Life::Same => {}
             Life::Next => id.life += 1,
@@ -199,26 +200,26 @@ impl<'a> Stage<'a> {
         // Without repeated announces to the seeds, members need their saved lists to find each
         // other.
         let saved = saved || self.plan.has(Feature::SeedsOnce);
-        self.start(id, if saved { remains.members } else { vec![] });
+        self.start(id, if saved { saved_state.members } else { vec![] });
     }
 
     /// Crashes a process. Hosts with even addresses stay up and respond with ICMP port unreachable.
-    pub(crate) fn crash(&mut self, addr: u16) -> Option<Remains> {
-        let subject = match addr % 2 {
+    pub(crate) fn crash(&mut self, addr: u16) -> Option<SavedState> {
+        let node = match addr % 2 {
             0 => self.network.kill(&addr)?,
             _ => self.network.remove(&addr)?,
         };
-        let foca = subject.foca();
-        self.reached.add(&foca.stats());
-        if subject.takes_part() {
-            let ended = Happening::Ended {
-                process: subject.process(),
+        let foca = node.foca();
+        self.coverage.add(&foca.stats());
+        if node.is_active() {
+            let ended = TraceEvent::IdentityReleased {
+                process: node.process(),
                 id: *foca.identity(),
                 incarnation: foca.incarnation(),
             };
-            self.ledger.write(self.network.now(), ended);
+            self.trace.write(self.network.now(), ended);
         }
-        Some(Remains {
+        Some(SavedState {
             id: *foca.identity(),
             members: foca.all_members().copied().collect(),
         })
@@ -230,15 +231,15 @@ impl<'a> Stage<'a> {
         addr: u16,
         command: impl FnOnce(&mut CheckedFoca, Instant),
     ) -> bool {
-        let done = self.network.with(&addr, |subject, now| {
-            subject.with(now, command);
-            subject.process()
+        let done = self.network.with(&addr, |node, now| {
+            node.with(now, command);
+            node.process()
         });
         let Some(process) = done else {
             return false;
         };
         let now = self.network.now();
-        self.ledger.write(now, Happening::Commanded { process });
+        self.trace.write(now, TraceEvent::Commanded { process });
         true
     }
 
@@ -249,8 +250,8 @@ impl<'a> Stage<'a> {
             let once = self.plan.has(Feature::SeedsOnce);
             // Stop only once a seed is known. Stopping at any peer could leave two halves of the
             // cluster apart.
-            let found = self.network.machine(&addr).is_some_and(|subject| {
-                let mut members = subject.foca().all_members();
+            let found = self.network.machine(&addr).is_some_and(|node| {
+                let mut members = node.foca().all_members();
                 members.any(|member| member.id.addr < SEEDS)
             });
             if !(once && found) {
@@ -261,9 +262,9 @@ impl<'a> Stage<'a> {
 
     fn announce(&mut self, addr: u16, seeds: u16) {
         for seed in (0..seeds).filter(|seed| *seed != addr) {
-            let missing = self.network.machine(&addr).is_some_and(|subject| {
-                let known = subject.foca().member(&seed);
-                subject.takes_part() && !known.is_some_and(|member| member.state.is_active())
+            let missing = self.network.machine(&addr).is_some_and(|node| {
+                let known = node.foca().member(&seed);
+                node.is_active() && !known.is_some_and(|member| member.state.is_active())
             });
             if missing {
                 self.command(addr, |foca, now| {
@@ -275,26 +276,26 @@ impl<'a> Stage<'a> {
     }
 
     /// Returns the coverage counters of all processes so far.
-    pub(crate) fn reached(&self) -> Reached {
-        let mut reached = self.reached;
-        for (_, subject) in self.network.machines() {
-            reached.add(&subject.foca().stats());
+    pub(crate) fn coverage(&self) -> Reached {
+        let mut coverage = self.coverage;
+        for (_, node) in self.network.machines() {
+            coverage.add(&node.foca().stats());
         }
-        reached
+        coverage
     }
 
     /// Returns the identities of the running members that have not left.
-    pub(crate) fn present(&self) -> BTreeSet<Id> {
-        let subjects = self.network.machines();
-        subjects
-            .filter(|(_, subject)| subject.takes_part())
-            .map(|(_, subject)| *subject.foca().identity())
+    pub(crate) fn active_ids(&self) -> BTreeSet<Id> {
+        let nodes = self.network.machines();
+        nodes
+            .filter(|(_, node)| node.is_active())
+            .map(|(_, node)| *node.foca().identity())
             .collect()
     }
 
     /// Iterates over the running members that have not left.
-    pub(crate) fn participants(&self) -> impl Iterator<Item = &Subject> {
-        let subjects = self.network.machines().map(|(_, subject)| subject);
-        subjects.filter(|subject| subject.takes_part())
+    pub(crate) fn active_nodes(&self) -> impl Iterator<Item = &TracedNode> {
+        let nodes = self.network.machines().map(|(_, node)| node);
+        nodes.filter(|node| node.is_active())
     }
 }

@@ -5,49 +5,49 @@ use std::collections::{BTreeMap, BTreeSet};
 use foca_core::{Member, Rules, State};
 
 use super::checker::{Rule, Violation};
-use super::cluster::Stage;
+use super::cluster::Cluster;
 use super::identity::Id;
-use super::traced_node::Subject;
+use super::traced_node::TracedNode;
 
 /// Returns the first mismatch between a view and the running members, or `None` after convergence.
 ///
 /// A running member listed as down takes precedence over other mismatches.
-pub(crate) fn first_difference(stage: &Stage<'_>) -> Option<Violation> {
-    let present = stage.present();
-    let wrong = stage
-        .participants()
-        .find_map(|it| accusation(stage, it, &present));
+pub(crate) fn first_difference(cluster: &Cluster<'_>) -> Option<Violation> {
+    let active_ids = cluster.active_ids();
+    let wrong = cluster
+        .active_nodes()
+        .find_map(|node| false_down(cluster, node, &active_ids));
     wrong.or_else(|| {
-        stage
-            .participants()
-            .find_map(|it| difference(stage, it, &present))
-            .or_else(|| suspicion(stage))
-            .or_else(|| ahead(stage))
+        cluster
+            .active_nodes()
+            .find_map(|node| difference(cluster, node, &active_ids))
+            .or_else(|| suspicion(cluster))
+            .or_else(|| incarnation_ahead(cluster))
     })
 }
 
 /// Returns whether all views are correct and will stay so without further faults. Cheaper than
 /// `first_difference`.
-pub(crate) fn are_exact(stage: &Stage<'_>) -> bool {
-    let present = stage.present();
-    let exact = stage.participants().all(|subject| {
-        let foca = subject.foca();
-        foca.members().len() + 1 == present.len()
-            && foca.members().all(|member| present.contains(&member.id))
+pub(crate) fn has_converged(cluster: &Cluster<'_>) -> bool {
+    let active_ids = cluster.active_ids();
+    let exact = cluster.active_nodes().all(|node| {
+        let foca = node.foca();
+        foca.members().len() + 1 == active_ids.len()
+            && foca.members().all(|member| active_ids.contains(&member.id))
     });
-    exact && suspicion(stage).is_none() && ahead(stage).is_none()
+    exact && suspicion(cluster).is_none() && incarnation_ahead(cluster).is_none()
 }
 
 /// Finds a pending suspicion, which could still turn into a Down declaration.
-fn suspicion(stage: &Stage<'_>) -> Option<Violation> {
-    stage.participants().find_map(|it| {
-        let foca = it.foca();
+fn suspicion(cluster: &Cluster<'_>) -> Option<Violation> {
+    cluster.active_nodes().find_map(|node| {
+        let foca = node.foca();
         let mut members = foca.members();
         let member = members.find(|member| member.state == State::Suspect)?;
         Some(Violation {
             rule: Rule::Accusation,
-            at: stage.network.now(),
-            expected: format!("{} suspects nobody who lives", foca.identity()),
+            at: cluster.network.now(),
+            expected: format!("{} suspects no running member", foca.identity()),
             seen: format!("{} at incarnation {}", member.id, member.incarnation),
         })
     })
@@ -56,23 +56,23 @@ fn suspicion(stage: &Stage<'_>) -> Option<Violation> {
 /// Finds a member that a peer lists at a higher incarnation than its own, so that its updates and
 /// leave notice would be ignored. Only applies to the native rules; the others accept a leave at
 /// any incarnation.
-fn ahead(stage: &Stage<'_>) -> Option<Violation> {
-    if stage.plan.config.rules != Rules::Native {
+fn incarnation_ahead(cluster: &Cluster<'_>) -> Option<Violation> {
+    if cluster.plan.config.rules != Rules::Native {
         return None;
     }
-    let incarnations: BTreeMap<Id, u32> = stage
-        .participants()
-        .map(|it| (*it.foca().identity(), it.foca().incarnation()))
+    let incarnations: BTreeMap<Id, u32> = cluster
+        .active_nodes()
+        .map(|node| (*node.foca().identity(), node.foca().incarnation()))
         .collect();
     let later = |member: &Member<Id>| incarnations.get(&member.id) < Some(&member.incarnation);
-    stage.participants().find_map(|it| {
-        let foca = it.foca();
+    cluster.active_nodes().find_map(|node| {
+        let foca = node.foca();
         let member = foca.members().find(|member| later(member))?;
         Some(Violation {
             rule: Rule::Views,
-            at: stage.network.now(),
+            at: cluster.network.now(),
             expected: format!(
-                "{} knows no later incarnation of {} than it has",
+                "{} lists {} at no more than its actual incarnation",
                 foca.identity(),
                 member.id
             ),
@@ -85,17 +85,21 @@ fn ahead(stage: &Stage<'_>) -> Option<Violation> {
     })
 }
 
-fn accusation(stage: &Stage<'_>, subject: &Subject, present: &BTreeSet<Id>) -> Option<Violation> {
-    let own = *subject.foca().identity();
-    let wrong = present.iter().find(|id| {
-        let known = subject.foca().member(&id.addr);
+fn false_down(
+    cluster: &Cluster<'_>,
+    node: &TracedNode,
+    active_ids: &BTreeSet<Id>,
+) -> Option<Violation> {
+    let own = *node.foca().identity();
+    let wrong = active_ids.iter().find(|id| {
+        let known = node.foca().member(&id.addr);
         known.is_some_and(|member| !member.state.is_active() && member.id.life <= id.life)
     })?;
-    let member = subject.foca().member(&wrong.addr)?;
+    let member = node.foca().member(&wrong.addr)?;
     Some(Violation {
         rule: Rule::Accusation,
-        at: stage.network.now(),
-        expected: format!("{own} holds {wrong} up, which lives and can be reached"),
+        at: cluster.network.now(),
+        expected: format!("{own} lists {wrong}, which is running and reachable, as active"),
         seen: format!(
             "{:?} at incarnation {}, {}",
             member.state, member.incarnation, member.id
@@ -103,12 +107,16 @@ fn accusation(stage: &Stage<'_>, subject: &Subject, present: &BTreeSet<Id>) -> O
     })
 }
 
-fn difference(stage: &Stage<'_>, subject: &Subject, present: &BTreeSet<Id>) -> Option<Violation> {
-    let foca = subject.foca();
+fn difference(
+    cluster: &Cluster<'_>,
+    node: &TracedNode,
+    active_ids: &BTreeSet<Id>,
+) -> Option<Violation> {
+    let foca = node.foca();
     let own = *foca.identity();
-    let others: BTreeSet<Id> = present.iter().copied().filter(|id| *id != own).collect();
-    let believed: BTreeSet<Id> = foca.members().map(|member| member.id).collect();
-    if others == believed {
+    let peers: BTreeSet<Id> = active_ids.iter().copied().filter(|id| *id != own).collect();
+    let listed: BTreeSet<Id> = foca.members().map(|member| member.id).collect();
+    if peers == listed {
         return None;
     }
     let list = |ids: &mut dyn Iterator<Item = &Id>| {
@@ -117,13 +125,13 @@ fn difference(stage: &Stage<'_>, subject: &Subject, present: &BTreeSet<Id>) -> O
     };
     Some(Violation {
         rule: Rule::Views,
-        at: stage.network.now(),
-        expected: format!("{own} lists the {} others who live", others.len()),
+        at: cluster.network.now(),
+        expected: format!("{own} lists its {} running peers", peers.len()),
         seen: format!(
-            "it lists {}; missing [{}], too many [{}]",
-            believed.len(),
-            list(&mut others.difference(&believed)),
-            list(&mut believed.difference(&others)),
+            "it lists {}; missing [{}], unexpected [{}]",
+            listed.len(),
+            list(&mut peers.difference(&listed)),
+            list(&mut listed.difference(&peers)),
         ),
     })
 }

@@ -6,22 +6,23 @@ type Count = fn(&Stats) -> u64;
 
 /// The tracked counters, named as in [`Stats`].
 const COUNTERS: [(&str, Count); 12] = [
-    ("probes_failed", |it| it.probes_failed),
-    ("checks_agreed", |it| it.checks_agreed),
-    ("suspicions_confirmed", |it| it.suspicions_confirmed),
-    ("refutations", |it| it.refutations),
-    ("incarnations_resumed", |it| it.incarnations_resumed),
-    ("members_reminded", |it| it.members_reminded),
-    ("members_refused", |it| it.members_refused),
-    ("outbox_full", |it| it.outbox_full),
-    ("replies_limited", |it| it.replies_limited),
-    ("members_compared", |it| it.members_compared),
-    ("compared_news_untold", |it| it.compared_news_untold),
-    ("events_lost", |it| it.events_lost),
+    ("probes_failed", |stats| stats.probes_failed),
+    ("checks_agreed", |stats| stats.checks_agreed),
+    ("suspicions_confirmed", |stats| stats.suspicions_confirmed),
+    ("refutations", |stats| stats.refutations),
+    ("incarnations_resumed", |stats| stats.incarnations_resumed),
+    ("members_reminded", |stats| stats.members_reminded),
+    ("members_refused", |stats| stats.members_refused),
+    ("outbox_full", |stats| stats.outbox_full),
+    ("replies_limited", |stats| stats.replies_limited),
+    ("members_compared", |stats| stats.members_compared),
+    ("compared_news_untold", |stats| stats.compared_news_untold),
+    ("events_lost", |stats| stats.events_lost),
 ];
 
 /// Counts of rare protocol events, summed over all processes of a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[doc(alias = "Coverage")]
 pub struct Reached([u64; COUNTERS.len()]);
 
 impl Reached {
@@ -42,6 +43,8 @@ impl Reached {
     #[must_use]
     pub fn count(&self, name: &str) -> Option<u64> {
         let mut counts = self.counts();
-        counts.find(|(it, _)| *it == name).map(|(_, count)| count)
+        counts
+            .find(|(counter, _)| *counter == name)
+            .map(|(_, count)| count)
     }
 }

@@ -27,8 +27,10 @@ impl Group {
     }
 
     fn list(self, nodes: u16) -> String {
-        let members = (0..nodes).filter(|addr| self.contains(*addr));
-        let members: Vec<_> = members.map(|addr| addr.to_string()).collect();
+        let members: Vec<_> = (0..nodes)
+            .filter(|addr| self.contains(*addr))
+            .map(|addr| addr.to_string())
+            .collect();
         format!("{{{}}}", members.join(" "))
     }
 }
@@ -57,6 +59,7 @@ impl Narrow {
 
 /// The generation with which a member restarts or rejoins.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[doc(alias = "Generation")]
 pub enum Life {
     /// The generation that it had before.
     Same,
@@ -68,7 +71,10 @@ pub enum Life {
 
 /// A fault that a [`Plan`](super::Plan) injects. `who` is a member index, modulo the cluster size.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the line above each kind names its fields")]
+#[expect(
+    missing_docs,
+    reason = "each variant's doc comment explains its fields"
+)]
 pub enum Fault {
     /// A process crashes permanently.
     Crash { who: u16 },
@@ -149,54 +155,60 @@ impl fmt::Display for Described<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(fault, nodes) = self;
         let any = |who: u16| who % nodes;
-        let (one, list) = (expendable, |group: Group| group.list(*nodes));
+        let one = non_seed;
+        let list = |group: Group| group.list(*nodes);
         let text = match **fault {
-            Fault::Crash { who } => format!("{} crashes for good", one(who, *nodes)),
+            Fault::Crash { who } => format!("{} crashes permanently", one(who, *nodes)),
             Fault::Restart { who, life, saved } => {
                 let memory = if saved { "with" } else { "without" };
                 let who = any(who);
-                format!("{who} is down, then starts as its {life:?} life {memory} memory")
+                format!("{who} restarts ({life:?} generation) {memory} saved members")
             }
-            Fault::Leave { who } => format!("{} leaves for good", one(who, *nodes)),
+            Fault::Leave { who } => format!("{} leaves permanently", one(who, *nodes)),
             Fault::Return { who, life } => {
-                format!("{} leaves, then returns as its {life:?} life", any(who))
+                format!("{} leaves, then rejoins ({life:?} generation)", any(who))
             }
-            Fault::Rename { who } => format!("{} goes on as its next life", any(who)),
+            Fault::Rename { who } => format!("{} changes to its next generation", any(who)),
             Fault::Move { who } => format!("{} moves to another address", one(who, *nodes)),
             Fault::Change { who, per_cent } => {
-                format!("{} probes every {per_cent} % of the period", any(who))
+                format!("{} scales its probe period to {per_cent} %", any(who))
             }
-            Fault::Pause { who } => format!("{} is stopped", any(who)),
-            Fault::Block { who } => format!("{} neither reads nor sends", any(who)),
+            Fault::Pause { who } => format!("{} is paused", any(who)),
+            Fault::Block { who } => format!("{} cannot send or receive", any(who)),
             Fault::Slow { who, per_datagram } => {
-                format!("{} needs {per_datagram:?} per datagram", any(who))
+                format!("{} takes {per_datagram:?} per datagram", any(who))
             }
             Fault::Narrow { who, access } => format!(
-                "{} sends {} bytes a second, loses {} of a million",
+                "{} is limited to {} bytes/s with {} ppm loss",
                 any(who),
                 access.bytes_per_second,
                 access.loss_per_million
             ),
-            Fault::Cut { from, to } => format!("nothing gets from {} to {}", list(from), list(to)),
-            Fault::Partition { group } => format!("{} are cut off", list(group)),
-            Fault::Isolate { who } => format!("{} is cut off", any(who)),
+            Fault::Cut { from, to } => {
+                format!("one-way partition from {} to {}", list(from), list(to))
+            }
+            Fault::Partition { group } => format!("{} are partitioned from the rest", list(group)),
+            Fault::Isolate { who } => format!("{} is isolated", any(who)),
             Fault::Jump { who, by } => format!("the clock of {} jumps by {by:?}", any(who)),
             Fault::Garbage { who, count } => {
-                format!("{count} damaged datagrams arrive at {}", any(who))
+                format!("{count} corrupted datagrams arrive at {}", any(who))
             }
             Fault::Replay { who, count } => {
-                format!("{count} old datagrams arrive again, some at {}", any(who))
+                format!("{count} datagrams are replayed, some to {}", any(who))
             }
             Fault::Flood { who, per_second } => {
                 format!(
-                    "strangers send {per_second} datagrams a second to {}",
+                    "unknown peers send {per_second} datagrams/s to {}",
                     any(who)
                 )
             }
             Fault::Insider { who, per_second } => {
-                format!("an insider tells {} {per_second} lies a second", any(who))
+                format!(
+                    "an insider sends {per_second} forged datagrams/s to {}",
+                    any(who)
+                )
             }
-            Fault::Broadcast { who, count } => format!("{} spreads {count} items", any(who)),
+            Fault::Broadcast { who, count } => format!("{} sends {count} broadcasts", any(who)),
         };
         f.write_str(&text)
     }
@@ -207,6 +219,6 @@ impl fmt::Display for Described<'_> {
 pub(crate) const SEEDS: u16 = 2;
 
 /// Maps `who` to a non-seed member, the target of a permanent fault.
-pub(crate) fn expendable(who: u16, nodes: u16) -> u16 {
+pub(crate) fn non_seed(who: u16, nodes: u16) -> u16 {
     SEEDS + who % nodes.saturating_sub(SEEDS).max(1)
 }

@@ -103,7 +103,7 @@ impl FromStr for Feature {
             .ok_or_else(|| {
                 let names: Vec<_> = known().map(|feature| feature.to_string()).collect();
                 format!(
-                    "no feature is called {text:?}; there are {}",
+                    "unknown feature {text:?}; expected one of: {}",
                     names.join(", ")
                 )
             })

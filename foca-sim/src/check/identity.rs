@@ -52,7 +52,7 @@ impl fmt::Display for Id {
         write!(f, "{}", self.addr)?;
         match self.life {
             0 => Ok(()),
-            life => write!(f, " (life {life})"),
+            life => write!(f, " (generation {life})"),
         }
     }
 }

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn thirty_seeds_break_no_rule() {
+    fn thirty_seeds_violate_no_rule() {
         for seed in 1_000..1_030 {
             let outcome = check(&Plan::new(seed, 12, &Selection::default()));
             assert_eq!(outcome.violations, [], "seed {seed}");

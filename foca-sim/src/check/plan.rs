@@ -71,31 +71,35 @@ impl Plan {
         selection: &Selection,
         config: Option<Config>,
     ) -> Self {
-        let mut dice = Dice::new(seed ^ DOMAIN);
-        let features = draw_features(&mut dice);
+        let mut rng = Dice::new(seed ^ DOMAIN);
+        let features = draw_features(&mut rng);
         let on = |feature| features.contains(&feature) && !selection.without.contains(&feature);
         let usual = nodes_max.max(NODES_MIN);
         let (least, most) = match on(Feature::Crowds) {
             true => (usual, usual.saturating_mul(CROWD_TIMES)),
             false => (NODES_MIN, usual),
         };
-        let drawn = least + dice.below(u64::from(most - least) + 1) as u16;
+        let drawn = least + rng.below(u64::from(most - least) + 1) as u16;
         let nodes = selection.nodes.unwrap_or(drawn).max(NODES_MIN);
-        let features: BTreeSet<_> = features.iter().copied().filter(|it| on(*it)).collect();
-        let mut settings_dice = Dice::new(dice.below(u64::MAX));
+        let features: BTreeSet<_> = features
+            .iter()
+            .copied()
+            .filter(|feature| on(*feature))
+            .collect();
+        let mut settings_rng = Dice::new(rng.below(u64::MAX));
         let config =
-            config.unwrap_or_else(|| settings::draw_config(&mut settings_dice, nodes, &features));
-        let mut link_dice = Dice::new(dice.below(u64::MAX));
-        let link = settings::draw_link(&mut link_dice, config.probe_period, &features);
+            config.unwrap_or_else(|| settings::draw_config(&mut settings_rng, nodes, &features));
+        let mut link_rng = Dice::new(rng.below(u64::MAX));
+        let link = settings::draw_link(&mut link_rng, config.probe_period, &features);
         // Some cross-region acks arrive after the probe timeout.
-        let between_regions = config.probe_period * link_dice.below(15) as u32 / 100;
-        let periods = 30 + dice.below(120) as u32;
+        let between_regions = config.probe_period * link_rng.below(15) as u32 / 100;
+        let periods = 30 + rng.below(120) as u32;
         let calm_at = config.probe_period * periods;
         // Draw faults for disabled features too, so that disabling one does not change the others.
-        let mut fault_dice = Dice::new(dice.below(u64::MAX));
-        let count = 2 + dice.below(28) as usize;
+        let mut fault_rng = Dice::new(rng.below(u64::MAX));
+        let count = 2 + rng.below(28) as usize;
         let faults = (0..count)
-            .map(|index| draw_fault(&mut fault_dice, index, config.probe_period, calm_at))
+            .map(|index| draw_fault(&mut fault_rng, index, config.probe_period, calm_at))
             .filter(|planned| on(planned.feature))
             .filter_map(|planned| keep(planned, selection.keep.as_ref()))
             .collect();
@@ -121,16 +125,19 @@ impl Plan {
 /// Domain separator, so that the plan and the network draw different numbers from one seed.
 const DOMAIN: u64 = 0x005e_ed0f_91a5;
 
-fn draw_features(dice: &mut Dice) -> BTreeSet<Feature> {
+fn draw_features(rng: &mut Dice) -> BTreeSet<Feature> {
     let drawn = Feature::ALL
         .iter()
-        .map(|(feature, percent)| (*feature, dice.below(100) < *percent));
-    drawn.filter(|(_, on)| *on).map(|(it, _)| it).collect()
+        .map(|(feature, percent)| (*feature, rng.below(100) < *percent));
+    drawn
+        .filter(|(_, on)| *on)
+        .map(|(feature, _)| feature)
+        .collect()
 }
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "what has no amount stays as it is"
+    reason = "the other faults have no intensity to reduce"
 )]
 fn keep(planned: Planned, keep: Option<&BTreeMap<usize, u32>>) -> Option<Planned> {
     let Some(keep) = keep else {
@@ -174,14 +181,14 @@ fn keep(planned: Planned, keep: Option<&BTreeMap<usize, u32>>) -> Option<Planned
 }
 
 /// Generates a random fault. Every kind consumes the same number of random values.
-fn draw_fault(dice: &mut Dice, index: usize, period: Duration, calm_at: Duration) -> Planned {
-    let milli = |dice: &mut Dice, least: u64, most: u64| least + dice.below(most - least);
-    let at = calm_at * milli(dice, 60, 1_000) as u32 / 1_000;
+fn draw_fault(rng: &mut Dice, index: usize, period: Duration, calm_at: Duration) -> Planned {
+    let milli = |rng: &mut Dice, least: u64, most: u64| least + rng.below(most - least);
+    let at = calm_at * milli(rng, 60, 1_000) as u32 / 1_000;
     // At least half of all faults are shorter than two probe periods; some last up to thirty.
-    let scale = [2_000, 2_000, 8_000, 30_000][dice.below(4) as usize];
-    let lasts = period * milli(dice, 100, scale) as u32 / 1_000;
+    let scale = [2_000, 2_000, 8_000, 30_000][rng.below(4) as usize];
+    let lasts = period * milli(rng, 100, scale) as u32 / 1_000;
     let mut draws = [0; 5];
-    draws.fill_with(|| dice.below(u64::MAX));
+    draws.fill_with(|| rng.below(u64::MAX));
     let (feature, fault) = kind_of(&draws, period);
     Planned {
         index,
@@ -222,7 +229,8 @@ fn kind_of(draws: &[u64; 5], period: Duration) -> (Feature, Fault) {
             (Feature::Slowness, Fault::Slow { who, per_datagram })
         }
         10 => {
-            let (from, to) = (group(salt), group(other_salt));
+            let from = group(salt);
+            let to = group(other_salt);
             (Feature::Cuts, Fault::Cut { from, to })
         }
         11 => (Feature::Partitions, Fault::Partition { group: group(salt) }),

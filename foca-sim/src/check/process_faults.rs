@@ -7,7 +7,7 @@ use crate::{Machine, Network};
 
 /// How a fault affects a process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Stop {
+pub(crate) enum ProcessFault {
     /// The process does not run at all.
     Paused,
     /// Timers keep running, but the process can neither receive nor send.
@@ -17,37 +17,39 @@ pub(crate) enum Stop {
 }
 
 /// Active process faults, by fault index. Each ends independently of the others.
-pub(crate) struct Stops<A = u16>(BTreeMap<usize, (A, Stop)>);
+pub(crate) struct ProcessFaults<A = u16>(BTreeMap<usize, (A, ProcessFault)>);
 
-impl<A> Default for Stops<A> {
+impl<A> Default for ProcessFaults<A> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
 }
 
-impl<A: Copy + Eq> Stops<A> {
+impl<A: Copy + Eq> ProcessFaults<A> {
     pub(crate) fn is_paused(&self, addr: A) -> bool {
-        self.0.values().any(|stop| *stop == (addr, Stop::Paused))
+        self.0
+            .values()
+            .any(|fault| *fault == (addr, ProcessFault::Paused))
     }
 
     /// Drops the faults of a process that has exited.
     pub(crate) fn clear(&mut self, addr: A) {
-        self.0.retain(|_, (stopped, _)| *stopped != addr);
+        self.0.retain(|_, (target, _)| *target != addr);
     }
 
-    pub(crate) fn begin(
+    pub(crate) fn start(
         &mut self,
         network: &mut Network<impl Machine<Addr = A>>,
-        fault: usize,
+        index: usize,
         addr: A,
-        stop: Stop,
+        fault: ProcessFault,
     ) {
-        self.0.insert(fault, (addr, stop));
+        self.0.insert(index, (addr, fault));
         self.apply(network, addr);
     }
 
-    pub(crate) fn end(&mut self, network: &mut Network<impl Machine<Addr = A>>, fault: usize) {
-        if let Some((addr, _)) = self.0.remove(&fault) {
+    pub(crate) fn end(&mut self, network: &mut Network<impl Machine<Addr = A>>, index: usize) {
+        if let Some((addr, _)) = self.0.remove(&index) {
             self.apply(network, addr);
         }
     }
@@ -57,19 +59,19 @@ impl<A: Copy + Eq> Stops<A> {
         if network.machine(&addr).is_none() {
             return;
         }
-        let here = || self.0.values().filter(|(at, _)| *at == addr);
-        let is = |wanted: Stop| here().any(|(_, stop)| *stop == wanted);
-        let per_datagram = here().filter_map(|(_, stop)| match stop {
-            Stop::Slow(per_datagram) => Some(*per_datagram),
-            Stop::Paused | Stop::Blocked => None,
+        let active = || self.0.values().filter(|(at, _)| *at == addr);
+        let is = |wanted: ProcessFault| active().any(|(_, fault)| *fault == wanted);
+        let per_datagram = active().filter_map(|(_, fault)| match fault {
+            ProcessFault::Slow(per_datagram) => Some(*per_datagram),
+            ProcessFault::Paused | ProcessFault::Blocked => None,
         });
         // Resume last, so that a process that is still blocked or slow does not read early.
         network.slow(&addr, per_datagram.max().unwrap_or_default());
-        match is(Stop::Blocked) {
+        match is(ProcessFault::Blocked) {
             true => network.block(&addr),
             false => network.unblock(&addr),
         }
-        match is(Stop::Paused) {
+        match is(ProcessFault::Paused) {
             true => network.pause(&addr),
             false => network.resume(&addr),
         }

@@ -7,16 +7,16 @@ use foca_core::{Event, Instant, Rules};
 
 use super::checker::{Checker, Rule, Violation};
 use super::checkers;
-use super::cluster::Stage;
+use super::cluster::Cluster;
 use super::convergence;
 use super::coverage::Reached;
 use super::fault::Life;
 use super::identity::Id;
-use super::injector::Acts;
+use super::injector::FaultInjector;
 use super::mutation::{Mutate, unmutated};
 use super::plan::Plan;
 use super::time_limits;
-use super::trace::Happening;
+use super::trace::TraceEvent;
 use foca_sim_network::random::Dice;
 
 /// The result of running a [`Plan`].
@@ -55,9 +55,9 @@ pub fn check_mutated(plan: &Plan, mutate: &Mutate) -> Outcome {
         outcome.violations.push(Violation {
             rule: Rule::Replay,
             at: Instant::ZERO,
-            expected: "the same trace and reports when the same plan runs again".into(),
+            expected: "identical traces and events in two runs of the same plan".into(),
             seen: format!(
-                "{:016x} and {} reports, then {:016x} and {}",
+                "{:016x} and {} events, then {:016x} and {}",
                 outcome.trace_hash,
                 outcome.reports.len(),
                 again.trace_hash,
@@ -74,13 +74,15 @@ pub fn run(plan: &Plan, mutate: &Mutate) -> Outcome {
     let mut run = Run::new(plan, mutate);
     let panicked = catch_unwind(AssertUnwindSafe(|| run.all())).err();
     if let Some(payload) = panicked {
-        let text = payload.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
+        let text = payload
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or_else(|| payload.downcast_ref::<&str>().copied());
         run.violations.push(Violation {
             rule: Rule::Panic,
-            at: run.stage.network.now(),
-            expected: "nothing panics, whatever happens".into(),
-            seen: text.unwrap_or("a panic without words").to_owned(),
+            at: run.cluster.network.now(),
+            expected: "no panic".into(),
+            seen: text.unwrap_or("a panic without a message").to_owned(),
         });
     }
     run.outcome()
@@ -94,8 +96,8 @@ const ANNOUNCE_TICKS: u64 = 16;
 
 struct Run<'a> {
     plan: &'a Plan,
-    stage: Stage<'a>,
-    acts: Acts,
+    cluster: Cluster<'a>,
+    injector: FaultInjector,
     checkers: Vec<Box<dyn Checker>>,
     violations: Vec<Violation>,
     ticks: u64,
@@ -104,15 +106,15 @@ struct Run<'a> {
     restarted_after: Option<Duration>,
     /// The member that is leaving gracefully, which no peer may report as down.
     departing: Option<Id>,
-    calm: bool,
+    is_fault_free: bool,
 }
 
 impl<'a> Run<'a> {
     fn new(plan: &'a Plan, mutate: &'a Mutate) -> Self {
         Self {
             plan,
-            stage: Stage::new(plan, mutate),
-            acts: Acts::default(),
+            cluster: Cluster::new(plan, mutate),
+            injector: FaultInjector::default(),
             checkers: checkers::all(plan),
             violations: vec![],
             ticks: 0,
@@ -120,45 +122,48 @@ impl<'a> Run<'a> {
             healed_after: None,
             restarted_after: None,
             departing: None,
-            calm: false,
+            is_fault_free: false,
         }
     }
 
     fn all(&mut self) {
-        self.chaos();
-        Acts::calm(&mut self.stage);
+        self.inject_faults();
+        FaultInjector::restore_network(&mut self.cluster);
         let limit = time_limits::heals_within(&self.plan.config, self.plan.nodes);
-        self.healed_after = self.settle(limit, None);
+        self.healed_after = self.await_convergence(limit, None);
         if self.healed_after.is_some() {
-            self.goodbye();
+            self.leave_one();
             self.restart();
         }
     }
 
     /// Starts the members and runs the fault schedule to its end.
-    fn chaos(&mut self) {
+    fn inject_faults(&mut self) {
         let mut steps: Vec<(Duration, u8, Step)> = vec![];
-        let mut dice = Dice::new(self.plan.seed);
+        let mut rng = Dice::new(self.plan.seed);
         let spread = self.plan.config.probe_period * 2;
         for addr in 0..self.plan.nodes {
-            let at = spread * dice.below(1_000) as u32 / 1_000;
-            steps.push((at, 0, Step::Start(addr)));
+            let at = spread * rng.below(1_000) as u32 / 1_000;
+            steps.push((at, 0, Step::StartMember(addr)));
         }
         for (position, planned) in self.plan.faults.iter().enumerate() {
             let end = (planned.at + planned.lasts).min(self.plan.calm_at);
-            steps.push((planned.at, 1, Step::Begin(position)));
-            steps.push((end, 2, Step::End(position)));
+            steps.push((planned.at, 1, Step::StartFault(position)));
+            steps.push((end, 2, Step::EndFault(position)));
         }
         steps.sort_by_key(|(at, order, _)| (*at, *order));
         let plan = self.plan;
         for (at, _, step) in steps {
             self.advance(Instant::ZERO + at);
             match step {
-                Step::Start(addr) => self.stage.start(Id::first(addr), vec![]),
-                Step::Begin(position) => {
-                    self.acts.begin(&mut self.stage, &plan.faults[position]);
+                Step::StartMember(addr) => self.cluster.start(Id::first(addr), vec![]),
+                Step::StartFault(position) => {
+                    self.injector
+                        .start(&mut self.cluster, &plan.faults[position]);
                 }
-                Step::End(position) => self.acts.end(&mut self.stage, &plan.faults[position]),
+                Step::EndFault(position) => {
+                    self.injector.end(&mut self.cluster, &plan.faults[position])
+                }
             }
         }
         self.advance(Instant::ZERO + self.plan.calm_at);
@@ -168,22 +173,22 @@ impl<'a> Run<'a> {
     ///
     /// Exceeding `limit` is recorded as a violation of `rule`, or by default of the rule that
     /// matches the remaining difference.
-    fn settle(&mut self, limit: Duration, rule: Option<Rule>) -> Option<Duration> {
-        let began = self.stage.network.now();
+    fn await_convergence(&mut self, limit: Duration, rule: Option<Rule>) -> Option<Duration> {
+        let started = self.cluster.network.now();
         let stays = time_limits::settles_within(&self.plan.config);
         let mut exact_since: Option<Instant> = None;
         loop {
-            let now = self.stage.network.now();
-            match (convergence::are_exact(&self.stage), exact_since) {
+            let now = self.cluster.network.now();
+            match (convergence::has_converged(&self.cluster), exact_since) {
                 (true, None) => exact_since = Some(now),
                 (true, Some(since)) if now.duration_since(since) >= stays => {
-                    return Some(since.duration_since(began));
+                    return Some(since.duration_since(started));
                 }
                 (true, Some(_)) => {}
                 (false, _) => exact_since = None,
             }
-            if exact_since.is_none() && now.duration_since(began) > limit {
-                if let Some(mut violation) = convergence::first_difference(&self.stage) {
+            if exact_since.is_none() && now.duration_since(started) > limit {
+                if let Some(mut violation) = convergence::first_difference(&self.cluster) {
                     violation.rule = rule.unwrap_or(violation.rule);
                     violation.expected += &format!(", {limit:?} after the faults");
                     self.violate(violation);
@@ -195,105 +200,110 @@ impl<'a> Run<'a> {
     }
 
     /// Makes one member leave the converged cluster. No peer may report that as a failure.
-    fn goodbye(&mut self) {
+    fn leave_one(&mut self) {
         let Some(leaver) = self.leaver() else {
             return;
         };
-        self.calm = true;
-        let told_apart = self.plan.config.rules == Rules::Native;
+        self.is_fault_free = true;
+        let reports_leaves = self.plan.config.rules == Rules::Native;
         // Without periodic gossip the leave notice only travels on probes, so a probe of the leaver
         // may fail first.
         let gossips = self.plan.config.periodic_gossip.is_some();
-        self.departing = Some(leaver).filter(|_| told_apart && gossips);
-        self.stage.command(leaver.addr, |foca, now| foca.leave(now));
+        self.departing = Some(leaver).filter(|_| reports_leaves && gossips);
+        self.cluster
+            .command(leaver.addr, |foca, now| foca.leave(now));
         let limit = time_limits::departs_within(&self.plan.config, self.plan.nodes);
-        self.settle(limit, None);
+        self.await_convergence(limit, None);
         self.departing = None;
-        self.calm = false;
-        self.stage.crash(leaver.addr);
+        self.is_fault_free = false;
+        self.cluster.crash(leaver.addr);
     }
 
     /// Picks the member that leaves: the last one, provided that at least two peers remain.
     fn leaver(&self) -> Option<Id> {
-        let present = self.stage.present();
-        present.last().copied().filter(|_| present.len() >= 3)
+        let active_ids = self.cluster.active_ids();
+        active_ids.last().copied().filter(|_| active_ids.len() >= 3)
     }
 
     /// Crashes all processes at once and restarts them, with or without their saved member lists.
     fn restart(&mut self) {
-        let mut dice = Dice::new(self.plan.seed ^ 1);
-        let saved = dice.below(2) == 0;
-        let life = [Life::Same, Life::Next][dice.below(2) as usize];
-        let ids = self.stage.present();
-        let remains: Vec<_> = ids
+        let mut rng = Dice::new(self.plan.seed ^ 1);
+        let saved = rng.below(2) == 0;
+        let life = [Life::Same, Life::Next][rng.below(2) as usize];
+        let ids = self.cluster.active_ids();
+        let saved_state: Vec<_> = ids
             .iter()
-            .filter_map(|id| self.stage.crash(id.addr))
+            .filter_map(|id| self.cluster.crash(id.addr))
             .collect();
-        let pause = self.plan.config.probe_period * dice.below(10) as u32;
-        self.advance(self.stage.network.now() + pause);
-        for it in remains {
-            self.stage.start_again(it, life, saved);
+        let pause = self.plan.config.probe_period * rng.below(10) as u32;
+        self.advance(self.cluster.network.now() + pause);
+        for saved_state in saved_state {
+            self.cluster.restart(saved_state, life, saved);
         }
         let limit = time_limits::heals_within(&self.plan.config, self.plan.nodes);
-        self.restarted_after = self.settle(limit, Some(Rule::Restart));
+        self.restarted_after = self.await_convergence(limit, Some(Rule::Restart));
     }
 
     fn advance(&mut self, until: Instant) {
         loop {
             let tick = Instant::ZERO + TICK * u32::try_from(self.ticks + 1).unwrap_or(u32::MAX);
-            self.stage.network.run_until(tick.min(until));
-            self.listen();
+            self.cluster.network.run_until(tick.min(until));
+            self.drain_trace();
             if tick > until {
                 return;
             }
             self.ticks += 1;
-            self.acts.send(&mut self.stage, TICK);
+            self.injector.send(&mut self.cluster, TICK);
             if self.ticks.is_multiple_of(ANNOUNCE_TICKS) {
-                self.stage.announce_all();
+                self.cluster.announce_all();
             }
-            self.listen();
-            self.look();
+            self.drain_trace();
+            self.check_state();
         }
     }
 
-    fn listen(&mut self) {
-        for (at, happening) in self.stage.ledger.take() {
-            if let Happening::Reported { process, event } = &happening {
-                self.judge_calm(at, process.addr, event);
+    fn drain_trace(&mut self) {
+        for (at, entry) in self.cluster.trace.take() {
+            if let TraceEvent::Reported { process, event } = &entry {
+                self.check_down_event(at, process.addr, event);
                 self.reports.push((at, process.addr, event.clone()));
             }
             let mut found = vec![];
             for checker in &mut self.checkers {
-                found.extend(checker.hear(at, &happening).err());
+                found.extend(checker.handle_event(at, &entry).err());
             }
-            found.into_iter().for_each(|it| self.violate(it));
+            found
+                .into_iter()
+                .for_each(|violation| self.violate(violation));
         }
     }
 
-    fn look(&mut self) {
+    fn check_state(&mut self) {
         let mut found = vec![];
         for checker in &mut self.checkers {
-            found.extend(checker.look(&self.stage).err());
+            found.extend(checker.check_state(&self.cluster).err());
         }
-        found.into_iter().for_each(|it| self.violate(it));
+        found
+            .into_iter()
+            .for_each(|violation| self.violate(violation));
     }
 
     /// Checks that a fault-free cluster declares neither a running nor a leaving member down.
-    fn judge_calm(&mut self, at: Instant, observer: u16, event: &Event<Id>) {
+    fn check_down_event(&mut self, at: Instant, observer: u16, event: &Event<Id>) {
         let Event::MemberDown(id) = event else {
             return;
         };
-        let lives = self.calm && self.stage.present().contains(id);
+        let is_running = self.is_fault_free && self.cluster.active_ids().contains(id);
         let departed = self.departing == Some(*id);
-        if lives || departed {
+        if is_running || departed {
             self.violate(Violation {
-                rule: if lives {
+                rule: if is_running {
                     Rule::Accusation
                 } else {
                     Rule::Goodbye
                 },
                 at,
-                expected: format!("{observer} does not report {id} as failed, all being calm"),
+                expected: format!("{observer} does not report {id} as failed without faults"),
                 seen: format!("it reports {event:?}"),
             });
         }
@@ -301,16 +311,20 @@ impl<'a> Run<'a> {
 
     /// Records a violation, unless its rule already has one.
     fn violate(&mut self, violation: Violation) {
-        if self.violations.iter().all(|it| it.rule != violation.rule) {
+        if self
+            .violations
+            .iter()
+            .all(|known| known.rule != violation.rule)
+        {
             self.violations.push(violation);
         }
     }
 
     fn outcome(self) -> Outcome {
-        let network = &self.stage.network;
+        let network = &self.cluster.network;
         Outcome {
             trace_hash: network.trace_hash(),
-            reached: self.stage.reached(),
+            reached: self.cluster.coverage(),
             reports: self.reports,
             datagrams: network.stats().datagrams_sent,
             virtual_time: network.now().duration_since(Instant::ZERO),
@@ -322,7 +336,7 @@ impl<'a> Run<'a> {
 }
 
 enum Step {
-    Start(u16),
-    Begin(usize),
-    End(usize),
+    StartMember(u16),
+    StartFault(usize),
+    EndFault(usize),
 }

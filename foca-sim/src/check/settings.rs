@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use foca_core::{Accept, Config, Periodic, Settings};
 
-use super::bad_datagrams::STRANGERS;
+use super::bad_datagrams::UNKNOWN_PEERS;
 use super::feature::Feature;
 use crate::{Bursts, Link};
 use foca_sim_network::random::Dice;
 
 /// Generates a random configuration. Always consumes the same number of random values, so that
 /// disabling one feature does not affect the others.
-pub(crate) fn draw_config(dice: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -> Config {
-    let preset = match dice.below(8) {
+pub(crate) fn draw_config(rng: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -> Config {
+    let preset = match rng.below(8) {
         0..3 => Config::local(),
         3..6 => Config::lan(),
         6 => Config::wan(),
@@ -26,42 +26,42 @@ pub(crate) fn draw_config(dice: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) -
         false => preset,
     };
     let mut draws = [0; 16];
-    draws.fill_with(|| dice.below(u64::MAX));
-    let config = preset.with(|it| {
+    draws.fill_with(|| rng.below(u64::MAX));
+    let config = preset.with(|settings| {
         // Only announces to down members can heal a partition, so enable them even if the preset
         // does not.
-        it.periodic_announce_to_down.get_or_insert(Periodic {
-            every: it.probe_period * 20,
+        settings.periodic_announce_to_down.get_or_insert(Periodic {
+            every: settings.probe_period * 20,
             members: 2,
         });
         if migrates {
-            it.accept = Accept::Both;
+            settings.accept = Accept::Both;
         }
         if on.contains(&Feature::Settings) {
-            vary(it, &draws);
+            vary(settings, &draws);
         }
         // A member needs anti-entropy or periodic announces to recover a missed update.
-        if it.reconciliation.is_none() {
-            it.periodic_announce.get_or_insert(Periodic {
-                every: it.probe_period * 20,
+        if settings.reconciliation.is_none() {
+            settings.periodic_announce.get_or_insert(Periodic {
+                every: settings.probe_period * 20,
                 members: 1,
             });
         }
         if on.contains(&Feature::Ceiling) {
-            let ceiling = 3_000 + (draws[8] % 20_000) as u32;
-            it.bytes_per_second_max = NonZeroU32::new(ceiling);
+            let rate_limit = 3_000 + (draws[8] % 20_000) as u32;
+            settings.bytes_per_second_max = NonZeroU32::new(rate_limit);
         }
         if on.contains(&Feature::Bounds) {
-            it.members_max = usize::from(nodes + STRANGERS) + (draws[9] % 30) as usize;
-            it.outbox_max = 128 + (draws[10] % 400) as usize;
-            it.events_max = 256 + (draws[11] % 256) as usize;
-            it.broadcasts_max = 1 + (draws[12] % 20) as usize;
+            settings.members_max = usize::from(nodes + UNKNOWN_PEERS) + (draws[9] % 30) as usize;
+            settings.outbox_max = 128 + (draws[10] % 400) as usize;
+            settings.events_max = 256 + (draws[11] % 256) as usize;
+            settings.broadcasts_max = 1 + (draws[12] % 20) as usize;
         }
         if on.contains(&Feature::Forgetful) {
-            it.forget_after = Some(it.probe_period * (20 + (draws[13] % 60) as u32));
+            settings.forget_after = Some(settings.probe_period * (20 + (draws[13] % 60) as u32));
         }
     });
-    config.expect("what is drawn is within the bounds of the settings")
+    config.expect("generated settings are valid")
 }
 
 /// Randomizes some settings, within ranges that the protocol must support.
@@ -103,14 +103,16 @@ fn vary(settings: &mut Settings, draws: &[u64; 16]) {
 }
 
 /// Generates the link properties that apply while faults are active.
-pub(crate) fn draw_link(dice: &mut Dice, period: Duration, on: &BTreeSet<Feature>) -> Link {
-    let loss = 1_000 + dice.below(250_000) as u32;
-    let duplicate = 1_000 + dice.below(300_000) as u32;
-    let slowest = Duration::from_micros(2_000 + dice.below(150_000));
-    let mut hundredth = |most: u64| period * (1 + dice.below(most)) as u32 / 100;
-    let (good_mean, bad_mean) = (hundredth(2_000), hundredth(150));
-    let (jitter_mean, reordered_by) = (hundredth(3), hundredth(30));
-    let reordered = 1_000 + dice.below(200_000) as u32;
+pub(crate) fn draw_link(rng: &mut Dice, period: Duration, on: &BTreeSet<Feature>) -> Link {
+    let loss = 1_000 + rng.below(250_000) as u32;
+    let duplicate = 1_000 + rng.below(300_000) as u32;
+    let slowest = Duration::from_micros(2_000 + rng.below(150_000));
+    let mut hundredth = |most: u64| period * (1 + rng.below(most)) as u32 / 100;
+    let good_mean = hundredth(2_000);
+    let bad_mean = hundredth(150);
+    let jitter_mean = hundredth(3);
+    let reordered_by = hundredth(30);
+    let reordered = 1_000 + rng.below(200_000) as u32;
     let mut link = Link::default();
     if on.contains(&Feature::Reordering) {
         link.latency = *link.latency.start()..=slowest;

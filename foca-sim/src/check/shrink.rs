@@ -69,18 +69,22 @@ pub(crate) fn minimize<V>(
     };
     let whole = Selection {
         nodes: Some(plan.nodes),
-        keep: selection
-            .keep
-            .clone()
-            .or_else(|| Some(plan.faults.iter().map(|it| (it.index, 1)).collect())),
+        keep: selection.keep.clone().or_else(|| {
+            Some(
+                plan.faults
+                    .iter()
+                    .map(|planned| (planned.index, 1))
+                    .collect(),
+            )
+        }),
         ..selection.clone()
     };
-    let violation = search.breaks(&whole)?;
+    let violation = search.violation_for(&whole)?;
     let mut best = (whole, violation);
     search.drop_faults(&mut best);
     search.drop_features(&mut best);
     search.drop_nodes(&mut best);
-    search.halve(&mut best);
+    search.reduce_intensity(&mut best);
     search.drop_faults(&mut best);
     Some((best.0, best.1, search.runs))
 }
@@ -94,7 +98,7 @@ struct Search<'a, V> {
 type Best<V> = (Selection, V);
 
 impl<V> Search<'_, V> {
-    fn breaks(&mut self, selection: &Selection) -> Option<V> {
+    fn violation_for(&mut self, selection: &Selection) -> Option<V> {
         if self.runs >= RUNS_MAX {
             return None;
         }
@@ -103,11 +107,11 @@ impl<V> Search<'_, V> {
     }
 
     /// Replaces `best` with `shorter` if that fails too. Returns whether it did.
-    fn try_out(&mut self, best: &mut Best<V>, shorter: Selection) -> bool {
+    fn try_candidate(&mut self, best: &mut Best<V>, shorter: Selection) -> bool {
         if shorter == best.0 {
             return false;
         }
-        let violation = self.breaks(&shorter);
+        let violation = self.violation_for(&shorter);
         let taken = violation.is_some();
         if let Some(violation) = violation {
             *best = (shorter, violation);
@@ -123,10 +127,15 @@ impl<V> Search<'_, V> {
             let mut from = 0;
             while from < best.0.keep.as_ref().map_or(0, BTreeMap::len) {
                 let mut shorter = best.0.clone();
-                let kept = best.0.keep.iter().flatten().enumerate();
-                let kept = kept.filter(|(position, _)| !(from..from + part).contains(position));
+                let kept = best
+                    .0
+                    .keep
+                    .iter()
+                    .flatten()
+                    .enumerate()
+                    .filter(|(position, _)| !(from..from + part).contains(position));
                 shorter.keep = Some(kept.map(|(_, (index, by))| (*index, *by)).collect());
-                if !self.try_out(best, shorter) {
+                if !self.try_candidate(best, shorter) {
                     from += part;
                 }
             }
@@ -140,7 +149,7 @@ impl<V> Search<'_, V> {
         for feature in on {
             let mut shorter = best.0.clone();
             shorter.without.insert(feature);
-            self.try_out(best, shorter);
+            self.try_candidate(best, shorter);
         }
     }
 
@@ -148,20 +157,20 @@ impl<V> Search<'_, V> {
         let most = best.0.nodes.unwrap_or(NODES_MIN);
         for nodes in [3, 4, 5, 6, 8, 12, 16, 24]
             .into_iter()
-            .filter(|it| *it < most)
+            .filter(|nodes| *nodes < most)
         {
             let nodes = Some(nodes);
             let shorter = Selection {
                 nodes,
                 ..best.0.clone()
             };
-            if self.try_out(best, shorter) {
+            if self.try_candidate(best, shorter) {
                 return;
             }
         }
     }
 
-    fn halve(&mut self, best: &mut Best<V>) {
+    fn reduce_intensity(&mut self, best: &mut Best<V>) {
         let indices: Vec<usize> = best
             .0
             .keep
@@ -175,7 +184,7 @@ impl<V> Search<'_, V> {
                 if let Some(keep) = &mut shorter.keep {
                     keep.insert(index, by);
                 }
-                if self.try_out(best, shorter) {
+                if self.try_candidate(best, shorter) {
                     break;
                 }
             }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_core::Config;
 
-use super::bad_datagrams::STRANGERS;
+use super::bad_datagrams::UNKNOWN_PEERS;
 
 /// Returns the time within which a cluster of `nodes` members must converge after the last fault.
 ///
@@ -18,19 +18,19 @@ use super::bad_datagrams::STRANGERS;
 ///   periodic announces, to recover missed updates.
 #[must_use]
 pub fn heals_within(config: &Config, nodes: u16) -> Duration {
-    let members = usize::from(nodes + STRANGERS);
+    let members = usize::from(nodes + UNKNOWN_PEERS);
     let period = config.probe_period;
-    let every = |task: Option<foca_core::Periodic>| task.map_or(Duration::ZERO, |it| it.every);
-    let compare = config
+    let every = |task: Option<foca_core::Periodic>| task.map_or(Duration::ZERO, |task| task.every);
+    let anti_entropy = config
         .reconciliation
         .map_or(Duration::ZERO, |pause| pause.at(members));
-    let decay = config.detector.decay.map_or(1, |it| it.factor.into());
+    let decay = config.detector.decay.map_or(1, |decay| decay.factor.into());
     every(config.periodic_announce_to_down) * 3
         + every(config.periodic_announce) * 4
         + config.lonely_retry_max * 2
-        + period * (2 * u32::from(nodes + STRANGERS) + 10)
+        + period * (2 * u32::from(nodes + UNKNOWN_PEERS) + 10)
         + config.suspicion.at(members) * 2 * decay
-        + compare * 16
+        + anti_entropy * 16
 }
 
 /// Returns how long views must stay converged to count as stable.

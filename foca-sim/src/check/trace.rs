@@ -20,18 +20,18 @@ pub struct Process {
 
 /// An entry in the trace.
 #[derive(Clone, Debug)]
-pub(crate) enum Happening {
+pub(crate) enum TraceEvent {
     /// A process assumed this identity by starting, renewing, changing its identity or rejoining.
-    Began { process: Process, id: Id },
+    IdentityAcquired { process: Process, id: Id },
     /// A process gave up this identity by exiting, leaving, renewing or changing it. `incarnation`
     /// is the last one it had.
-    Ended {
+    IdentityReleased {
         process: Process,
         id: Id,
         incarnation: u32,
     },
     /// The clock of a process jumped ahead.
-    Jumped { process: Process },
+    ClockJumped { process: Process },
     /// The application issued a command that may send: leave, broadcast or announce.
     Commanded { process: Process },
     /// A process emitted a membership event.
@@ -40,14 +40,14 @@ pub(crate) enum Happening {
     Sent {
         process: Process,
         bytes: usize,
-        says: Option<(Id, u32)>,
+        sender: Option<(Id, u32)>,
     },
     /// A process received a datagram.
     Received { process: Process },
     /// A process accepted a leave notice from a member that it listed as active.
-    HeardGoodbye { process: Process, of: Id },
+    LeaveReceived { process: Process, leaver: Id },
     /// The number of events drained after one call, or of datagrams drained in a row.
-    Fetched {
+    Drained {
         process: Process,
         events: usize,
         datagrams: usize,
@@ -56,14 +56,14 @@ pub(crate) enum Happening {
 
 /// The event trace of a run. Clones share the same trace.
 #[derive(Clone, Debug, Default)]
-pub struct Ledger(Rc<RefCell<Book>>);
+pub struct Ledger(Rc<RefCell<Trace>>);
 
 #[derive(Debug, Default)]
-struct Book {
-    happenings: Vec<(Instant, Happening)>,
+struct Trace {
+    entries: Vec<(Instant, TraceEvent)>,
     sent: u64,
     captured: VecDeque<(u16, Box<[u8]>)>,
-    goodbyes: BTreeSet<u64>,
+    leave_notices: BTreeSet<u64>,
 }
 
 /// Maximum number of datagrams kept for replay faults.
@@ -73,41 +73,44 @@ const CAPTURED_MAX: usize = 400;
 const CAPTURED_ONE_IN: u64 = 13;
 
 impl Ledger {
-    pub(crate) fn write(&self, at: Instant, happening: Happening) {
-        self.0.borrow_mut().happenings.push((at, happening));
+    pub(crate) fn write(&self, at: Instant, entry: TraceEvent) {
+        self.0.borrow_mut().entries.push((at, entry));
     }
 
-    pub(crate) fn take(&self) -> Vec<(Instant, Happening)> {
-        std::mem::take(&mut self.0.borrow_mut().happenings)
+    pub(crate) fn take(&self) -> Vec<(Instant, TraceEvent)> {
+        std::mem::take(&mut self.0.borrow_mut().entries)
     }
 
     /// Samples a sent datagram for later replay.
     pub(crate) fn capture(&self, to: u16, datagram: &[u8]) {
-        let mut book = self.0.borrow_mut();
-        book.sent += 1;
-        if book.sent.is_multiple_of(CAPTURED_ONE_IN) {
-            if book.captured.len() == CAPTURED_MAX {
-                book.captured.pop_front();
+        let mut trace = self.0.borrow_mut();
+        trace.sent += 1;
+        if trace.sent.is_multiple_of(CAPTURED_ONE_IN) {
+            if trace.captured.len() == CAPTURED_MAX {
+                trace.captured.pop_front();
             }
-            book.captured.push_back((to, datagram.into()));
+            trace.captured.push_back((to, datagram.into()));
         }
     }
 
     /// Returns a captured datagram and its destination. `choice` is reduced modulo their number.
     pub(crate) fn captured(&self, choice: u64) -> Option<(u16, Box<[u8]>)> {
-        let book = self.0.borrow();
-        let index = choice.checked_rem(book.captured.len() as u64)?;
-        book.captured.get(usize::try_from(index).ok()?).cloned()
+        let trace = self.0.borrow();
+        let index = choice.checked_rem(trace.captured.len() as u64)?;
+        trace.captured.get(usize::try_from(index).ok()?).cloned()
     }
 
     /// Marks a datagram as a leave notice.
-    pub(crate) fn note_goodbye(&self, datagram: &[u8]) {
-        self.0.borrow_mut().goodbyes.insert(fingerprint(datagram));
+    pub(crate) fn mark_leave_notice(&self, datagram: &[u8]) {
+        self.0
+            .borrow_mut()
+            .leave_notices
+            .insert(fingerprint(datagram));
     }
 
-    pub(crate) fn is_goodbye(&self, datagram: &[u8]) -> bool {
-        let book = self.0.borrow();
-        !book.goodbyes.is_empty() && book.goodbyes.contains(&fingerprint(datagram))
+    pub(crate) fn is_leave_notice(&self, datagram: &[u8]) -> bool {
+        let trace = self.0.borrow();
+        !trace.leave_notices.is_empty() && trace.leave_notices.contains(&fingerprint(datagram))
     }
 }
 

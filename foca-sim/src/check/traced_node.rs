@@ -7,15 +7,15 @@ use foca_core::{Instant, Status};
 
 use super::identity::Id;
 use super::mutation::{CheckedFoca, Mutation};
-use super::trace::{Happening, Ledger, Process};
+use super::trace::{Ledger, Process, TraceEvent};
 use super::wire;
 use crate::Machine;
 
 /// Wraps a member to trace its events and datagrams and to apply an optional mutation.
-pub(crate) struct Subject {
+pub(crate) struct TracedNode {
     foca: CheckedFoca,
     process: Process,
-    ledger: Ledger,
+    trace: Ledger,
     mutation: Option<Box<dyn Mutation>>,
     /// Offset of the node's clock from network time.
     ahead: Duration,
@@ -24,17 +24,25 @@ pub(crate) struct Subject {
     datagrams_in_a_row: usize,
 }
 
-impl Subject {
+/// The node's own state, compared before and after a call to detect identity changes.
+#[derive(Clone, Copy)]
+struct Snapshot {
+    id: Id,
+    incarnation: u32,
+    is_active: bool,
+}
+
+impl TracedNode {
     pub(crate) fn new(
         foca: CheckedFoca,
         process: Process,
-        ledger: Ledger,
+        trace: Ledger,
         mutation: Option<Box<dyn Mutation>>,
     ) -> Self {
         Self {
             foca,
             process,
-            ledger,
+            trace,
             mutation,
             ahead: Duration::ZERO,
             outgoing: VecDeque::new(),
@@ -51,7 +59,7 @@ impl Subject {
     }
 
     /// Returns whether the node is still in the cluster, that is, has not left.
-    pub(crate) fn takes_part(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.foca.status() != Status::Left
     }
 
@@ -61,50 +69,59 @@ impl Subject {
         now: Instant,
         command: impl FnOnce(&mut CheckedFoca, Instant) -> R,
     ) -> R {
-        let was = self.standing();
-        let told = self.told(now);
-        let result = command(&mut self.foca, told);
-        self.write_down(self.at(now), was);
+        let before = self.snapshot();
+        let node_time = self.node_time(now);
+        let result = command(&mut self.foca, node_time);
+        self.record_events(self.network_time(now), before);
         result
     }
 
     /// Records a forward jump of the node's clock.
     pub(crate) fn note_jump(&mut self, now: Instant, by: Duration) {
-        let (process, at) = (self.process, self.at(now));
-        self.ledger.write(at, Happening::Jumped { process });
+        let process = self.process;
+        let at = self.network_time(now);
+        self.trace.write(at, TraceEvent::ClockJumped { process });
         self.ahead += by;
     }
 
     /// Returns `now` as distorted by the mutation, if any.
-    fn told(&self, now: Instant) -> Instant {
-        self.mutation.as_ref().map_or(now, |it| it.clock(now))
+    fn node_time(&self, now: Instant) -> Instant {
+        self.mutation
+            .as_ref()
+            .map_or(now, |mutation| mutation.clock(now))
     }
 
     /// Converts the node's local time to network time, which the trace uses.
-    fn at(&self, now: Instant) -> Instant {
+    fn network_time(&self, now: Instant) -> Instant {
         let ahead = u64::try_from(self.ahead.as_micros()).unwrap_or(u64::MAX);
         Instant::from_micros(now.as_micros().saturating_sub(ahead))
     }
 
-    fn standing(&self) -> (Id, u32, bool) {
-        let foca = &self.foca;
-        (*foca.identity(), foca.incarnation(), self.takes_part())
+    fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            id: *self.foca.identity(),
+            incarnation: self.foca.incarnation(),
+            is_active: self.is_active(),
+        }
     }
 
-    fn write_down(&mut self, at: Instant, (id, incarnation, took_part): (Id, u32, bool)) {
+    fn record_events(&mut self, at: Instant, before: Snapshot) {
         let process = self.process;
-        let (next, _, takes_part) = self.standing();
-        if took_part && (next != id || !takes_part) {
-            let ended = Happening::Ended {
+        let after = self.snapshot();
+        if before.is_active && (after.id != before.id || !after.is_active) {
+            let ended = TraceEvent::IdentityReleased {
                 process,
-                id,
-                incarnation,
+                id: before.id,
+                incarnation: before.incarnation,
             };
-            self.ledger.write(at, ended);
+            self.trace.write(at, ended);
         }
-        if takes_part && (next != id || !took_part) {
-            let began = Happening::Began { process, id: next };
-            self.ledger.write(at, began);
+        if after.is_active && (after.id != before.id || !before.is_active) {
+            let began = TraceEvent::IdentityAcquired {
+                process,
+                id: after.id,
+            };
+            self.trace.write(at, began);
         }
         let mut events = 0;
         while let Some(event) = self.foca.poll_event() {
@@ -114,46 +131,47 @@ impl Subject {
                 None => vec![event],
             };
             for event in reported {
-                self.ledger
-                    .write(at, Happening::Reported { process, event });
+                self.trace
+                    .write(at, TraceEvent::Reported { process, event });
             }
         }
-        self.note_fetched(at, events, 0);
+        self.record_drained(at, events, 0);
     }
 
     /// Traces how many events or datagrams were drained at once.
-    fn note_fetched(&mut self, at: Instant, events: usize, datagrams: usize) {
+    fn record_drained(&mut self, at: Instant, events: usize, datagrams: usize) {
         let process = self.process;
         if events + datagrams > 0 {
-            let fetched = Happening::Fetched {
+            let drained = TraceEvent::Drained {
                 process,
                 events,
                 datagrams,
             };
-            self.ledger.write(at, fetched);
+            self.trace.write(at, drained);
         }
     }
 
     /// Returns the sender if `datagram` is a leave notice that this node should accept.
-    fn goodbye(&self, datagram: &[u8]) -> Option<Id> {
-        if !self.ledger.is_goodbye(datagram) {
+    fn leave_notice(&self, datagram: &[u8]) -> Option<Id> {
+        if !self.trace.is_leave_notice(datagram) {
             return None;
         }
-        let (of, incarnation) = wire::sender(datagram)?;
-        let known = self.foca.member(&of.addr)?;
-        let believed = known.id == of && known.incarnation <= incarnation;
-        (believed && known.state.is_active()).then_some(of)
+        let (leaver, incarnation) = wire::sender(datagram)?;
+        let known = self.foca.member(&leaver.addr)?;
+        let is_current = known.id == leaver && known.incarnation <= incarnation;
+        (is_current && known.state.is_active()).then_some(leaver)
     }
 
     fn next_datagram(&mut self, now: Instant, out: &mut [u8]) -> Option<(u16, usize)> {
-        let told = self.told(now);
+        let node_time = self.node_time(now);
         let Some(mutation) = &mut self.mutation else {
-            let transmit = self.foca.poll_transmit(told, out)?;
+            let transmit = self.foca.poll_transmit(node_time, out)?;
             return Some((*transmit.to, transmit.len));
         };
         while self.outgoing.is_empty() {
-            let transmit = self.foca.poll_transmit(told, out)?;
-            let (to, len) = (*transmit.to, transmit.len);
+            let transmit = self.foca.poll_transmit(node_time, out)?;
+            let to = *transmit.to;
+            let len = transmit.len;
             self.outgoing
                 .extend(mutation.send(&self.foca, to, &out[..len]));
         }
@@ -163,67 +181,69 @@ impl Subject {
     }
 }
 
-impl Machine for Subject {
+impl Machine for TracedNode {
     type Addr = u16;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
-        let (process, at) = (self.process, self.at(now));
-        self.ledger.write(at, Happening::Received { process });
-        let was = self.standing();
-        let goodbye = self.goodbye(datagram);
-        let told = self.told(now);
+        let process = self.process;
+        let at = self.network_time(now);
+        self.trace.write(at, TraceEvent::Received { process });
+        let before = self.snapshot();
+        let leave_notice = self.leave_notice(datagram);
+        let node_time = self.node_time(now);
         let result = match &mut self.mutation {
-            None => self.foca.handle_datagram(told, datagram),
+            None => self.foca.handle_datagram(node_time, datagram),
             Some(mutation) => {
-                mutation.tamper(told, &mut self.foca);
+                mutation.tamper(node_time, &mut self.foca);
                 match mutation.receive(&self.foca, datagram) {
-                    Some(datagram) => self.foca.handle_datagram(told, &datagram),
+                    Some(datagram) => self.foca.handle_datagram(node_time, &datagram),
                     None => Ok(()),
                 }
             }
         };
-        if let (Some(of), Ok(())) = (goodbye, result) {
-            self.ledger
-                .write(at, Happening::HeardGoodbye { process, of });
+        if let (Some(leaver), Ok(())) = (leave_notice, result) {
+            self.trace
+                .write(at, TraceEvent::LeaveReceived { process, leaver });
         }
-        self.write_down(self.at(now), was);
+        self.record_events(self.network_time(now), before);
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
-        let was = self.standing();
-        let told = self.told(now);
-        self.foca.handle_refused(told, datagram);
-        self.write_down(self.at(now), was);
+        let before = self.snapshot();
+        let node_time = self.node_time(now);
+        self.foca.handle_refused(node_time, datagram);
+        self.record_events(self.network_time(now), before);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
-        let was = self.standing();
-        let told = self.told(now);
+        let before = self.snapshot();
+        let node_time = self.node_time(now);
         if let Some(mutation) = &mut self.mutation {
-            mutation.tamper(told, &mut self.foca);
+            mutation.tamper(node_time, &mut self.foca);
         }
-        self.foca.handle_timeout(told);
-        self.write_down(self.at(now), was);
+        self.foca.handle_timeout(node_time);
+        self.record_events(self.network_time(now), before);
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(u16, usize)> {
-        let (process, at) = (self.process, self.at(now));
+        let process = self.process;
+        let at = self.network_time(now);
         let Some((to, len)) = self.next_datagram(now, out) else {
             let datagrams = std::mem::take(&mut self.datagrams_in_a_row);
-            self.note_fetched(at, 0, datagrams);
+            self.record_drained(at, 0, datagrams);
             return None;
         };
         self.datagrams_in_a_row += 1;
         let datagram = &out[..len];
-        let sent = Happening::Sent {
+        let sent = TraceEvent::Sent {
             process,
             bytes: len,
-            says: wire::sender(datagram),
+            sender: wire::sender(datagram),
         };
-        self.ledger.write(at, sent);
-        self.ledger.capture(to, datagram);
+        self.trace.write(at, sent);
+        self.trace.capture(to, datagram);
         if self.foca.status() == Status::Left {
-            self.ledger.note_goodbye(datagram);
+            self.trace.mark_leave_notice(datagram);
         }
         Some((to, len))
     }

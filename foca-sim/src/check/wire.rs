@@ -55,11 +55,11 @@ mod tests {
             addr: 300,
             life: 129,
         };
-        let says = [0xac, 2, 0x81, 1, 5];
-        assert_eq!(sender(&says), Some((id, 5)));
+        let header = [0xac, 2, 0x81, 1, 5];
+        assert_eq!(sender(&header), Some((id, 5)));
         // Magic, version, tag, kind, sender, the rest of the payload, checksum.
         let mut native = vec![0xf0, 0xca, 1, 0, 0, 0, 0, 8];
-        native.extend(says);
+        native.extend(header);
         native.extend([9, 9, 1, 2, 3, 4]);
         assert_eq!(sender(&native), Some((id, 5)));
         assert_eq!(sender(&native[..12]), None);

@@ -46,7 +46,11 @@ impl Runs {
 
     /// Returns the mean kilobytes sent per member, including the warm-up.
     pub(crate) fn kilobytes_mean(&self) -> f64 {
-        let sent = self.members.iter().flatten().map(|it| Some(kilobytes(it)));
+        let sent = self
+            .members
+            .iter()
+            .flatten()
+            .map(|member| Some(kilobytes(member)));
         Figure::of("", sent).mean
     }
 }
@@ -66,22 +70,22 @@ pub(crate) fn run_seeds(
     runs: u64,
     title: &str,
 ) -> Result<Runs, ScenarioError> {
-    let board = Board::new(title, runs);
+    let display = BatchProgress::new(title, runs);
     let seeds: Vec<u64> = (0..runs).map(|n| scenario.seed.wrapping_add(n)).collect();
     let counted: Result<Vec<_>, _> = seeds
         .into_par_iter()
         .map(|seed| {
             let mut done = 0.0;
             let counted = run_counted(scenario, system, seed, &mut |progress| {
-                board.show(&progress, progress.done - done);
+                display.show(&progress, progress.done - done);
                 done = progress.done;
             });
-            board.finish(1.0 - done);
-            let it = counted?;
-            Ok((it.outcome, it.members, it.newcomer))
+            display.finish(1.0 - done);
+            let run = counted?;
+            Ok((run.outcome, run.members, run.newcomer))
         })
         .collect();
-    board.close();
+    display.close();
     let (outcomes, members, newcomers) = counted?.into_iter().collect();
     Ok(Runs {
         outcomes,
@@ -91,7 +95,7 @@ pub(crate) fn run_seeds(
 }
 
 /// A two-line progress display for a batch of runs. Hidden unless stderr is a terminal.
-struct Board {
+struct BatchProgress {
     bar: ProgressBar,
     runs: u64,
     done: Mutex<Done>,
@@ -104,14 +108,14 @@ struct Done {
     finished: u64,
 }
 
-impl Board {
+impl BatchProgress {
     fn new(title: &str, runs: u64) -> Self {
         let bar = ProgressBar::new(runs * STEPS as u64);
         let style = ProgressStyle::with_template(
             "{prefix} [{bar:20}] {percent:>3}% {elapsed} + {eta}\n  {wide_msg}",
         );
         bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-        bar.set_prefix(shortened(title));
+        bar.set_prefix(truncate_title(title));
         // One virtual second of a large cluster can take minutes, so keep the elapsed time ticking.
         bar.enable_steady_tick(TICK);
         Self {
@@ -133,7 +137,7 @@ impl Board {
             false => format!("{:.0} s", sample.at_seconds),
         };
         self.bar.set_message(format!(
-            "{} of {} done · {moment}: {:.1}% known, {} wrong, {} wrongly down, {:.0} B/node/s",
+            "{} of {} done · {moment}: {:.1}% known, {} stale, {} wrongly down, {:.0} B/node/s",
             done.finished,
             counted(self.runs, "run"),
             sample.completeness * 100.0,
@@ -157,7 +161,7 @@ impl Board {
 }
 
 /// Truncates a title so that the progress bar fits on its line.
-fn shortened(title: &str) -> String {
+fn truncate_title(title: &str) -> String {
     match title.chars().count() > TITLE_MAX {
         true => title.chars().take(TITLE_MAX - 1).chain(['…']).collect(),
         false => title.to_owned(),

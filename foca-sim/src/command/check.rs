@@ -9,7 +9,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use foca_sim::check::{
-    Feature, NODES_MAX, Outcome as Checked, Plan, Rule, Selection, Shrunk, check, shrink, unmutated,
+    Feature, NODES_MAX, Outcome as ProtocolOutcome, Plan, Rule, Selection, Shrunk, check, shrink,
+    unmutated,
 };
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
@@ -77,7 +78,11 @@ impl FromStr for Keep {
         }
         let parse = |part: &str| {
             let (index, by) = part.split_once('/').unwrap_or((part, "1"));
-            let wrong = |_| format!("{part:?} is not an index like 3, or 3/16");
+            let wrong = |_| {
+                format!(
+                    "invalid fault {part:?}: expected INDEX or INDEX/DIVISOR, such as 3 or 3/16"
+                )
+            };
             let by: NonZeroU32 = by.parse().map_err(wrong)?;
             Ok((index.parse().map_err(wrong)?, by.get()))
         };
@@ -86,6 +91,27 @@ impl FromStr for Keep {
             .collect::<Result<_, _>>()
             .map(Self)
     }
+}
+
+/// The outcome of a protocol or runtime check for one seed.
+trait SeedOutcome: Send {
+    fn has_failed(&self) -> bool;
+    fn discard_log(&mut self);
+}
+
+impl SeedOutcome for ProtocolOutcome {
+    fn has_failed(&self) -> bool {
+        !self.violations.is_empty()
+    }
+
+    fn discard_log(&mut self) {
+        self.reports = Vec::new();
+    }
+}
+
+fn exit_code(results: &[(u64, impl SeedOutcome)]) -> ExitCode {
+    let has_failed = results.iter().any(|(_, outcome)| outcome.has_failed());
+    ExitCode::from(u8::from(has_failed))
 }
 
 impl Args {
@@ -98,10 +124,10 @@ impl Args {
         let seeds: Vec<u64> = match self.seed {
             Some(seed) => vec![seed],
             None => (0..self.seeds)
-                .map(|it| self.first_seed.wrapping_add(it))
+                .map(|offset| self.first_seed.wrapping_add(offset))
                 .collect(),
         };
-        self.refuse_unknown_faults(&selection)?;
+        self.validate_kept_faults(&selection)?;
         // Panics are reported as violations with their seed, so silence the default hook.
         std::panic::set_hook(Box::new(|_| {}));
         match self.runtime {
@@ -124,9 +150,15 @@ impl Args {
         }
     }
 
-    fn check_protocol(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
+    /// Runs `check` on the plan of each seed in parallel, and returns the outcomes in seed order.
+    fn run_seeds<O: SeedOutcome>(
+        &self,
+        seeds: &[u64],
+        selection: &Selection,
+        check: fn(&Plan) -> O,
+    ) -> Vec<(u64, O)> {
         let progress = bar(seeds.len() as u64);
-        let results: Vec<(u64, Checked)> = seeds
+        let results = seeds
             .par_iter()
             .map(|seed| {
                 let plan = self.plan(*seed, selection);
@@ -135,23 +167,23 @@ impl Args {
                 }
                 let mut outcome = check(&plan);
                 progress.inc(1);
-                if !outcome.violations.is_empty() {
-                    progress.suspend(|| eprintln!("seed {seed} fails"));
+                if outcome.has_failed() {
+                    crate::print::record_failure();
+                    progress.suspend(|| eprintln!("seed {seed} failed"));
                 }
-                if outcome.violations.is_empty() || !self.reports {
+                if !outcome.has_failed() || !self.reports {
                     // Free logs that will not be printed; there may be a million seeds.
-                    outcome.reports = Vec::new();
+                    outcome.discard_log();
                 }
                 (*seed, outcome)
             })
             .collect();
         progress.finish_and_clear();
-        let failed = results
-            .iter()
-            .any(|(_, outcome)| !outcome.violations.is_empty());
-        if failed {
-            crate::print::tells_failure();
-        }
+        results
+    }
+
+    fn check_protocol(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
+        let results = self.run_seeds(seeds, selection, check);
         for (seed, outcome) in &results {
             if self.json {
                 let mut line = to_json(*seed, outcome);
@@ -161,39 +193,40 @@ impl Args {
                 }
                 println!("{line}");
             } else if !outcome.violations.is_empty() {
-                self.tell(*seed, selection, outcome);
+                self.print_failure(*seed, selection, outcome);
             }
         }
         if !self.json {
-            summary(&results);
+            print_summary(&results);
             if self.coverage {
-                self.cover(seeds, selection);
-                reached(&results);
+                self.print_feature_coverage(seeds, selection);
+                print_counters(&results);
             }
         }
-        ExitCode::from(u8::from(failed))
+        exit_code(&results)
     }
 
     /// Rejects `--keep` indices that are not in the plan, because the run would not reproduce
     /// anything.
-    fn refuse_unknown_faults(&self, selection: &Selection) -> Result<(), String> {
+    fn validate_kept_faults(&self, selection: &Selection) -> Result<(), String> {
         let (Some(seed), Some(keep)) = (self.seed, &selection.keep) else {
             return Ok(());
         };
         let plan = self.plan(seed, selection);
-        let planned: BTreeSet<usize> = plan.faults.iter().map(|it| it.index).collect();
+        let planned: BTreeSet<usize> = plan.faults.iter().map(|planned| planned.index).collect();
         match keep.keys().find(|index| !planned.contains(index)) {
             Some(index) => Err(format!(
-                "--keep {index}: the plan of seed {seed} has no such fault; --show writes it"
+                "--keep {index}: the plan of seed {seed} has no such fault; use --show to list them"
             )),
             None => Ok(()),
         }
     }
 
     /// Prints how many seeds enabled each feature, and how many faults it caused.
-    fn cover(&self, seeds: &[u64], selection: &Selection) {
+    fn print_feature_coverage(&self, seeds: &[u64], selection: &Selection) {
         let mut counts: BTreeMap<Feature, (u64, u64)> = BTreeMap::new();
-        let (mut members, mut faults) = (0, 0);
+        let mut members = 0;
+        let mut faults = 0;
         for seed in seeds {
             let plan = self.plan(*seed, selection);
             members += u64::from(plan.nodes);
@@ -205,7 +238,7 @@ impl Args {
                 counts.entry(planned.feature).or_default().1 += 1;
             }
         }
-        println!("{members} members, {faults} faults; seeds with each feature, and its faults:");
+        println!("{members} members, {faults} faults; seeds and faults per feature:");
         for (feature, _) in Feature::ALL {
             let (seeds, faults) = counts.get(feature).copied().unwrap_or_default();
             println!("{:<12} {seeds:>6} {faults:>6}", feature.to_string());
@@ -213,7 +246,7 @@ impl Args {
     }
 
     /// Prints a failing seed's violations, the command that reproduces them and a shrunk plan.
-    fn tell(&self, seed: u64, selection: &Selection, outcome: &Checked) {
+    fn print_failure(&self, seed: u64, selection: &Selection, outcome: &ProtocolOutcome) {
         let plan = self.plan(seed, selection);
         println!("SEED {seed} FAILED\n{}", describe(&plan));
         for (at, observer, event) in outcome.reports.iter().filter(|_| self.reports) {
@@ -222,8 +255,12 @@ impl Args {
         for violation in &outcome.violations {
             println!("{violation}");
         }
-        println!("again:  {}", self.replay(seed, plan.nodes, selection));
-        let rules: BTreeSet<Rule> = outcome.violations.iter().map(|it| it.rule).collect();
+        println!("reproduce: {}", self.replay(seed, plan.nodes, selection));
+        let rules: BTreeSet<Rule> = outcome
+            .violations
+            .iter()
+            .map(|violation| violation.rule)
+            .collect();
         for rule in rules.into_iter().filter(|_| !self.no_shrink) {
             let spinner = ProgressBar::new_spinner();
             let shrunk = shrink(
@@ -243,14 +280,16 @@ impl Args {
             );
             spinner.finish_and_clear();
             match shrunk {
-                Some(shrunk) => self.tell_shrunk(seed, &shrunk),
-                None => println!("{rule}: not broken in a second run, so the runs differ"),
+                Some(shrunk) => self.print_shrunk(seed, &shrunk),
+                None => {
+                    println!("{rule}: not reproduced in a second run; the run is nondeterministic")
+                }
             }
         }
         println!();
     }
 
-    fn tell_shrunk(&self, seed: u64, shrunk: &Shrunk) {
+    fn print_shrunk(&self, seed: u64, shrunk: &Shrunk) {
         println!(
             "shrunk in {} runs to\n{}",
             shrunk.runs,
@@ -258,7 +297,7 @@ impl Args {
         );
         println!("{}", shrunk.violation);
         println!(
-            "again:  {}",
+            "reproduce: {}",
             self.replay(seed, shrunk.plan.nodes, &shrunk.selection)
         );
     }
@@ -294,14 +333,17 @@ impl Args {
 }
 
 /// Prints each coverage counter's total and the number of seeds in which it was nonzero.
-fn reached(results: &[(u64, Checked)]) {
+fn print_counters(results: &[(u64, ProtocolOutcome)]) {
     let mut sums: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    for (name, count) in results.iter().flat_map(|(_, it)| it.reached.counts()) {
+    for (name, count) in results
+        .iter()
+        .flat_map(|(_, outcome)| outcome.reached.counts())
+    {
         let (seeds, sum) = sums.entry(name).or_default();
         *seeds += u64::from(count > 0);
         *sum += count;
     }
-    println!("seeds in which members counted any, and how many:");
+    println!("coverage counters (seeds with a nonzero count, total):");
     for (name, (seeds, sum)) in sums {
         println!("{name:<22} {seeds:>6} {sum:>12}");
     }
@@ -320,7 +362,7 @@ fn bar(seeds: u64) -> ProgressBar {
 fn describe(plan: &Plan) -> String {
     let features: Vec<_> = plan.features.iter().map(ToString::to_string).collect();
     let mut text = format!(
-        "seed {}: {} members, probe period {:?}, calm at {:.1} s; {}",
+        "seed {}: {} members, probe period {:?}, faults end at {:.1} s; {}",
         plan.seed,
         plan.nodes,
         plan.config.probe_period,
@@ -329,7 +371,7 @@ fn describe(plan: &Plan) -> String {
     );
     let config = &plan.config;
     text += &format!(
-        "\n  {:?} {:?} {:?}, suspicion {:?}, {} helpers, gossip {}, comparing {}",
+        "\n  {:?} {:?} {:?}, suspicion {:?}, {} indirect probes, gossip {}, anti-entropy {}",
         config.wire,
         config.accept,
         config.rules,
@@ -343,7 +385,7 @@ fn describe(plan: &Plan) -> String {
         ),
     );
     let mut faults = plan.faults.clone();
-    faults.sort_by_key(|it| it.at);
+    faults.sort_by_key(|planned| planned.at);
     for planned in &faults {
         text += &format!("\n  {}", planned.describe(plan.nodes));
     }
@@ -354,13 +396,13 @@ fn every(pause: Option<Duration>) -> String {
     pause.map_or_else(|| "never".into(), |pause| format!("every {pause:?}"))
 }
 
-fn to_json(seed: u64, outcome: &Checked) -> serde_json::Value {
-    let violations = outcome.violations.iter().map(|it| {
+fn to_json(seed: u64, outcome: &ProtocolOutcome) -> serde_json::Value {
+    let violations = outcome.violations.iter().map(|violation| {
         json!({
-            "rule": it.rule.to_string(),
-            "at_seconds": it.at.as_micros() as f64 / 1e6,
-            "expected": it.expected,
-            "seen": it.seen,
+            "rule": violation.rule.to_string(),
+            "at_seconds": violation.at.as_micros() as f64 / 1e6,
+            "expected": violation.expected,
+            "seen": violation.seen,
         })
     });
     json!({
@@ -370,35 +412,38 @@ fn to_json(seed: u64, outcome: &Checked) -> serde_json::Value {
         "datagrams": outcome.datagrams,
         "counted": outcome.reached.counts().collect::<BTreeMap<_, _>>(),
         "virtual_seconds": outcome.virtual_time.as_secs_f64(),
-        "healed_after_seconds": outcome.healed_after.map(|it| it.as_secs_f64()),
-        "restarted_after_seconds": outcome.restarted_after.map(|it| it.as_secs_f64()),
+        "healed_after_seconds": outcome.healed_after.map(|time| time.as_secs_f64()),
+        "restarted_after_seconds": outcome.restarted_after.map(|time| time.as_secs_f64()),
     })
 }
 
-fn summary(results: &[(u64, Checked)]) {
+fn print_summary(results: &[(u64, ProtocolOutcome)]) {
     let mut failures: BTreeMap<Rule, Vec<u64>> = BTreeMap::new();
     for (seed, outcome) in results {
         for violation in &outcome.violations {
             failures.entry(violation.rule).or_default().push(*seed);
         }
     }
-    let virtual_time: Duration = results.iter().map(|(_, it)| it.virtual_time).sum();
-    let datagrams: u64 = results.iter().map(|(_, it)| it.datagrams).sum();
+    let virtual_time: Duration = results
+        .iter()
+        .map(|(_, outcome)| outcome.virtual_time)
+        .sum();
+    let datagrams: u64 = results.iter().map(|(_, outcome)| outcome.datagrams).sum();
     println!(
-        "{}, {:.0} virtual minutes and {datagrams} datagrams, each twice",
+        "{}, {:.0} virtual minutes and {datagrams} datagrams; each seed ran twice",
         counted(results.len() as u64, "seed"),
         virtual_time.as_secs_f64() / 60.0
     );
     for (rule, seeds) in &failures {
         let seeds: Vec<_> = seeds.iter().map(ToString::to_string).collect();
         println!(
-            "{rule}: broken by {}: {}",
+            "{rule}: violated by {}: {}",
             counted(seeds.len() as u64, "seed"),
             seeds.join(" ")
         );
     }
     if failures.is_empty() {
-        println!("every rule holds");
+        println!("all rules hold");
     }
 }
 

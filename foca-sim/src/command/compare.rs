@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use foca_sim::scenario::{Figure, System};
 use serde::Serialize;
 
-use super::Outcome as Ending;
+use super::Outcome as CommandResult;
 use super::batch::run_seeds;
-use super::scenario_args::Source;
+use super::scenario_args::ScenarioArgs;
 use super::table::{counted, number, print};
 use crate::print::json;
 
@@ -15,7 +15,7 @@ use crate::print::json;
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    source: Source,
+    scenario_args: ScenarioArgs,
     /// Print the results as JSON
     #[arg(long)]
     json: bool,
@@ -29,10 +29,10 @@ struct Document {
 }
 
 impl Args {
-    pub(crate) fn run(self) -> Ending {
-        let scenario = self.source.scenario()?;
+    pub(crate) fn run(self) -> CommandResult {
+        let scenario = self.scenario_args.scenario()?;
         // Run foca 2.0.0 first, to fail fast without the `peers` feature.
-        let runs = |system, title| run_seeds(&scenario, system, self.source.seeds, title);
+        let runs = |system, title| run_seeds(&scenario, system, self.scenario_args.seeds, title);
         let published = runs(System::Published, "foca 2.0.0")?.figures();
         let ours = runs(System::Ours, "ours")?.figures();
         let document = Document { ours, published };
@@ -44,7 +44,7 @@ impl Args {
             "{}, {} members, {}",
             scenario.name,
             scenario.nodes,
-            counted(self.source.seeds, "run")
+            counted(self.scenario_args.seeds, "run")
         );
         println!();
         let header = [

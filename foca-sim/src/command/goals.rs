@@ -10,7 +10,7 @@ use foca_sim::scenario::{Scenario, ScenarioError, System};
 
 use self::experiments::{EXPERIMENTS, Experiment};
 use self::row::Row;
-use super::Outcome as Ending;
+use super::Outcome as CommandResult;
 use super::batch::run_seeds;
 
 /// Arguments of `foca-sim goals`.
@@ -37,27 +37,34 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) fn run(self) -> Ending {
+    pub(crate) fn run(self) -> CommandResult {
         let wanted = |name: &str| {
             let named = |part: &String| name.contains(part.as_str());
             self.only.is_empty() || self.only.iter().any(named)
         };
-        let experiments = EXPERIMENTS.iter().filter(|it| wanted(it.name));
-        let experiments: Vec<&Experiment> = experiments.collect();
+        let experiments: Vec<&Experiment> = EXPERIMENTS
+            .iter()
+            .filter(|experiment| wanted(experiment.name))
+            .collect();
         if experiments.is_empty() {
-            let names: Vec<&str> = EXPERIMENTS.iter().map(|it| it.name).collect();
+            let names: Vec<&str> = EXPERIMENTS
+                .iter()
+                .map(|experiment| experiment.name)
+                .collect();
             return Err(format!(
-                "no experiment is called so; there are: {}",
+                "no experiment matches --only; available: {}",
                 names.join(", ")
             )
             .into());
         }
         // Validate all scenarios before starting any long run.
-        let scenarios = experiments.iter().map(|it| self.scenario(it));
-        let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
+        let scenarios = experiments
+            .iter()
+            .map(|experiment| self.scenario(experiment))
+            .collect::<Result<Vec<_>, _>>()?;
         let mut rows = vec![];
         for (experiment, scenario) in experiments.into_iter().zip(&scenarios) {
-            let more = self.perform(experiment, scenario)?;
+            let more = self.run_experiment(experiment, scenario)?;
             self.show(rows.is_empty(), &more);
             rows.extend(more);
         }
@@ -72,7 +79,7 @@ impl Args {
     /// Prints an experiment's rows, preceded by the header if `is_first`.
     fn show(&self, is_first: bool, rows: &[Row]) {
         if rows.iter().any(|row| row.holds() == Some(false)) {
-            crate::print::tells_failure();
+            crate::print::record_failure();
         }
         if self.json {
             return;
@@ -91,7 +98,7 @@ impl Args {
         Scenario::shipped(experiment.scenario)?.with_changes(&changes)
     }
 
-    fn perform(
+    fn run_experiment(
         &self,
         experiment: &Experiment,
         scenario: &Scenario,

@@ -22,7 +22,7 @@ pub(crate) type Outcome = Result<ExitCode, Box<dyn std::error::Error + Send + Sy
 /// Parses an output path. Rejects `-`, because stdout is taken by the table.
 fn file(name: &str) -> Result<PathBuf, &'static str> {
     match name {
-        "-" => Err("a file is needed: standard output has the table"),
+        "-" => Err("expected a file path; stdout is used for the table"),
         name => Ok(name.into()),
     }
 }

@@ -44,20 +44,19 @@ impl Args {
         };
         let experiments: Vec<_> = Experiment::named(name).collect();
         if experiments.is_empty() {
-            return Err(
-                format!("no experiment is called {name:?}: see foca-sim paper --list").into(),
-            );
+            return Err(format!("unknown experiment {name:?}; see `foca-sim paper --list`").into());
         }
         if self.plot.is_some() && experiments.len() > 1 {
-            return Err(
-                format!("{name:?} stands for several experiments: one can be drawn").into(),
-            );
+            return Err(format!(
+                "--plot requires a single experiment, but {name:?} matches several"
+            )
+            .into());
         }
         if let Some(file) = &self.plot {
-            if !experiments.iter().all(|it| it.has_plot) {
+            if !experiments.iter().all(|experiment| experiment.has_plot) {
                 return Err(format!("{name:?} has no plot").into());
             }
-            refuse_unwritable(file)?;
+            check_writable(file)?;
         }
         let extent = match (self.full, self.tiny) {
             (true, _) => Extent::Full,
@@ -73,7 +72,7 @@ impl Args {
             });
             bar.0.finish_and_clear();
             if table.failures().next().is_some() {
-                crate::print::tells_failure();
+                crate::print::record_failure();
             }
             if self.markdown {
                 println!("{}", table.markdown());
@@ -93,7 +92,7 @@ impl Args {
 }
 
 /// Checks that `file` is writable without modifying it, so that a bad path fails before a long run.
-pub(super) fn refuse_unwritable(file: &Path) -> Result<(), String> {
+pub(super) fn check_writable(file: &Path) -> Result<(), String> {
     let existed = file.exists();
     fs::File::options()
         .append(true)
@@ -127,7 +126,7 @@ fn verdict(tables: &[Table]) -> ExitCode {
         .flat_map(|table| table.failures().map(move |row| (table.name, &row.what)));
     let mut code = ExitCode::SUCCESS;
     for (table, what) in failures {
-        eprintln!("{table}: {what}: outside its tolerance");
+        eprintln!("{table}: {what}: out of tolerance");
         code = ExitCode::FAILURE;
     }
     code

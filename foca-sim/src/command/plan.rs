@@ -8,7 +8,7 @@ use foca_sim::scenario::{
 };
 use serde::Serialize;
 
-use super::Outcome as Ending;
+use super::Outcome as CommandResult;
 use super::batch::run_seeds;
 use super::table::{counted, number, print};
 use crate::print::json;
@@ -37,13 +37,13 @@ pub(crate) struct Args {
     json: bool,
 }
 
-const EXPLANATION: &str = "The first column is simulated: crashes under as many seeds as --seeds says, and runs of five \
-    minutes in which nobody fails. The second is what the analysis of plain SWIM gives for the same settings, without \
-    anything that makes a detector better.";
+const EXPLANATION: &str = "The first column is simulated, from --seeds runs with one crash each and several \
+    five-minute runs without failures. The second is the analytical prediction for plain SWIM \
+    with the same settings.";
 
 /// The estimates, printed as a table or as JSON.
 #[derive(Serialize)]
-struct Answer {
+struct Estimates {
     nodes: usize,
     loss_percent: f64,
     crash_runs: u64,
@@ -62,10 +62,10 @@ struct Row {
 }
 
 impl Args {
-    pub(crate) fn run(self) -> Ending {
+    pub(crate) fn run(self) -> CommandResult {
         let crash = self.scenario("crash", &["duration=300s"])?;
         let quiet = self.scenario("quiet", &["duration=300s"])?;
-        let formulas = Formulas::of(&crash, &crash.config()?);
+        let formulas = Formulas::new(&crash, &crash.config()?);
         let quiet_runs = quiet_runs(quiet.nodes);
         if !self.json {
             println!(
@@ -81,11 +81,11 @@ impl Args {
         }
         let quiet_outcomes = run_seeds(&quiet, System::Ours, quiet_runs, "quiet")?;
         let crash_outcomes = run_seeds(&crash, System::Ours, self.seeds, "crash")?;
-        let node_seconds: f64 = quiet_outcomes.iter().map(|it| it.seconds).sum();
+        let node_seconds: f64 = quiet_outcomes.iter().map(|run| run.seconds).sum();
         let quiet_node_hours = node_seconds * quiet.nodes as f64 / 3_600.0;
         let mut rows = crash_rows(&summarise(&crash_outcomes), &formulas);
         rows.extend(quiet_rows(&quiet_outcomes, quiet_node_hours, &formulas));
-        let answer = Answer {
+        let estimates = Estimates {
             nodes: crash.nodes,
             loss_percent: crash.network.link.loss_percent,
             crash_runs: self.seeds,
@@ -94,8 +94,8 @@ impl Args {
             rows,
         };
         match self.json {
-            true => json(&answer)?,
-            false => answer.show(&formulas),
+            true => json(&estimates)?,
+            false => estimates.show(&formulas),
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -112,9 +112,9 @@ impl Args {
     }
 }
 
-impl Answer {
+impl Estimates {
     fn show(&self, formulas: &Formulas) {
-        let mut rows = vec![["", "simulated", "formulas of plain SWIM"].map(str::to_owned)];
+        let mut rows = vec![["", "simulated", "plain SWIM (predicted)"].map(str::to_owned)];
         rows.extend(self.rows.iter().map(|row| {
             let formula = row.formula.map_or_else(String::new, number);
             [row.question.clone(), number(row.simulated), formula]
@@ -122,21 +122,21 @@ impl Answer {
         print(&rows);
         println!();
         println!(
-            "0 of something in an hour is none in the {} node hours of the quiet runs.",
+            "A rate of 0 means that no such event occurred in {} simulated node-hours.",
             number(self.quiet_node_hours)
         );
-        println!("{}", formulas.said());
+        println!("{}", formulas.explanation());
     }
 }
 
 fn crash_rows(figures: &[Figure], formulas: &Formulas) -> Vec<Row> {
     let mut rows = Vec::new();
     for (name, figure) in [("first Down", FIRST_DOWN), ("all informed", ALL_INFORMED)] {
-        let figure = figures.iter().find(|it| it.name == figure);
-        let crashes = figure.map_or(0, |it| it.count + it.missing);
+        let figure = figures.iter().find(|candidate| candidate.name == figure);
+        let crashes = figure.map_or(0, |candidate| candidate.count + candidate.missing);
         rows.push(Row {
             question: format!("crash: {name}, median, s"),
-            simulated: figure.map_or(f64::INFINITY, |it| it.median),
+            simulated: figure.map_or(f64::INFINITY, |candidate| candidate.median),
             formula: (name == "first Down").then_some(formulas.first_down_seconds),
         });
         rows.push(Row {
@@ -144,7 +144,7 @@ fn crash_rows(figures: &[Figure], formulas: &Formulas) -> Vec<Row> {
                 true => format!("crash: {name}, 99th percentile, s"),
                 false => format!("crash: {name}, longest, s"),
             },
-            simulated: figure.map_or(f64::INFINITY, |it| it.p99),
+            simulated: figure.map_or(f64::INFINITY, |candidate| candidate.p99),
             formula: None,
         });
     }
@@ -165,22 +165,22 @@ fn quiet_rows(outcomes: &[Outcome], node_hours: f64, formulas: &Formulas) -> [Ro
     [
         row(
             "datagrams per node and second",
-            mean(|it| it.messages_per_node_second),
+            mean(|run| run.messages_per_node_second),
             Some(formulas.datagrams_per_second),
         ),
         row(
             "bytes per node and second",
-            mean(|it| it.bytes_per_node_second),
+            mean(|run| run.bytes_per_node_second),
             None,
         ),
         row(
             "suspicions of living members, events per node and hour",
-            per_node_hour(|it| it.tallies.suspicions_of_running),
+            per_node_hour(|run| run.tallies.suspicions_of_running),
             Some(formulas.suspicion_events_per_hour()),
         ),
         row(
             "false declarations per node and hour",
-            per_node_hour(|it| it.tallies.declarations_false),
+            per_node_hour(|run| run.tallies.declarations_false),
             None,
         ),
     ]
@@ -196,7 +196,7 @@ fn percent(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim_end();
     match number.parse() {
         Ok(percent) if (0.0..=100.0).contains(&percent) => Ok(percent),
-        _ => Err("it must be a number within 0 to 100".to_owned()),
+        _ => Err("expected a number between 0 and 100".to_owned()),
     }
 }
 
@@ -212,7 +212,7 @@ struct Formulas {
 }
 
 impl Formulas {
-    fn of(scenario: &Scenario, config: &Config) -> Self {
+    fn new(scenario: &Scenario, config: &Config) -> Self {
         let nodes = scenario.nodes;
         let period_seconds = config.probe_period.as_secs_f64();
         let arrives = 1.0 - scenario.network.link.loss_percent / 100.0;
@@ -240,12 +240,13 @@ impl Formulas {
         suspicions * self.nodes.saturating_sub(1) as f64
     }
 
-    fn said(&self) -> String {
+    fn explanation(&self) -> String {
         format!(
-            "Plain SWIM: each member is probed once in a period of {} s on average and a crash is suspected after\n\
-             e/(e-1) periods (SWIM, section 3.1); a suspicion lasts {} s among {} members; a probe and its\n\
-             answer are 2 datagrams a period; a probe of a living member fails, {} indirect ones included, with\n\
-             probability {}, and all {} others hear of the suspicion.",
+            "Plain SWIM: each member is probed once per {} s period on average, so a crash is\n\
+             suspected after e/(e-1) periods (SWIM, section 3.1). The suspicion timeout is {} s\n\
+             for {} members. A probe and its ack cost 2 datagrams per period. With {} indirect\n\
+             probes, a probe of a healthy member fails with probability {}, and all {} peers\n\
+             learn of the suspicion.",
             self.period_seconds,
             number(self.suspicion_seconds),
             self.nodes,
@@ -281,7 +282,7 @@ mod tests {
     #[test]
     fn maximum_of_few_values_is_no_percentile() {
         let scenario = Scenario::shipped("crash").unwrap();
-        let formulas = Formulas::of(&scenario, &scenario.config().unwrap());
+        let formulas = Formulas::new(&scenario, &scenario.config().unwrap());
         let question = |crashes: u32| {
             let values = (1..=crashes).map(|value| Some(f64::from(value)));
             let figures = [Figure::of(FIRST_DOWN, values)];

@@ -7,10 +7,10 @@ use foca_sim::report;
 use foca_sim::scenario::{Figure, Outcome, SHIPPED, Scenario, System};
 use serde::Serialize;
 
-use super::Outcome as Ending;
+use super::Outcome as CommandResult;
 use super::batch::run_seeds;
-use super::paper::refuse_unwritable;
-use super::scenario_args::Source;
+use super::paper::check_writable;
+use super::scenario_args::ScenarioArgs;
 use super::table::{counted, number, print};
 use crate::print::json;
 
@@ -18,7 +18,7 @@ use crate::print::json;
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    source: Source,
+    scenario_args: ScenarioArgs,
     /// List the built-in scenarios
     #[arg(long, exclusive = true)]
     list: bool,
@@ -64,25 +64,25 @@ struct Document<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self) -> Ending {
+    pub(crate) fn run(self) -> CommandResult {
         if self.list {
             return list();
         }
-        let scenario = self.source.scenario()?;
+        let scenario = self.scenario_args.scenario()?;
         if let Some(file) = &self.report {
-            refuse_unwritable(file).map_err(|error| format!("the report {error}"))?;
+            check_writable(file).map_err(|error| format!("cannot write report {error}"))?;
         }
         let runs = run_seeds(
             &scenario,
             self.level.system(),
-            self.source.seeds,
+            self.scenario_args.seeds,
             &scenario.name,
         )?;
         let figures = runs.figures();
         if let Some(file) = &self.report {
             let page = report::page(&scenario, &runs, &figures, &command_line())?;
             std::fs::write(file, page)
-                .map_err(|error| format!("the report {}: {error}", file.display()))?;
+                .map_err(|error| format!("cannot write report {}: {error}", file.display()))?;
         }
         if self.json {
             let document = Document {
@@ -98,7 +98,7 @@ impl Args {
     }
 }
 
-fn list() -> Ending {
+fn list() -> CommandResult {
     for (name, _) in SHIPPED {
         let scenario = Scenario::shipped(name)?;
         println!(

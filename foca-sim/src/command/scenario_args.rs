@@ -8,7 +8,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Arguments shared by the commands that run a scenario.
 #[derive(clap::Args)]
-pub(crate) struct Source {
+pub(crate) struct ScenarioArgs {
     /// Name of a built-in scenario (see `foca-sim run --list`) or path to a TOML file
     scenario: Option<String>,
     /// Initial cluster size
@@ -26,11 +26,11 @@ pub(crate) struct Source {
     changes: Vec<String>,
 }
 
-impl Source {
+impl ScenarioArgs {
     /// Loads the scenario and applies all overrides.
     pub(crate) fn scenario(&self) -> Result<Scenario, Failure> {
         let Some(name) = &self.scenario else {
-            return Err("which scenario? `foca-sim run --list` names those that ship".into());
+            return Err("no scenario given; see `foca-sim run --list`".into());
         };
         let scenario = read(name)?;
         let mut changes = Vec::new();
@@ -46,7 +46,10 @@ const SEED_MAX: u64 = i64::MAX as u64;
 
 fn read(name: &str) -> Result<Scenario, Failure> {
     let path = Path::new(name);
-    let is_file = path.components().count() > 1 || path.extension().is_some_and(|it| it == "toml");
+    let is_file = path.components().count() > 1
+        || path
+            .extension()
+            .is_some_and(|extension| extension == "toml");
     if !is_file {
         return Ok(Scenario::shipped(name)?);
     }
@@ -54,8 +57,8 @@ fn read(name: &str) -> Result<Scenario, Failure> {
     let text = decode(&bytes).map_err(|error| format!("{name}: {error}"))?;
     if text.lines().all(is_blank) {
         return Err(format!(
-            "{name}: the file has no key. Write at least one, such as `nodes = 32`, or run a built-in scenario: \
-             `foca-sim run --list` names them"
+            "{name}: empty scenario; set at least one key, such as `nodes = 32`, or pick a \
+             built-in scenario from `foca-sim run --list`"
         )
         .into());
     }
@@ -79,7 +82,7 @@ fn decode(bytes: &[u8]) -> Result<String, String> {
     let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
     match String::from_utf16(&units) {
         Ok(text) if odd.is_empty() => Ok(text),
-        _ => Err("the file is damaged UTF-16: save it as UTF-8".to_owned()),
+        _ => Err("invalid UTF-16; save the file as UTF-8".to_owned()),
     }
 }
 
@@ -87,10 +90,10 @@ fn decode_utf8(bytes: &[u8]) -> Result<String, String> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let before = &bytes[..error.valid_up_to()];
         let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
-        format!("line {line} is not UTF-8: save the file as UTF-8")
+        format!("invalid UTF-8 on line {line}; save the file as UTF-8")
     })?;
     if text.contains('\0') {
-        return Err("the file contains zero bytes: save it as UTF-8".to_owned());
+        return Err("unexpected NUL byte; save the file as UTF-8".to_owned());
     }
     Ok(text.to_owned())
 }

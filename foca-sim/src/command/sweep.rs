@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use foca_sim::scenario::{Figure, System};
 use serde::Serialize;
 
-use super::Outcome as Ending;
+use super::Outcome as CommandResult;
 use super::batch::run_seeds;
-use super::scenario_args::Source;
+use super::scenario_args::ScenarioArgs;
 use super::table::{number, print};
 use crate::print::json;
 
@@ -15,7 +15,7 @@ use crate::print::json;
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    source: Source,
+    scenario_args: ScenarioArgs,
     /// Key to vary and its values, e.g. `faults.block.for=1s,2s,4s`; repeat to run every
     /// combination
     #[arg(long, value_name = "KEY=VALUE,VALUE,...", required = true)]
@@ -39,19 +39,26 @@ struct Column {
 const COLUMNS_MAX: usize = 256;
 
 impl Args {
-    pub(crate) fn run(self) -> Ending {
-        let scenario = self.source.scenario()?;
+    pub(crate) fn run(self) -> CommandResult {
+        let scenario = self.scenario_args.scenario()?;
         let system = match self.peer {
             true => System::Published,
             false => System::Ours,
         };
         let grid = grid(&self.vary)?;
         // Validate all scenarios before starting any long run.
-        let scenarios = grid.iter().map(|changes| scenario.with_changes(changes));
-        let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
+        let scenarios = grid
+            .iter()
+            .map(|changes| scenario.with_changes(changes))
+            .collect::<Result<Vec<_>, _>>()?;
         let mut columns = Vec::new();
         for (changes, scenario) in grid.into_iter().zip(scenarios) {
-            let runs = run_seeds(&scenario, system, self.source.seeds, &changes.join(" "))?;
+            let runs = run_seeds(
+                &scenario,
+                system,
+                self.scenario_args.seeds,
+                &changes.join(" "),
+            )?;
             columns.push(Column {
                 changes,
                 figures: runs.figures(),
@@ -72,7 +79,7 @@ fn grid(vary: &[String]) -> Result<Vec<Vec<String>>, String> {
         let (key, values) = one
             .split_once('=')
             .filter(|(key, values)| !key.is_empty() && !split(values).contains(&""))
-            .ok_or_else(|| format!("`--vary {one}` is not of the form KEY=VALUE,VALUE,..."))?;
+            .ok_or_else(|| format!("invalid `--vary {one}`: expected KEY=VALUE,VALUE,..."))?;
         let extend = |changes: &Vec<String>| {
             let changes = changes.clone();
             split(values)
@@ -90,7 +97,8 @@ fn grid(vary: &[String]) -> Result<Vec<Vec<String>>, String> {
 
 /// Splits values at commas outside of TOML lists, tables and strings.
 fn split(values: &str) -> Vec<&str> {
-    let (mut depth, mut quote) = (0_usize, None);
+    let mut depth = 0_usize;
+    let mut quote = None;
     let separates = |c: char| {
         match (c, quote) {
             ('"' | '\'', None) => quote = Some(c),

@@ -24,19 +24,19 @@ mod tests {
     use crate::scenario::{System, run};
 
     #[test]
-    fn time_of_runs_that_ended_early_is_told() {
-        let scenario = Scenario::shipped("crash").unwrap();
-        let scenario = scenario
+    fn early_end_is_shown() {
+        let scenario = Scenario::shipped("crash")
+            .unwrap()
             .with_changes(&["nodes=4", "duration=300s"])
             .unwrap();
         let mut runs = vec![run(&scenario, System::Ours, 1, &mut |_| {}).unwrap(); 2];
-        let mut told = |seconds: [f64; 2]| {
+        let mut format = |seconds: [f64; 2]| {
             runs[0].seconds = seconds[0];
             runs[1].seconds = seconds[1];
             watched(&scenario, &runs)
         };
-        assert_eq!(told([300.0, 300.0]), "300s");
-        assert_eq!(told([17.2, 16.9]), "17 s of 300s");
-        assert_eq!(told([17.2, 300.0]), "17 to 300 s of 300s");
+        assert_eq!(format([300.0, 300.0]), "300s");
+        assert_eq!(format([17.2, 16.9]), "17 s of 300s");
+        assert_eq!(format([17.2, 300.0]), "17 to 300 s of 300s");
     }
 }

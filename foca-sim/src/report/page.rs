@@ -23,7 +23,7 @@ pub fn page(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>foca-sim: {name}</title>\n<style>{STYLE}</style>\n</head>\n<body>\n<h1>{name}</h1>\n\
-         <p>{description}</p>\n<p>{nodes} members, watched for {duration} after {warm_up} of warm-up, \
+         <p>{description}</p>\n<p>{nodes} members, measured for {duration} after {warm_up} of warm-up, \
          {runs} from seed {seed}.</p>\n<pre>{command}</pre>\n",
         name = escape(&scenario.name),
         description = escape(&scenario.description),
@@ -42,7 +42,7 @@ pub fn page(
     let parameters = toml::to_string(scenario).unwrap_or_else(|error| error.to_string());
     section(
         &mut html,
-        "The scenario",
+        "Scenario",
         &format!("<pre>{}</pre>", escape(&parameters)),
     );
     html.push_str("</body>\n</html>\n");
@@ -65,7 +65,7 @@ fn table(html: &mut String, figures: &[Figure]) {
         let _ = writeln!(rows, "<td>{missing}</td></tr>");
     }
     rows.push_str("</table>");
-    section(html, "Figures", &rows);
+    section(html, "Results", &rows);
 }
 
 fn plots(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
@@ -73,16 +73,12 @@ fn plots(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     let plot = lines("% of pairs known", &mean_and_worst(runs, completeness))?;
     section(html, "View completeness over time", &plot);
     let wrong = [Line {
-        name: "wrong entries",
-        points: mean(runs, |it| it.wrong_entries as f64),
+        name: "stale entries",
+        points: mean(runs, |sample| sample.wrong_entries as f64),
     }];
-    let none = "None at any sample: nobody listed somebody who does not run, or not in that life.";
+    let none = "No sample had an entry for a stopped member or an outdated generation.";
     let plot = lines_unless_zero("entries of all members", &wrong, none)?;
-    section(
-        html,
-        "Entries about whoever is gone, mean of all runs",
-        &plot,
-    );
+    section(html, "Stale view entries, mean of all runs", &plot);
     let one = |name, value: fn(&Sample) -> f64| {
         [Line {
             name,
@@ -91,37 +87,36 @@ fn plots(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     };
     let plot = lines(
         "messages per second",
-        &one("messages", |it| it.messages_per_node_second),
+        &one("messages", |sample| sample.messages_per_node_second),
     )?;
     section(
         html,
-        "Messages sent per node, mean while all runs go on",
+        "Messages sent per node, mean until the first run ends",
         &plot,
     );
     let plot = lines(
         "bytes per second",
-        &one("bytes", |it| it.bytes_per_node_second),
+        &one("bytes", |sample| sample.bytes_per_node_second),
     )?;
     section(
         html,
-        "Bytes sent per node, mean while all runs go on",
+        "Bytes sent per node, mean until the first run ends",
         &plot,
     );
     detections(html, runs)?;
-    let accusations = [
+    let false_positives = [
         Line {
             name: "false declarations so far",
-            points: mean(runs, |it| it.declarations_false as f64),
+            points: mean(runs, |sample| sample.declarations_false as f64),
         },
         Line {
-            name: "members wrongly held down",
-            points: mean(runs, |it| it.wrongly_down as f64),
+            name: "members wrongly listed as down",
+            points: mean(runs, |sample| sample.wrongly_down as f64),
         },
     ];
-    let none =
-        "None: nobody who ran and could be reached was declared down, nor held down at any sample.";
-    let plot = lines_unless_zero("declarations, members", &accusations, none)?;
-    section(html, "False accusations, mean of all runs", &plot);
+    let none = "No running, reachable member was declared down.";
+    let plot = lines_unless_zero("declarations, members", &false_positives, none)?;
+    section(html, "False positives, mean of all runs", &plot);
     Ok(())
 }
 
@@ -129,14 +124,18 @@ fn plots(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
 fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     let all = runs.iter().flat_map(|run| &run.detections);
     let crashes: Vec<&Detection> = all
-        .filter(|it| !it.graceful && !it.returned && !it.unseen)
+        .filter(|crash| !crash.graceful && !crash.returned && !crash.unseen)
         .collect();
     if crashes.is_empty() {
-        section(html, "Detection time", "<p>Nobody crashed for good.</p>");
+        section(
+            html,
+            "Detection time",
+            "<p>No member crashed permanently.</p>",
+        );
         return Ok(());
     }
     let mut distribution = |title, unit, of: fn(&Detection) -> Option<f64>| {
-        let times: Vec<f64> = crashes.iter().filter_map(|it| of(it)).collect();
+        let times: Vec<f64> = crashes.iter().filter_map(|crash| of(crash)).collect();
         let mut content = match times.as_slice() {
             [] => String::new(),
             times => histogram(unit, times)?,
@@ -145,7 +144,7 @@ fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
         if missing > 0 {
             let _ = write!(
                 content,
-                "<p>It never came to this for {missing} of {} crashes.</p>",
+                "<p>Never reached for {missing} of {} crashes.</p>",
                 crashes.len()
             );
         }
@@ -155,12 +154,12 @@ fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
     distribution(
         "Detection time: the first Down",
         "seconds from the crash to the first Down",
-        |it| it.first_seconds,
+        |crash| crash.first_seconds,
     )?;
     distribution(
         "Detection time: all informed",
         "seconds from the crash until all are informed",
-        |it| it.all_seconds,
+        |crash| crash.all_seconds,
     )
 }
 
@@ -221,18 +220,20 @@ mod tests {
 
     #[test]
     fn false_downs_are_drawn_if_there_are_any() {
-        let scenario = Scenario::shipped("crash").unwrap();
-        let scenario = scenario.with_changes(&["nodes=4", "warm_up=5s"]).unwrap();
+        let scenario = Scenario::shipped("crash")
+            .unwrap()
+            .with_changes(&["nodes=4", "warm_up=5s"])
+            .unwrap();
         let mut runs = [run(&scenario, System::Ours, 1, &mut |_| {}).unwrap()];
         let shown = |runs: &[Outcome]| page(&scenario, runs, &[], "").unwrap();
-        assert!(shown(&runs).contains("<p>None: nobody who ran"));
-        assert!(!shown(&runs).contains("It never came"));
+        assert!(shown(&runs).contains("<p>No running, reachable member"));
+        assert!(!shown(&runs).contains("Never reached"));
         runs[0].samples.last_mut().unwrap().declarations_false = 1;
         runs[0].detections[0].all_seconds = None;
-        assert!(!shown(&runs).contains("<p>None: nobody who ran"));
-        assert!(shown(&runs).contains("It never came to this for 1 of 1 crashes."));
+        assert!(!shown(&runs).contains("<p>No running, reachable member"));
+        assert!(shown(&runs).contains("Never reached for 1 of 1 crashes."));
         runs[0].detections.clear();
-        assert!(shown(&runs).contains("Nobody crashed for good."));
+        assert!(shown(&runs).contains("No member crashed permanently."));
         runs[0].samples.truncate(1);
         assert!(shown(&runs).contains("fewer than two samples"));
     }

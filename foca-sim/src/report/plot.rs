@@ -10,7 +10,7 @@ pub struct PlotError(String);
 
 impl fmt::Display for PlotError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a plot could not be drawn: {}", self.0)
+        write!(f, "failed to draw plot: {}", self.0)
     }
 }
 
@@ -25,7 +25,7 @@ pub(super) struct Line<'a> {
 /// Renders a line plot with time in seconds on the x axis.
 pub(super) fn lines(unit: &str, lines: &[Line<'_>]) -> Result<String, PlotError> {
     if lines.iter().all(|line| line.points.len() < 2) {
-        return Ok("<p>There are fewer than two samples to draw a line between.</p>".to_owned());
+        return Ok("<p>Cannot plot fewer than two samples.</p>".to_owned());
     }
     let points = || lines.iter().flat_map(|line| &line.points);
     let end = points().map(|point| point.0).fold(1.0, f64::max);
@@ -126,7 +126,7 @@ fn draw(
 /// Formats an axis label without trailing zeros.
 #[expect(
     clippy::trivially_copy_pass_by_ref,
-    reason = "that is how labels are asked for"
+    reason = "plotters passes label values by reference"
 )]
 fn short(value: &f64) -> String {
     let text = format!("{value:.3}");

@@ -7,7 +7,7 @@ use crate::scenario::{Outcome, Sample};
 /// sample.
 pub(super) fn mean(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec<(f64, f64)> {
     over_time(runs, |samples| {
-        samples.iter().map(|it| value(it)).sum::<f64>() / samples.len() as f64
+        samples.iter().map(|sample| value(sample)).sum::<f64>() / samples.len() as f64
     })
 }
 
@@ -16,7 +16,7 @@ pub(super) fn mean_and_worst(runs: &[Outcome], value: fn(&Sample) -> f64) -> Vec
     let least = over_time(runs, |samples| {
         samples
             .iter()
-            .map(|it| value(it))
+            .map(|sample| value(sample))
             .fold(f64::INFINITY, f64::min)
     });
     let mut lines = vec![
@@ -37,7 +37,7 @@ pub(super) fn mean_and_worst(runs: &[Outcome], value: fn(&Sample) -> f64) -> Vec
 /// and would bias it. Skips the first sample, since a rate needs a preceding one.
 pub(super) fn mean_rate(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec<(f64, f64)> {
     let mut points = over_time(runs, |samples| {
-        samples.iter().map(|it| value(it)).sum::<f64>() / samples.len() as f64
+        samples.iter().map(|sample| value(sample)).sum::<f64>() / samples.len() as f64
     });
     points.truncate(runs.iter().map(|run| run.samples.len()).min().unwrap_or(0));
     points.retain(|(at_seconds, _)| *at_seconds > 0.0);
@@ -69,33 +69,39 @@ mod tests {
 
     #[test]
     fn ended_run_keeps_its_state_and_ends_the_rate() {
-        let scenario = Scenario::shipped("crash").unwrap();
-        let scenario = scenario.with_changes(&["nodes=4"]).unwrap();
+        let scenario = Scenario::shipped("crash")
+            .unwrap()
+            .with_changes(&["nodes=4"])
+            .unwrap();
         let mut long = run(&scenario, System::Ours, 1, &mut |_| {}).unwrap();
         long.samples.truncate(3);
-        long.samples.iter_mut().for_each(|it| it.completeness = 1.0);
+        long.samples
+            .iter_mut()
+            .for_each(|sample| sample.completeness = 1.0);
         let mut short = long.clone();
         short.samples.truncate(2);
         short
             .samples
             .iter_mut()
-            .for_each(|it| it.completeness = 0.0);
+            .for_each(|sample| sample.completeness = 0.0);
         let runs = [short, long];
-        let value = |it: &Sample| it.completeness;
+        let value = |sample: &Sample| sample.completeness;
         assert_eq!(mean(&runs, value), [(0.0, 0.5), (1.0, 0.5), (2.0, 0.5)]);
         assert_eq!(
             mean_rate(&runs, value),
             [(1.0, 0.5)],
-            "no rate at the beginning, nor of one run alone"
+            "rates skip the first sample and stop when the first run ends"
         );
     }
 
     #[test]
     fn single_run_has_one_line() {
-        let scenario = Scenario::shipped("crash").unwrap();
-        let scenario = scenario.with_changes(&["nodes=4"]).unwrap();
+        let scenario = Scenario::shipped("crash")
+            .unwrap()
+            .with_changes(&["nodes=4"])
+            .unwrap();
         let one = run(&scenario, System::Ours, 1, &mut |_| {}).unwrap();
-        let drawn = |runs: &[Outcome]| mean_and_worst(runs, |it| it.completeness).len();
+        let drawn = |runs: &[Outcome]| mean_and_worst(runs, |sample| sample.completeness).len();
         assert_eq!(drawn(std::slice::from_ref(&one)), 1);
         assert_eq!(drawn(&[one.clone(), one]), 2);
     }

@@ -49,13 +49,14 @@ impl Scenario {
     /// # Errors
     ///
     /// Returns [`ScenarioError::Unknown`] if there is none.
+    #[doc(alias = "builtin")]
     pub fn shipped(name: &str) -> Result<Self, ScenarioError> {
         match SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
             Some((_, text)) => Self::from_toml(text),
             None => {
                 let names: Vec<&str> = SHIPPED.iter().map(|(name, _)| *name).collect();
                 Err(ScenarioError::Unknown(format!(
-                    "there is no scenario `{name}`; there are: {}",
+                    "unknown scenario `{name}`; available: {}",
                     names.join(", ")
                 )))
             }

@@ -1,5 +1,6 @@
 //! Scenario members backed by `foca-core`.
 
+use std::fmt;
 use std::net::SocketAddr;
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
@@ -10,9 +11,18 @@ use super::participant::{Diary, News, Participant};
 use crate::Machine;
 
 /// A [`Participant`] that runs the `foca-core` protocol without a runtime.
+#[doc(alias = "CoreMember")]
 pub struct Ours {
     foca: Foca<Id, PostcardCodec>,
     diary: Diary,
+}
+
+impl fmt::Debug for Ours {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ours")
+            .field("identity", self.foca.identity())
+            .finish_non_exhaustive()
+    }
 }
 
 impl Ours {
@@ -22,7 +32,7 @@ impl Ours {
         &self.foca
     }
 
-    fn write_down(&mut self, now: Instant) {
+    fn record_events(&mut self, now: Instant) {
         while let Some(event) = self.foca.poll_event() {
             if let Some(news) = news(event) {
                 self.diary.write(now, &self.foca.identity().addr, news);
@@ -48,7 +58,7 @@ impl Participant for Ours {
         };
         let foca = match Foca::new(setup, now) {
             Ok(foca) => foca,
-            Err(error) => panic!("a configuration that was not tried: {error}"),
+            Err(error) => panic!("invalid configuration: {error}"),
         };
         Self { foca, diary }
     }
@@ -63,15 +73,15 @@ impl Participant for Ours {
     }
 
     fn know(&mut self, now: Instant, all_members: &[Id]) {
-        let myself = *self.foca.identity();
-        let others = all_members.iter().filter(|id| **id != myself);
+        let local = *self.foca.identity();
+        let others = all_members.iter().filter(|id| **id != local);
         self.foca.restore(now, others.map(|id| Member::alive(*id)));
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn leave(&mut self, now: Instant) {
         self.foca.leave(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn identity(&self) -> Id {
@@ -92,17 +102,17 @@ impl Machine for Ours {
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         Machine::handle_datagram(&mut self.foca, now, datagram);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
         self.foca.handle_refused(now, datagram);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
         self.foca.handle_timeout(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {

@@ -36,7 +36,7 @@ impl fmt::Display for SpanError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:?} is no duration: write a number and one of the units h, m, s, ms, us, such as \"2.5s\"",
+            "invalid duration {:?}: expected a number and a unit (h, m, s, ms, us), such as \"2.5s\"",
             self.0
         )
     }
@@ -97,7 +97,8 @@ struct Decimal(u64);
 
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (whole, thousandths) = (self.0 / 1_000, self.0 % 1_000);
+        let whole = self.0 / 1_000;
+        let thousandths = self.0 % 1_000;
         let fraction = format!("{thousandths:03}");
         match fraction.trim_end_matches('0') {
             "" => write!(f, "{whole}"),
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_span_is_refused() {
+    fn invalid_span_is_rejected() {
         for text in [
             "",
             "5",

@@ -15,13 +15,14 @@ use super::schema::{Preset, Scenario};
 use crate::{Machine, peers};
 
 /// A [`Participant`] that runs `foca` 2.0.0 from crates.io.
+#[derive(Debug)]
 pub struct Published {
     member: peers::Published<Id>,
     diary: Diary,
 }
 
 impl Published {
-    fn write_down(&mut self, now: Instant) {
+    fn record_events(&mut self, now: Instant) {
         while let Some(notification) = self.member.poll_notification() {
             if let Some(news) = news(notification) {
                 let observer = self.member.foca().identity().addr;
@@ -45,19 +46,19 @@ impl Participant for Published {
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {
         self.member.announce(now, Id::at(to));
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn know(&mut self, now: Instant, all_members: &[Id]) {
-        let myself = self.identity();
-        let others = all_members.iter().filter(|id| **id != myself);
+        let local = self.identity();
+        let others = all_members.iter().filter(|id| **id != local);
         self.member.know(now, others.copied());
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn leave(&mut self, now: Instant) {
         self.member.leave(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn identity(&self) -> Id {
@@ -79,12 +80,12 @@ impl Machine for Published {
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         self.member.handle_datagram(now, datagram);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
         self.member.handle_timeout(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
@@ -119,7 +120,7 @@ pub(super) fn recipe(scenario: &Scenario) -> Result<Config, ScenarioError> {
         (Preset::Wan, Some(members)) => Ok(Config::new_wan(members)),
         (Preset::Simple, _) => Ok(Config::simple()),
         (Preset::Local, _) | (_, None) => Err(ScenarioError::Invalid(
-            "the published foca has no preset `local`".to_owned(),
+            "foca 2.0.0 has no `local` preset".to_owned(),
         )),
     }
 }

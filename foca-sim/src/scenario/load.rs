@@ -17,7 +17,7 @@ impl Scenario {
         let scenario: Self = toml::from_str(text).map_err(|error| {
             let place = error.span().and_then(|span| text.get(span.start..));
             let hint = match place.and_then(|rest| rest.chars().next()) {
-                Some('\u{a0}') => "\na no-break space is not allowed here: type a plain one",
+                Some('\u{a0}') => "\nfound a non-breaking space; replace it with a regular space",
                 _ => "",
             };
             ScenarioError::Syntax(plain(error.to_string().trim_end()) + hint)
@@ -53,7 +53,7 @@ impl Scenario {
         for change in changes {
             let change = change.as_ref();
             let (key, value) = change.split_once('=').ok_or_else(|| {
-                ScenarioError::Invalid(format!("`{change}` is not of the form key=value"))
+                ScenarioError::Invalid(format!("invalid override `{change}`: expected KEY=VALUE"))
             })?;
             set(&mut root, key.trim(), parse_value(value.trim()))?;
         }
@@ -65,12 +65,15 @@ impl Scenario {
     /// the error.
     fn blame<S: AsRef<str>>(&self, changes: &[S], error: ScenarioError) -> ScenarioError {
         let without = |n: usize| {
-            let others = changes[..n].iter().chain(&changes[n + 1..]);
-            let others: Vec<&str> = others.map(AsRef::as_ref).collect();
-            self.changed(&others).err().map(|it| it.to_string())
+            let others: Vec<&str> = changes[..n]
+                .iter()
+                .chain(&changes[n + 1..])
+                .map(AsRef::as_ref)
+                .collect();
+            self.changed(&others).err().map(|other| other.to_string())
         };
         let all = 0..changes.len();
-        let is_other = |n: &usize| without(*n).is_some_and(|it| it != error.to_string());
+        let is_other = |n: &usize| without(*n).is_some_and(|other| other != error.to_string());
         let alone = all.clone().find(|n| without(*n).is_none());
         let n = alone.or_else(|| all.clone().find(is_other)).unwrap_or(0);
         match error {
@@ -113,7 +116,7 @@ fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), Scen
     };
     if !is_field && !is_setting(top) {
         return Err(ScenarioError::Invalid(format!(
-            "there is no key `{key}`: neither a setting of members nor one of {}",
+            "unknown key `{key}`: expected a protocol setting or one of {}",
             FIELDS.join(", ")
         )));
     }
@@ -126,7 +129,7 @@ fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), Scen
             toml::Value::Array(faults) => {
                 let position = position(faults, part);
                 position.and_then(|n| faults.get_mut(n)).ok_or_else(|| {
-                    ScenarioError::Invalid(format!("`{key}`: there is no fault `{part}`"))
+                    ScenarioError::Invalid(format!("`{key}`: the scenario has no fault `{part}`"))
                 })?
             }
             // The path continues below a scalar, such as a duration that becomes a table.
@@ -161,10 +164,10 @@ fn parse_value(text: &str) -> toml::Value {
 /// Replaces Rust type names in a parser message with descriptions.
 fn plain(message: &str) -> String {
     let names = [
-        ("expected usize", "expected a whole number"),
-        ("expected u64", "expected a whole number"),
-        ("expected u32", "expected a whole number"),
-        ("expected u8", "expected a whole number up to 255"),
+        ("expected usize", "expected a non-negative integer"),
+        ("expected u64", "expected a non-negative integer"),
+        ("expected u32", "expected a non-negative integer"),
+        ("expected u8", "expected a non-negative integer up to 255"),
         ("expected f64", "expected a number"),
         ("expected struct BurstsSpec", "expected a table of bursts"),
         (

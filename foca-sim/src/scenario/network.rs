@@ -185,17 +185,17 @@ impl NetworkSpec {
             return;
         }
         let plain = Access::default();
-        let [inward, outward] = spec.map_or([0.0; 2], |it| {
-            [it.loss_in_percent / 100.0, it.loss_out_percent / 100.0]
+        let [inward, outward] = spec.map_or([0.0; 2], |spec| {
+            [spec.loss_in_percent / 100.0, spec.loss_out_percent / 100.0]
         });
         let access = Access {
             loss_in_per_million: per_million(either(inward, losses.inward)),
             loss_out_per_million: per_million(either(outward, losses.outward)),
-            bytes_per_second_out: spec.and_then(|it| it.bytes_per_second_out),
+            bytes_per_second_out: spec.and_then(|spec| spec.bytes_per_second_out),
             queue_bytes_max: spec
-                .and_then(|it| it.queue_bytes_max)
+                .and_then(|spec| spec.queue_bytes_max)
                 .unwrap_or(plain.queue_bytes_max),
-            ttl: spec.and_then(|it| it.ttl).unwrap_or(plain.ttl),
+            ttl: spec.and_then(|spec| spec.ttl).unwrap_or(plain.ttl),
         };
         network.set_access(&address(member), access);
     }
@@ -264,7 +264,7 @@ mod tests {
         };
         let places: Vec<u16> = (0..8).map(|member| spec.place_of(member, 8)).collect();
         assert_eq!(places, [0, 0, 1, 1, 1, 1, 2, 2]);
-        assert_eq!(spec.place_of(8, 8), 0, "whoever comes later");
+        assert_eq!(spec.place_of(8, 8), 0, "members that join later");
         assert_eq!(NetworkSpec::default().place_of(3, 8), 0);
     }
 }

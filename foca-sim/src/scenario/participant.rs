@@ -37,11 +37,13 @@ pub trait Participant: Machine<Addr = SocketAddr> + Sized {
     fn listed_len(&self) -> usize;
 
     /// Called if the scenario's hosts send ICMP port unreachable errors. Does nothing by default.
+    #[doc(alias = "enable_icmp_errors")]
     fn expect_refusals(&mut self) {}
 }
 
 /// A membership event, in a form common to all implementations.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[doc(alias = "MembershipEvent")]
 pub enum News {
     /// A peer became active.
     Up(Id),
@@ -81,6 +83,7 @@ pub struct Report {
 
 /// A chronological log of the membership events of all members. Clones share the same log.
 #[derive(Clone, Debug, Default)]
+#[doc(alias = "EventLog")]
 pub struct Diary(Rc<RefCell<Vec<Report>>>);
 
 impl Diary {

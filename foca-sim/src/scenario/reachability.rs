@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The active cuts, partitions and isolations, by occurrence token.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Reach {
+pub(super) struct Reachability {
     barriers: BTreeMap<u64, Barrier>,
 }
 
@@ -16,12 +16,12 @@ pub(super) enum Barrier {
     Cut(BTreeSet<usize>, BTreeSet<usize>),
 }
 
-impl Reach {
-    pub(super) fn put(&mut self, token: u64, barrier: Barrier) {
+impl Reachability {
+    pub(super) fn insert(&mut self, token: u64, barrier: Barrier) {
         self.barriers.insert(token, barrier);
     }
 
-    pub(super) fn lift(&mut self, token: u64) {
+    pub(super) fn remove(&mut self, token: u64) {
         self.barriers.remove(&token);
     }
 
@@ -41,7 +41,7 @@ impl Reach {
     }
 
     /// Returns whether two members can reach each other in both directions.
-    pub(super) fn joins(&self, one: usize, other: usize) -> bool {
+    pub(super) fn is_connected(&self, one: usize, other: usize) -> bool {
         !self.blocks(one, other) && !self.blocks(other, one)
     }
 }

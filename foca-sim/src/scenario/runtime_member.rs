@@ -1,5 +1,6 @@
 //! Scenario members backed by a `foca-runtime` node or driver.
 
+use std::fmt;
 use std::net::SocketAddr;
 
 use foca_core::{Config, Instant, Member};
@@ -13,6 +14,7 @@ use crate::levels::{DriverMachine, Level};
 
 /// The runtime layer that wraps the protocol in a [`Deployed`] member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[doc(alias = "RuntimeLayer")]
 pub enum Around {
     /// A `foca_runtime::Node`. Its seed list is empty, because the scenario runner retries joins
     /// itself.
@@ -22,6 +24,7 @@ pub enum Around {
 }
 
 /// A [`Participant`] backed by a `foca-runtime` node or driver.
+#[doc(alias = "RuntimeMember")]
 pub struct Deployed {
     recipe: Recipe,
     seed: u64,
@@ -36,6 +39,15 @@ pub struct Recipe {
     pub config: Config,
     /// Whether to run a node or a full driver.
     pub around: Around,
+}
+
+impl fmt::Debug for Deployed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Deployed")
+            .field("identity", &self.identity())
+            .field("around", &self.recipe.around)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Recipe {
@@ -56,13 +68,13 @@ impl Recipe {
         };
         match level {
             Ok(level) => level,
-            Err(error) => panic!("a configuration that was not tried: {error}"),
+            Err(error) => panic!("invalid configuration: {error}"),
         }
     }
 }
 
 impl Deployed {
-    fn write_down(&mut self, now: Instant) {
+    fn record_events(&mut self, now: Instant) {
         while let Some(event) = self.level.poll_event() {
             if let Some(news) = news(event) {
                 self.diary.write(now, &self.level.identity().addr, news);
@@ -90,19 +102,19 @@ impl Participant for Deployed {
 
     /// Recreates the node, because saved members can only be passed at startup.
     fn know(&mut self, now: Instant, all_members: &[Id]) {
-        let myself = self.identity();
+        let local = self.identity();
         let others: Vec<Id> = all_members
             .iter()
             .copied()
-            .filter(|id| *id != myself)
+            .filter(|id| *id != local)
             .collect();
-        self.level = self.recipe.make(myself, self.seed, now, &others);
-        self.write_down(now);
+        self.level = self.recipe.make(local, self.seed, now, &others);
+        self.record_events(now);
     }
 
     fn leave(&mut self, now: Instant) {
         self.level.leave(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn identity(&self) -> Id {
@@ -110,7 +122,11 @@ impl Participant for Deployed {
     }
 
     fn listed(&self) -> Vec<Id> {
-        self.level.members().iter().map(|it| it.id).collect()
+        self.level
+            .members()
+            .iter()
+            .map(|member| member.id)
+            .collect()
     }
 
     fn listed_len(&self) -> usize {
@@ -123,23 +139,23 @@ impl Machine for Deployed {
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         self.level.handle_datagram(now, datagram);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
         self.level.handle_refused(now, datagram);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
         self.level.handle_timeout(now);
-        self.write_down(now);
+        self.record_events(now);
     }
 
     /// Polling runs the driver, so it may produce events.
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         let transmit = self.level.poll_transmit(now, out);
-        self.write_down(now);
+        self.record_events(now);
         transmit
     }
 

@@ -134,7 +134,7 @@ fn unknown(root: &Value, path: &[&str]) -> ScenarioError {
     };
     let parent: String = parent.iter().map(|part| format!(".{part}")).collect();
     ScenarioError::Setting(format!(
-        "there is no setting `{name}` in settings{parent}; there are: {known}"
+        "unknown setting `{name}` in settings{parent}; available: {known}"
     ))
 }
 
@@ -191,10 +191,11 @@ mod tests {
     #[test]
     fn settings_errors_name_the_key() {
         let error = |settings| config(settings).unwrap_err().to_string();
-        assert!(error("probe_perod = '2s'").contains("no setting `probe_perod` in settings;"));
+        assert!(error("probe_perod = '2s'").contains("unknown setting `probe_perod` in settings;"));
         assert!(error("probe_perod = '2s'").contains("probe_period"));
         assert!(
-            error("suspicion.lesat = '2s'").contains("no setting `lesat` in settings.suspicion")
+            error("suspicion.lesat = '2s'")
+                .contains("unknown setting `lesat` in settings.suspicion")
         );
         assert!(error("probe_period = 'soon'").contains("settings.probe_period"));
         assert!(error("probe_period = 'soon'").contains("expected a duration such as 250ms"));

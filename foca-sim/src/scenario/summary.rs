@@ -89,16 +89,22 @@ fn percentile(sorted: &[f64], percent: f64) -> f64 {
 #[must_use]
 pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
     let crashes = || detections(outcomes, false);
-    let goodbyes = || detections(outcomes, true);
+    let leaves = || detections(outcomes, true);
     let mut figures = Vec::new();
     if crashes().next().is_some() {
-        figures.push(Figure::of(FIRST_DOWN, crashes().map(|it| it.first_seconds)));
-        figures.push(Figure::of(ALL_INFORMED, crashes().map(|it| it.all_seconds)));
+        figures.push(Figure::of(
+            FIRST_DOWN,
+            crashes().map(|crash| crash.first_seconds),
+        ));
+        figures.push(Figure::of(
+            ALL_INFORMED,
+            crashes().map(|crash| crash.all_seconds),
+        ));
     }
-    if goodbyes().next().is_some() {
+    if leaves().next().is_some() {
         figures.push(Figure::of(
             GOODBYE_HEARD,
-            goodbyes().map(|it| it.all_seconds),
+            leaves().map(|leave| leave.all_seconds),
         ));
     }
     let per_run = METRICS
@@ -106,11 +112,11 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
         .map(|(name, value)| Figure::of(name, outcomes.iter().map(|outcome| Some(value(outcome)))));
     figures.push(Figure::of(
         ALL_LISTED,
-        outcomes.iter().map(|it| it.listed_seconds),
+        outcomes.iter().map(|run| run.listed_seconds),
     ));
     figures.push(Figure::of(
         VIEWS_RIGHT,
-        outcomes.iter().map(|it| it.heal_seconds),
+        outcomes.iter().map(|run| run.heal_seconds),
     ));
     figures.extend(per_run);
     figures
@@ -119,7 +125,9 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
 /// Iterates over the crashes or graceful leaves that were permanent and observable.
 fn detections(outcomes: &[Outcome], graceful: bool) -> impl Iterator<Item = &super::Detection> {
     let all = outcomes.iter().flat_map(|outcome| &outcome.detections);
-    all.filter(move |it| it.graceful == graceful && !it.returned && !it.unseen)
+    all.filter(move |detection| {
+        detection.graceful == graceful && !detection.returned && !detection.unseen
+    })
 }
 
 /// Metric name: seconds from a crash to the first `Down` event.
@@ -136,52 +144,54 @@ pub const VIEWS_RIGHT: &str = "all views right after the last fault, s";
 type Metric = (&'static str, fn(&Outcome) -> f64);
 
 const METRICS: [Metric; 18] = [
-    ("false Down: events", |it| it.tallies.downs_false as f64),
-    ("false Down: events at healthy members", |it| {
-        it.tallies.downs_false_at_healthy as f64
+    ("false Down: events", |run| run.tallies.downs_false as f64),
+    ("false Down: events at healthy members", |run| {
+        run.tallies.downs_false_at_healthy as f64
     }),
-    ("false Down: declarations", |it| {
-        it.tallies.declarations_false as f64
+    ("false Down: declarations", |run| {
+        run.tallies.declarations_false as f64
     }),
-    ("false Down: declarations by healthy members", |it| {
-        it.tallies.declarations_false_by_healthy as f64
+    ("false Down: declarations by healthy members", |run| {
+        run.tallies.declarations_false_by_healthy as f64
     }),
-    ("somebody wrongly held down, s", |it| {
-        it.tallies.wrongly_down_seconds
+    ("somebody wrongly held down, s", |run| {
+        run.tallies.wrongly_down_seconds
     }),
-    ("Down of paused members: events", |it| {
-        it.tallies.downs_of_paused as f64
+    ("Down of paused members: events", |run| {
+        run.tallies.downs_of_paused as f64
     }),
-    ("Down of paused members: declarations", |it| {
-        it.tallies.declarations_of_paused as f64
+    ("Down of paused members: declarations", |run| {
+        run.tallies.declarations_of_paused as f64
     }),
-    ("Down of unreachable members: events", |it| {
-        it.tallies.downs_of_unreachable as f64
+    ("Down of unreachable members: events", |run| {
+        run.tallies.downs_of_unreachable as f64
     }),
-    ("Down of earlier lives: events", |it| {
-        it.tallies.downs_of_earlier_lives as f64
+    ("Down of earlier lives: events", |run| {
+        run.tallies.downs_of_earlier_lives as f64
     }),
-    ("Down of members that said goodbye: events", |it| {
-        it.tallies.downs_of_departed as f64
+    ("Down of members that said goodbye: events", |run| {
+        run.tallies.downs_of_departed as f64
     }),
-    ("goodbyes of earlier lives: events", |it| {
-        it.tallies.goodbyes_heard_late as f64
+    ("goodbyes of earlier lives: events", |run| {
+        run.tallies.goodbyes_heard_late as f64
     }),
-    ("suspicions of running members: events", |it| {
-        it.tallies.suspicions_of_running as f64
+    ("suspicions of running members: events", |run| {
+        run.tallies.suspicions_of_running as f64
     }),
-    ("identity changes", |it| it.tallies.identity_changes as f64),
-    ("healthy members that changed identity", |it| {
-        it.tallies.healthy_members_renewed as f64
+    ("identity changes", |run| {
+        run.tallies.identity_changes as f64
     }),
-    ("members outside for good", |it| it.tallies.defunct as f64),
-    ("views wrong at the end, runs", |it| {
-        f64::from(u8::from(!it.complete_at_end))
+    ("healthy members that changed identity", |run| {
+        run.tallies.healthy_members_renewed as f64
     }),
-    ("messages per node and second", |it| {
-        it.messages_per_node_second
+    ("members outside for good", |run| run.tallies.defunct as f64),
+    ("views wrong at the end, runs", |run| {
+        f64::from(u8::from(!run.complete_at_end))
     }),
-    ("bytes per node and second", |it| it.bytes_per_node_second),
+    ("messages per node and second", |run| {
+        run.messages_per_node_second
+    }),
+    ("bytes per node and second", |run| run.bytes_per_node_second),
 ];
 
 #[cfg(test)]

@@ -13,12 +13,12 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {
     let invalid = |what: String| Err(ScenarioError::Invalid(what));
     if !(2..=MEMBERS_MAX).contains(&scenario.nodes) {
         return invalid(format!(
-            "nodes = {} must be within 2 to {MEMBERS_MAX}",
+            "nodes = {} must be between 2 and {MEMBERS_MAX}",
             scenario.nodes
         ));
     }
     if scenario.duration == Span::default() {
-        return invalid("duration must be longer than nothing".to_owned());
+        return invalid("duration must be greater than zero".to_owned());
     }
     if scenario.sample_every < Span::from_millis(1) {
         return invalid("sample_every must be at least 1ms".to_owned());
@@ -26,14 +26,14 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), ScenarioError> {
     let samples = scenario.duration.0.as_millis() / scenario.sample_every.0.as_millis().max(1);
     if samples > SAMPLES_MAX {
         return invalid(format!(
-            "sample_every = {} makes {samples} samples of {}: at most {SAMPLES_MAX}",
+            "sample_every = {} gives {samples} samples in {}; the limit is {SAMPLES_MAX}",
             scenario.sample_every, scenario.duration
         ));
     }
     validate_network(&scenario.network, scenario.nodes).map_err(ScenarioError::Invalid)?;
     if scenario.nodes.saturating_add(joining_in(scenario)) > MEMBERS_MAX {
         return invalid(format!(
-            "more than {MEMBERS_MAX} members, counting those who join"
+            "more than {MEMBERS_MAX} members, including those that join later"
         ));
     }
     for (n, fault) in scenario.faults.iter().enumerate() {
@@ -67,10 +67,7 @@ fn validate_network(network: &NetworkSpec, nodes: usize) -> Result<(), String> {
         .collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
-        return Err(format!(
-            "network.places: there are two called {:?}",
-            twice[0]
-        ));
+        return Err(format!("network.places: duplicate name {:?}", twice[0]));
     }
     if names.len() > PLACES_MAX {
         return Err(format!("network.places: more than {PLACES_MAX}"));
@@ -81,7 +78,7 @@ fn validate_network(network: &NetworkSpec, nodes: usize) -> Result<(), String> {
     for (n, between) in network.between.iter().enumerate() {
         for name in [&between.from, &between.to] {
             if network.place(name).is_none() {
-                return Err(format!("network.between.{n}: there is no place {name:?}"));
+                return Err(format!("network.between.{n}: unknown place {name:?}"));
             }
         }
         validate_link(&format!("network.between.{n}.link"), &between.link)?;
@@ -103,7 +100,7 @@ fn validate_network(network: &NetworkSpec, nodes: usize) -> Result<(), String> {
 
 fn validate_link(name: &str, link: &LinkSpec) -> Result<(), String> {
     if link.latency_min > link.latency_max {
-        return Err(format!("{name}: latency_min is more than latency_max"));
+        return Err(format!("{name}: latency_min exceeds latency_max"));
     }
     percent(&format!("{name}.loss_percent"), link.loss_percent)?;
     percent(&format!("{name}.duplicate_percent"), link.duplicate_percent)?;
@@ -112,7 +109,7 @@ fn validate_link(name: &str, link: &LinkSpec) -> Result<(), String> {
         percent(&format!("{name}.bursts.loss_percent"), bursts.loss_percent)?;
         if bursts.good_mean == Span::default() || bursts.bad_mean == Span::default() {
             return Err(format!(
-                "{name}.bursts: good_mean and bad_mean must be longer than nothing"
+                "{name}.bursts: good_mean and bad_mean must be greater than zero"
             ));
         }
     }
@@ -122,7 +119,7 @@ fn validate_link(name: &str, link: &LinkSpec) -> Result<(), String> {
 fn percent(name: &str, value: f64) -> Result<(), String> {
     match (0.0..=100.0).contains(&value) {
         true => Ok(()),
-        false => Err(format!("{name} = {value} must be within 0 to 100")),
+        false => Err(format!("{name} = {value} must be between 0 and 100")),
     }
 }
 
@@ -130,7 +127,7 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
     for (name, set, kinds) in fields(fault) {
         if set && !kinds.contains(&fault.kind) {
             let kinds: Vec<String> = kinds.iter().map(ToString::to_string).collect();
-            return Err(format!("`{name}` belongs to {}", kinds.join(", ")));
+            return Err(format!("`{name}` only applies to {}", kinds.join(", ")));
         }
     }
     for (name, missing) in required(fault) {
@@ -140,12 +137,12 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
     }
     if fault.at >= scenario.duration || fault.at.0 + fault.within.0 > scenario.duration.0 {
         return Err(format!(
-            "it does not happen before the end, {}",
+            "must start before the scenario ends at {}",
             scenario.duration
         ));
     }
     if fault.until.is_some_and(|until| until <= fault.at) {
-        return Err("`until` is not after `at`".to_owned());
+        return Err("`until` must be later than `at`".to_owned());
     }
     validate_repetition(fault)?;
     validate_target(fault)?;
@@ -153,17 +150,17 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
         .percent
         .is_some_and(|percent| !(0.0..=100.0).contains(&percent))
     {
-        return Err("`percent` must be within 0 to 100".to_owned());
+        return Err("`percent` must be between 0 and 100".to_owned());
     }
     let most = scenario.nodes.saturating_add(joining_in(scenario));
     if fault.parts.is_some_and(|parts| parts < 2 || parts > most) {
         return Err(format!(
-            "`parts` must be within 2 to {most}, the members there are"
+            "`parts` must be between 2 and {most} (the number of members)"
         ));
     }
     let selections = [
         Some(("members", &fault.members)),
-        fault.towards.as_ref().map(|it| ("towards", it)),
+        fault.towards.as_ref().map(|towards| ("towards", towards)),
     ];
     for (name, selection) in selections.into_iter().flatten() {
         validate_selection(selection, scenario.nodes)
@@ -175,7 +172,7 @@ fn validate_fault(fault: &Fault, scenario: &Scenario) -> Result<(), String> {
 fn validate_repetition(fault: &Fault) -> Result<(), String> {
     let shortest = Span::from_millis(1);
     if fault.every.is_some() && fault.rest.is_some() {
-        return Err("either `every` or `rest`".to_owned());
+        return Err("`every` and `rest` are mutually exclusive".to_owned());
     }
     if fault.every.is_some_and(|every| every < shortest) {
         return Err("`every` must be at least 1ms".to_owned());
@@ -184,27 +181,25 @@ fn validate_repetition(fault: &Fault) -> Result<(), String> {
         return Err("`for` must be at least 1ms".to_owned());
     }
     if fault.rest.is_some() && fault.lasts.is_none() {
-        return Err("`rest` needs `for`: what does not end has no time after its end".to_owned());
+        return Err("`rest` requires `for`".to_owned());
     }
     if fault.times == Some(0) {
         return Err("`times` must be at least 1".to_owned());
     }
     let repeats = fault.every.is_some() || fault.rest.is_some();
     if fault.times.is_some() && !repeats {
-        return Err("`times` needs `every` or `rest`: it happens once".to_owned());
+        return Err("`times` requires `every` or `rest`".to_owned());
     }
     if fault.until.is_some() && !repeats && !LASTING.contains(&fault.kind) {
-        return Err("`until` needs `every`: it neither lasts nor happens again".to_owned());
+        return Err("`until` requires `every` for a fault without a duration".to_owned());
     }
     if let (Some(every), Some(lasts)) = (fault.every, fault.lasts)
         && lasts >= every
     {
-        return Err(
-            "`for` must be shorter than `every`, or it begins again before it ends".to_owned(),
-        );
+        return Err("`for` must be shorter than `every`, or occurrences would overlap".to_owned());
     }
     if fault.kind == Kind::Join && fault.every.is_some() && fault.times.is_none() {
-        return Err("`every` needs `times`, to know how many members there can be".to_owned());
+        return Err("`every` requires `times`, to bound the number of members".to_owned());
     }
     Ok(())
 }
@@ -213,19 +208,16 @@ fn validate_repetition(fault: &Fault) -> Result<(), String> {
 fn validate_target(fault: &Fault) -> Result<(), String> {
     let all_members = fault.members == Selection::default();
     if fault.kind == Kind::Join && !all_members {
-        return Err("`members` belongs to all kinds but join, whose members are new".to_owned());
+        return Err("`members` does not apply to join; use `count`".to_owned());
     }
     if fault.kind == Kind::Partition && all_members && fault.parts.is_none() {
-        return Err("`members` or `parts` is missing: nobody is cut off".to_owned());
+        return Err("a partition requires `members` or `parts`".to_owned());
     }
     if fault.count == Some(0) {
         return Err("`count` must be at least 1".to_owned());
     }
     if fault.direction.is_some() && all_members {
-        return Err(
-            "`direction` needs `members`: in the whole network what one sends another receives"
-                .to_owned(),
-        );
+        return Err("`direction` requires `members`".to_owned());
     }
     Ok(())
 }
@@ -237,7 +229,7 @@ fn validate_selection(selection: &Selection, nodes: usize) -> Result<(), String>
         selection.fraction.is_some(),
     ];
     if fields.iter().filter(|set| **set).count() > 1 {
-        return Err("only one of `index`, `count` and `fraction`".to_owned());
+        return Err("`index`, `count` and `fraction` are mutually exclusive".to_owned());
     }
     if let Some(index) = &selection.index {
         validate_numbers(index, nodes)?;
@@ -247,12 +239,12 @@ fn validate_selection(selection: &Selection, nodes: usize) -> Result<(), String>
         .is_some_and(|count| count == 0 || count > nodes)
     {
         return Err(format!(
-            "`count` must be within 1 to {nodes}, the members there are"
+            "`count` must be between 1 and {nodes} (the number of members)"
         ));
     }
     if selection
         .fraction
-        .is_some_and(|it| !(it > 0.0 && it <= 1.0))
+        .is_some_and(|fraction| !(fraction > 0.0 && fraction <= 1.0))
     {
         return Err("`fraction` must be more than 0 and at most 1".to_owned());
     }
@@ -262,15 +254,15 @@ fn validate_selection(selection: &Selection, nodes: usize) -> Result<(), String>
 /// Validates member indices. Duplicates are rejected, because a member cannot crash twice at once.
 fn validate_numbers(numbers: &[usize], nodes: usize) -> Result<(), String> {
     if numbers.is_empty() {
-        return Err("it names nobody".to_owned());
+        return Err("the list is empty".to_owned());
     }
     let mut seen = BTreeSet::new();
     for number in numbers {
         if *number >= nodes {
-            return Err(format!("there is no member {number} among {nodes}"));
+            return Err(format!("member {number} is out of range for {nodes} nodes"));
         }
         if !seen.insert(number) {
-            return Err(format!("it names member {number} twice"));
+            return Err(format!("member {number} is listed twice"));
         }
     }
     Ok(())

@@ -48,7 +48,7 @@ pub(crate) fn drivers(seed: u64, members: u8, link: Link) -> Network<Driver> {
 }
 
 /// Returns a converged cluster of drivers with empty event queues.
-pub(crate) fn acquainted(members: u8) -> Network<Driver> {
+pub(crate) fn converged(members: u8) -> Network<Driver> {
     let mut network = drivers(1, members, Link::default());
     let deadline = network.now() + seconds(30);
     let all_know_all = network.run_until_condition(deadline, |network| {
@@ -65,13 +65,13 @@ pub(crate) fn acquainted(members: u8) -> Network<Driver> {
 
 /// Drains a member's pending events.
 pub(crate) fn events(network: &Network<Driver>, number: u8) -> Vec<Event<NodeId>> {
-    let driver = network.machine(&addr(number)).expect("it is there");
+    let driver = network.machine(&addr(number)).expect("member is running");
     std::iter::from_fn(|| driver.handle().try_event()).collect()
 }
 
 /// Returns the state in which `observer` lists `subject`.
 pub(crate) fn state(network: &Network<Driver>, observer: u8, subject: u8) -> Option<State> {
-    let driver = network.machine(&addr(observer)).expect("it is there");
+    let driver = network.machine(&addr(observer)).expect("member is running");
     let member = driver.handle().member(addr(subject))?;
     Some(member.state)
 }
@@ -82,5 +82,7 @@ pub(crate) fn command<R>(
     command: impl FnOnce(&foca_runtime::Handle<NodeId, PostcardCodec>) -> R,
 ) -> R {
     let give = |driver: &mut Driver, now| driver.command(now, command);
-    network.with(&addr(number), give).expect("it is there")
+    network
+        .with(&addr(number), give)
+        .expect("member is running")
 }

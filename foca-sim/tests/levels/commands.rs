@@ -7,10 +7,10 @@ use std::time::Duration;
 use foca_runtime::{AnnounceError, Event, NodeConfig, NodeId, PostcardCodec};
 use foca_sim::Network;
 
-use crate::cluster::{Driver, acquainted, addr, command, events, id, seconds};
+use crate::cluster::{Driver, addr, command, converged, events, id, seconds};
 
 /// Starts two members without seeds.
-fn strangers() -> Network<Driver> {
+fn unconnected_pair() -> Network<Driver> {
     let mut network = Network::new(3);
     for number in 0..2 {
         let config = NodeConfig::new(id(number), PostcardCodec).random_seed(number.into());
@@ -22,7 +22,7 @@ fn strangers() -> Network<Driver> {
 
 #[test]
 fn join_command_sends_at_once() {
-    let mut network = strangers();
+    let mut network = unconnected_pair();
     network.run_for(seconds(100));
     let sent_before = network.stats().datagrams_sent;
     let joined = command(&mut network, 0, |handle| handle.join(addr(1)));
@@ -35,7 +35,7 @@ fn join_command_sends_at_once() {
 
 #[test]
 fn changed_identity_spreads() {
-    let mut network = acquainted(3);
+    let mut network = converged(3);
     let next = NodeId::new(addr(1), 2);
     let adopted = command(&mut network, 1, |handle| handle.set_identity(next));
     assert_eq!(adopted, Ok(()));
@@ -50,9 +50,12 @@ fn changed_identity_spreads() {
 
 #[test]
 fn subscriber_wakes_in_virtual_time() {
-    let mut network = acquainted(3);
-    let handle = network.machine(&addr(0)).expect("it is there").handle();
-    let handle = handle.clone();
+    let mut network = converged(3);
+    let handle = network
+        .machine(&addr(0))
+        .expect("member is running")
+        .handle()
+        .clone();
     let mut next = pin!(handle.next_event());
     let mut poll = || next.as_mut().poll(&mut Context::from_waker(Waker::noop()));
     assert_eq!(poll(), Poll::Pending);
@@ -62,10 +65,13 @@ fn subscriber_wakes_in_virtual_time() {
 }
 
 #[test]
-fn leave_future_completes_when_the_goodbye_is_sent() {
-    let mut network = acquainted(3);
-    let handle = network.machine(&addr(1)).expect("it is there").handle();
-    let handle = handle.clone();
+fn leave_future_completes_when_the_notice_is_sent() {
+    let mut network = converged(3);
+    let handle = network
+        .machine(&addr(1))
+        .expect("member is running")
+        .handle()
+        .clone();
     let mut left = pin!(handle.left());
     let mut poll = || left.as_mut().poll(&mut Context::from_waker(Waker::noop()));
     network.block(&addr(1));
@@ -79,15 +85,15 @@ fn leave_future_completes_when_the_goodbye_is_sent() {
 
 #[test]
 fn stopped_driver_neither_sends_nor_receives() {
-    let mut network = acquainted(3);
+    let mut network = converged(3);
     command(&mut network, 1, |handle| handle.stop());
-    let sent = network.node_stats(&addr(1)).expect("it is there");
+    let sent = network.node_stats(&addr(1)).expect("member is running");
     network.run_for(seconds(60));
     assert_eq!(
         network.node_stats(&addr(1)).map(|s| s.datagrams_sent),
         Some(sent.datagrams_sent)
     );
-    let stopped = network.machine(&addr(1)).expect("it is there");
+    let stopped = network.machine(&addr(1)).expect("member is running");
     assert!(matches!(stopped.outcome(), Some(Ok(()))));
     assert!(stopped.handle().has_ended());
     let joined = command(&mut network, 1, |handle| handle.join(addr(0)));

@@ -64,6 +64,6 @@ fn commands_use_the_jumped_clock() {
         assert_eq!(changed, Ok(()));
     });
     network.run_for(seconds(2));
-    let driver = network.machine(&addr(1)).expect("it is there");
+    let driver = network.machine(&addr(1)).expect("member is running");
     assert_eq!(driver.handle().members_count(), 1);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use foca_runtime::{Event, State};
 use foca_sim::Link;
 
-use crate::cluster::{acquainted, addr, driver, drivers, events, id, seconds, state};
+use crate::cluster::{addr, converged, driver, drivers, events, id, seconds, state};
 
 #[test]
 fn drivers_join_under_loss() {
@@ -23,7 +23,7 @@ fn drivers_join_under_loss() {
 
 #[test]
 fn paused_driver_is_declared_down_and_returns() {
-    let mut network = acquainted(5);
+    let mut network = converged(5);
     network.pause(&addr(4));
     network.run_for(seconds(30));
     assert_eq!(state(&network, 0, 4), Some(State::Down));
@@ -37,52 +37,52 @@ fn paused_driver_is_declared_down_and_returns() {
 
 #[test]
 fn late_driver_reads_before_it_suspects() {
-    let mut network = acquainted(5);
+    let mut network = converged(5);
     network.run_for(seconds(10));
     network.pause(&addr(4));
     network.run_for(Duration::from_millis(2_500));
     events(&network, 4);
     network.resume(&addr(4));
     network.run_for(seconds(10));
-    let accused = |event: &Event<_>| matches!(event, Event::MemberSuspect(_));
-    assert!(!events(&network, 4).iter().any(accused));
+    let is_suspicion = |event: &Event<_>| matches!(event, Event::MemberSuspect(_));
+    assert!(!events(&network, 4).iter().any(is_suspicion));
 }
 
 #[test]
 fn blocked_socket_sends_nothing_while_timers_run() {
-    let mut network = acquainted(5);
+    let mut network = converged(5);
     network.run_for(seconds(10));
     let blocked = |network: &foca_sim::Network<_>| {
-        let driver: &crate::cluster::Driver = network.machine(&addr(1)).expect("it is there");
+        let driver: &crate::cluster::Driver = network.machine(&addr(1)).expect("member is running");
         driver.handle().driver_stats().sends_blocked
     };
     assert_eq!(blocked(&network), 0);
-    let before = network.node_stats(&addr(1)).expect("it is there");
+    let before = network.node_stats(&addr(1)).expect("member is running");
     network.block(&addr(1));
     network.run_for(seconds(3));
     assert_eq!(blocked(&network), 1);
-    let during = network.node_stats(&addr(1)).expect("it is there");
+    let during = network.node_stats(&addr(1)).expect("member is running");
     assert_eq!(during.datagrams_sent, before.datagrams_sent);
     network.unblock(&addr(1));
     network.run_for(seconds(20));
     // No member is suspected because of a probe that never left the socket.
-    let accused = |event: &Event<_>| matches!(event, Event::MemberSuspect(_));
-    assert!(!events(&network, 1).iter().any(accused));
+    let is_suspicion = |event: &Event<_>| matches!(event, Event::MemberSuspect(_));
+    assert!(!events(&network, 1).iter().any(is_suspicion));
     assert_eq!(blocked(&network), 1);
-    let after = network.node_stats(&addr(1)).expect("it is there");
+    let after = network.node_stats(&addr(1)).expect("member is running");
     assert!(after.datagrams_sent > during.datagrams_sent);
 }
 
 #[test]
 fn restarted_driver_is_a_later_generation() {
-    let mut network = acquainted(3);
+    let mut network = converged(3);
     network.remove(&addr(2));
     network.run_for(seconds(1));
     let mut restarted = driver(2, &network);
     let next = foca_runtime::NodeId::new(addr(2), 2);
     restarted
         .command(network.now(), |handle| handle.set_identity(next))
-        .expect("a later life");
+        .expect("a later generation");
     network.insert(addr(2), restarted);
     network.run_for(seconds(10));
     let renamed = Event::Renamed {
@@ -94,11 +94,11 @@ fn restarted_driver_is_a_later_generation() {
 
 /// Waiting datagrams are read before any member is suspected, however long reading takes.
 #[test]
-fn slow_driver_reads_answers_before_it_suspects() {
-    let mut network = acquainted(8);
+fn slow_driver_reads_acks_before_it_suspects() {
+    let mut network = converged(8);
     network.slow(&addr(3), Duration::from_millis(250));
     network.run_for(seconds(120));
-    let accused = |event: &Event<_>| matches!(event, Event::MemberSuspect(_));
+    let is_suspicion = |event: &Event<_>| matches!(event, Event::MemberSuspect(_));
     let slow = events(&network, 3);
-    assert!(!slow.iter().any(accused), "{slow:?}");
+    assert!(!slow.iter().any(is_suspicion), "{slow:?}");
 }

@@ -12,15 +12,15 @@ use crate::cluster::{Any, addr, config, seconds};
 fn member(number: u8, is_driver: bool, network: &Network<Any>) -> Any {
     let config = config(number).config(Config::lan());
     if is_driver {
-        return Level::Driver(DriverMachine::start(config, network.now()).expect("it is valid"));
+        return Level::Driver(DriverMachine::start(config, network.now()).expect("valid config"));
     }
-    let mut node = Node::new(config, network.now()).expect("it is valid");
+    let mut node = Node::new(config, network.now()).expect("valid config");
     node.expect_refusals();
     Level::Node(node)
 }
 
 /// Stops one process with `end`, and returns the time until all peers have declared it down.
-fn noticed_after(
+fn detection_time(
     is_driver: bool,
     end: fn(&mut Network<Any>, &SocketAddr) -> Option<Any>,
 ) -> Duration {
@@ -30,7 +30,7 @@ fn noticed_after(
         network.insert(addr(number), member);
     }
     network.run_for(seconds(10));
-    end(&mut network, &addr(3)).expect("it is there");
+    end(&mut network, &addr(3)).expect("member is running");
     let ended_at = network.now();
     let is_noticed = network.run_until_condition(ended_at + seconds(60), |network| {
         network
@@ -42,10 +42,10 @@ fn noticed_after(
 }
 
 #[test]
-fn killed_process_is_noticed_sooner_than_a_silent_host() {
+fn killed_process_is_detected_sooner_than_a_crashed_host() {
     for is_driver in [false, true] {
-        let killed = noticed_after(is_driver, Network::kill);
-        let silent = noticed_after(is_driver, Network::remove);
+        let killed = detection_time(is_driver, Network::kill);
+        let silent = detection_time(is_driver, Network::remove);
         assert!(killed + seconds(1) < silent, "{killed:?} {silent:?}");
     }
 }

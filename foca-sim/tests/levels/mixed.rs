@@ -49,31 +49,35 @@ fn view(member: &Any) -> Vec<foca_runtime::NodeId> {
 #[test]
 fn members_of_all_levels_agree() {
     let network = mixed();
-    let everybody: Vec<_> = (0..6).map(id).collect();
+    let all_ids: Vec<_> = (0..6).map(id).collect();
     for (addr, member) in network.machines() {
-        assert_eq!(view(member), everybody, "at {addr}");
+        assert_eq!(view(member), all_ids, "at {addr}");
     }
 }
 
 #[test]
-fn each_level_distinguishes_crash_and_goodbye() {
+fn each_level_distinguishes_crash_and_leave() {
     for (crashed, leaver) in [(3, 4), (4, 5), (5, 3)] {
         let mut network = mixed();
         for number in 0..6 {
             let read = |member: &mut Any, _| while member.poll_event().is_some() {};
-            network.with(&addr(number), read).expect("it is there");
+            network
+                .with(&addr(number), read)
+                .expect("member is running");
         }
         network.remove(&addr(crashed));
         network
             .with(&addr(leaver), |member, now| member.leave(now))
-            .expect("it is there");
+            .expect("member is running");
         network.run_for(seconds(60));
         for number in (0..6).filter(|number| ![crashed, leaver].contains(number)) {
             let read = |member: &mut Any, _| {
                 let events: Vec<_> = std::iter::from_fn(|| member.poll_event()).collect();
                 events
             };
-            let events = network.with(&addr(number), read).expect("it is there");
+            let events = network
+                .with(&addr(number), read)
+                .expect("member is running");
             assert!(
                 events.contains(&Event::MemberDown(id(crashed))),
                 "{events:?}"

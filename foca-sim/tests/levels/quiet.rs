@@ -43,8 +43,8 @@ fn sent(configure: impl Fn(u16, Configured) -> Configured) -> u64 {
 #[test]
 fn names_and_tags_cost_quiet_members_little() {
     // Agents run the metadata protocol even without a name or tags.
-    let nothing_to_tell = sent(|_, config| config.tags([("", ""); 0]));
-    assert!(nothing_to_tell <= 180, "{nothing_to_tell} bytes a second");
+    let untagged = sent(|_, config| config.tags([("", ""); 0]));
+    assert!(untagged <= 180, "{untagged} bytes a second");
     let sealed = sent(|n, config| {
         let config = config.name(format!("web-{n}")).secret(SECRET);
         config.tags([("role", "web"), ("zone", "a"), ("version", "1.2.3")])

@@ -14,22 +14,22 @@ use std::time::Duration;
 use foca_core::{Config, Instant, Periodic};
 
 use crate::check::checker::{Checker, Rule, Violation};
-use crate::check::cluster::Stage;
+use crate::check::cluster::Cluster;
 use crate::check::plan::Plan;
-use crate::check::trace::{Happening, Process};
+use crate::check::trace::{Process, TraceEvent};
 
 /// Maximum size of a probe datagram without updates: envelope, kind, two identities, incarnation,
 /// probe number, a third identity and one suspect record.
-const BARE_BYTES_MAX: usize = 11 + 1 + 2 * 8 + 5 + 4 + 8 + 2 + 14;
+const HEADER_ONLY_BYTES_MAX: usize = 11 + 1 + 2 * 8 + 5 + 4 + 8 + 2 + 14;
 
 /// A leaky bucket of sent bytes.
 #[derive(Clone, Copy, Debug, Default)]
-struct Spent {
+struct LeakyBucket {
     bytes: f64,
     at: Instant,
 }
 
-impl Spent {
+impl LeakyBucket {
     fn add(&mut self, now: Instant, bytes: usize, bytes_per_second: f64) -> f64 {
         let passed = now.duration_since(self.at).as_secs_f64();
         self.bytes = (self.bytes - passed * bytes_per_second).max(0.0) + bytes as f64;
@@ -40,8 +40,8 @@ impl Spent {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Account {
-    all: Spent,
-    long: Spent,
+    all: LeakyBucket,
+    with_payload: LeakyBucket,
 }
 
 pub(crate) struct Bounds {
@@ -60,7 +60,7 @@ impl Bounds {
     }
 
     fn sent(&mut self, at: Instant, process: Process, bytes: usize) -> Result<(), Violation> {
-        let too_much = |expected: String, seen: String| Violation {
+        let violation = |expected: String, seen: String| Violation {
             rule: Rule::Bounds,
             at,
             expected: format!("{} sends {expected}", process.addr),
@@ -69,26 +69,25 @@ impl Bounds {
         let longest = self.config.datagram_bytes_max;
         if bytes > longest {
             let expected = format!("no datagram longer than {longest} bytes");
-            return Err(too_much(expected, format!("one of {bytes} bytes")));
+            return Err(violation(expected, format!("one of {bytes} bytes")));
         }
         let account = self.accounts.entry(process).or_default();
         let rate = self.own_bytes_per_second;
         let spent = account.all.add(at, bytes, rate);
         if spent > rate {
-            let expected = format!("{rate:.0} bytes a second and twice what it receives");
-            return Err(too_much(
-                expected,
-                format!("{spent:.0} bytes more than a second's worth"),
-            ));
+            let expected =
+                format!("at most {rate:.0} bytes/s plus two datagrams per datagram received");
+            return Err(violation(expected, format!("a burst of {spent:.0} bytes")));
         }
-        if let Some(ceiling) = self.config.bytes_per_second_max
-            && bytes > BARE_BYTES_MAX
+        if let Some(rate_limit) = self.config.bytes_per_second_max
+            && bytes > HEADER_ONLY_BYTES_MAX
         {
-            let ceiling = f64::from(ceiling.get());
-            let spent = account.long.add(at, bytes, ceiling);
-            if spent > 2.0 * ceiling + longest as f64 {
-                let expected = format!("{ceiling} bytes a second, apart from bare headers");
-                return Err(too_much(expected, format!("{spent:.0} bytes at once")));
+            let rate_limit = f64::from(rate_limit.get());
+            let spent = account.with_payload.add(at, bytes, rate_limit);
+            if spent > 2.0 * rate_limit + longest as f64 {
+                let expected =
+                    format!("at most {rate_limit} bytes/s, excluding header-only datagrams");
+                return Err(violation(expected, format!("a burst of {spent:.0} bytes")));
             }
         }
         Ok(())
@@ -104,23 +103,24 @@ impl Bounds {
 }
 
 impl Checker for Bounds {
-    fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation> {
-        match *happening {
-            Happening::Sent { process, bytes, .. } => return self.sent(at, process, bytes),
-            Happening::Received { process } => self.allow(process, 2),
-            Happening::Commanded { process } => {
+    fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation> {
+        match *entry {
+            TraceEvent::Sent { process, bytes, .. } => return self.sent(at, process, bytes),
+            TraceEvent::Received { process } => self.allow(process, 2),
+            TraceEvent::Commanded { process } => {
                 self.allow(process, 2 * self.config.indirect_probes + 2);
             }
             // The jump refills the node's own token bucket.
-            Happening::Jumped { process } => {
+            TraceEvent::ClockJumped { process } => {
                 self.accounts.remove(&process);
             }
-            Happening::Fetched {
+            TraceEvent::Drained {
                 process,
                 events,
                 datagrams,
             } => {
-                let (events_max, outbox_max) = (self.config.events_max, self.config.outbox_max);
+                let events_max = self.config.events_max;
+                let outbox_max = self.config.outbox_max;
                 if events > events_max + 1 || datagrams > outbox_max + 1 {
                     return Err(Violation {
                         rule: Rule::Bounds,
@@ -138,15 +138,18 @@ impl Checker for Bounds {
         Ok(())
     }
 
-    fn look(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
+    fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         let members_max = self.config.members_max;
-        for subject in stage.participants() {
-            let remembered = subject.foca().all_members().count();
+        for node in cluster.active_nodes() {
+            let remembered = node.foca().all_members().count();
             if remembered > members_max {
                 return Err(Violation {
                     rule: Rule::Bounds,
-                    at: stage.network.now(),
-                    expected: format!("{} remembers {members_max} members", subject.process().addr),
+                    at: cluster.network.now(),
+                    expected: format!(
+                        "{} stores at most {members_max} members",
+                        node.process().addr
+                    ),
                     seen: format!("{remembered}"),
                 });
             }
@@ -159,21 +162,22 @@ impl Checker for Bounds {
 fn own_bytes_per_second(config: &Config) -> f64 {
     let datagram = config.datagram_bytes_max as f64;
     let per_second = |every: Duration| 1.0 / every.as_secs_f64();
-    let task =
-        |task: Option<Periodic>| task.map_or(0.0, |it| it.members as f64 * per_second(it.every));
+    let task = |task: Option<Periodic>| {
+        task.map_or(0.0, |task| task.members as f64 * per_second(task.every))
+    };
     // A `Ping`, its indirect probes and four rounds of refutation. `Fault::Change` may shorten the
     // period.
-    let helpers = config.indirect_probes as f64;
-    let probes = (1.0 + 5.0 * helpers) * 2.5 * per_second(config.probe_period);
+    let relays = config.indirect_probes as f64;
+    let probes = (1.0 + 5.0 * relays) * 2.5 * per_second(config.probe_period);
     // The announce backoff starts at a fifth of a probe period.
     let announces = 5.0 * per_second(config.probe_period) + per_second(config.lonely_retry_min);
     let gossip = task(config.periodic_gossip) + probes;
     let down =
-        task(config.periodic_announce_to_down) + helpers * per_second(config.lonely_retry_min);
+        task(config.periodic_announce_to_down) + relays * per_second(config.lonely_retry_min);
     let burst = config
         .gossip_burst_bytes_per_second
-        .map_or(0, |it| it.get());
-    let comparing = config.reconciliation_bytes_per_second.get();
+        .map_or(0, |rate| rate.get());
+    let anti_entropy = config.reconciliation_bytes_per_second.get();
     let tasks = (probes + announces + gossip + down) * datagram;
-    2.0 * (tasks + f64::from(burst) + 2.0 * f64::from(comparing)) + 20.0 * datagram
+    2.0 * (tasks + f64::from(burst) + 2.0 * f64::from(anti_entropy)) + 20.0 * datagram
 }

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use foca_core::{Event, Instant};
 
 use crate::check::checker::{Checker, Rule, Violation};
-use crate::check::cluster::Stage;
+use crate::check::cluster::Cluster;
 use crate::check::identity::Id;
-use crate::check::trace::{Happening, Process};
+use crate::check::trace::{Process, TraceEvent};
 
 /// A peer's state, reconstructed from events.
 #[derive(Clone, Copy, Debug, Default)]
-struct Told {
+struct PeerState {
     id: Option<Id>,
     up: bool,
     suspect: bool,
@@ -21,7 +21,7 @@ struct Told {
 /// Reconstructs a node's member list from its events, and validates their order.
 #[derive(Debug, Default)]
 pub struct EventAccount {
-    members: BTreeMap<u16, Told>,
+    members: BTreeMap<u16, PeerState>,
     /// Whether the node has joined. `None` at the start and after an identity change.
     joined: Option<bool>,
     /// Whether the node reported dropped events, after which nothing can be checked.
@@ -34,11 +34,11 @@ pub(crate) struct Alternation {
 }
 
 impl Checker for Alternation {
-    fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation> {
-        if let Happening::Ended { process, .. } = happening {
+    fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation> {
+        if let TraceEvent::IdentityReleased { process, .. } = entry {
             self.accounts.entry(*process).or_default().begin_anew();
         }
-        let Happening::Reported { process, event } = happening else {
+        let TraceEvent::Reported { process, event } = entry else {
             return Ok(());
         };
         let account = self.accounts.entry(*process).or_default();
@@ -51,20 +51,20 @@ impl Checker for Alternation {
     }
 
     /// Compares the number of active members according to the events with the member table.
-    fn look(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
-        for subject in stage.participants() {
-            let process = subject.process();
+    fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
+        for node in cluster.active_nodes() {
+            let process = node.process();
             let account = self.accounts.get(&process);
             let Some(up) = account.and_then(EventAccount::up) else {
                 continue;
             };
-            let active = subject.foca().members().len();
+            let active = node.foca().members().len();
             if up != active {
                 return Err(Violation {
                     rule: Rule::Alternation,
-                    at: stage.network.now(),
-                    expected: format!("the events of {} add up to its members", process.addr),
-                    seen: format!("{up} members are up by its events, {active} by its table"),
+                    at: cluster.network.now(),
+                    expected: format!("the events of {} agree with its member table", process.addr),
+                    seen: format!("{up} active members by its events, {active} in its table"),
                 });
             }
         }
@@ -76,7 +76,7 @@ impl EventAccount {
     /// Returns the number of active peers, or `None` if events were dropped.
     #[must_use]
     pub fn up(&self) -> Option<usize> {
-        let up = self.members.values().filter(|it| it.up).count();
+        let up = self.members.values().filter(|member| member.up).count();
         (!self.lost).then_some(up)
     }
 
@@ -97,11 +97,11 @@ impl EventAccount {
         match event {
             Event::Lost(_) => self.lost = true,
             Event::Joined if self.joined == Some(true) => {
-                return Err("Joined comes once, until Alone".into());
+                return Err("no second Joined without Alone in between".into());
             }
             Event::Joined => self.joined = Some(true),
             Event::Alone if self.joined == Some(false) => {
-                return Err("Alone comes after Joined".into());
+                return Err("Alone only after Joined".into());
             }
             Event::Alone | Event::Left | Event::Defunct => self.joined = Some(false),
             Event::MemberUp(id)
@@ -118,40 +118,40 @@ impl EventAccount {
     }
 }
 
-impl Told {
+impl PeerState {
     fn take(&mut self, event: &Event<Id>) -> Result<(), String> {
         let Self { id, up, suspect } = *self;
-        let need = |holds: bool, what: &str| match holds {
+        let require = |holds: bool, what: &str| match holds {
             true => Ok(()),
-            false => Err(format!("{what} (told so far: {self:?})")),
+            false => Err(format!("{what} (state so far: {self:?})")),
         };
         match *event {
-            Event::MemberUp(of) => {
-                need(!up, "MemberUp comes for who is not up")?;
+            Event::MemberUp(peer) => {
+                require(!up, "MemberUp only for a member that is not up")?;
                 *self = Self {
-                    id: Some(of),
+                    id: Some(peer),
                     up: true,
                     suspect: false,
                 };
             }
-            Event::MemberSuspect(of) => {
-                need(
-                    up && !suspect && id == Some(of),
-                    "MemberSuspect comes for who is up",
+            Event::MemberSuspect(peer) => {
+                require(
+                    up && !suspect && id == Some(peer),
+                    "MemberSuspect only for a member that is up and not yet suspected",
                 )?;
                 self.suspect = true;
             }
-            Event::MemberRefuted(of) => {
-                need(
-                    suspect && id == Some(of),
-                    "MemberRefuted comes for who is suspected",
+            Event::MemberRefuted(peer) => {
+                require(
+                    suspect && id == Some(peer),
+                    "MemberRefuted only for a suspected member",
                 )?;
                 self.suspect = false;
             }
-            Event::MemberDown(of) | Event::MemberLeft(of) => {
-                need(
-                    up && id == Some(of),
-                    "MemberDown and MemberLeft come for who is up",
+            Event::MemberDown(peer) | Event::MemberLeft(peer) => {
+                require(
+                    up && id == Some(peer),
+                    "MemberDown and MemberLeft only for a member that is up",
                 )?;
                 *self = Self {
                     up: false,
@@ -160,13 +160,13 @@ impl Told {
                 };
             }
             Event::Renamed { from, to } => {
-                need(
+                require(
                     from.addr == to.addr && from.life < to.life,
-                    "later lives replace earlier",
+                    "Renamed only to a later generation at the same address",
                 )?;
-                need(
+                require(
                     !up || id == Some(from),
-                    "Renamed begins with the life that is known",
+                    "Renamed only from the listed generation",
                 )?;
                 *self = Self {
                     id: Some(to),

@@ -15,55 +15,55 @@ use crate::check::checker::{Checker, Rule, Violation};
 use crate::check::feature::Feature;
 use crate::check::identity::Id;
 use crate::check::plan::Plan;
-use crate::check::trace::{Happening, Process};
+use crate::check::trace::{Process, TraceEvent};
 
 pub(crate) struct Goodbye {
-    told_apart: bool,
+    is_enabled: bool,
     /// Running identities. A leave notice is stale if its sender has rejoined with the same
     /// identity.
     running: BTreeSet<Id>,
-    heard: BTreeSet<(Id, Process)>,
+    notified: BTreeSet<(Id, Process)>,
 }
 
 impl Goodbye {
     pub(crate) fn new(plan: &Plan) -> Self {
         Self {
-            told_apart: plan.config.rules == Rules::Native
+            is_enabled: plan.config.rules == Rules::Native
                 && !plan.has(Feature::Forgetful)
                 && !plan.has(Feature::Insiders),
             running: BTreeSet::new(),
-            heard: BTreeSet::new(),
+            notified: BTreeSet::new(),
         }
     }
 
-    fn heard(&mut self, of: Id, process: Process) {
-        if !self.running.contains(&of) {
-            self.heard.insert((of, process));
+    fn record_notice(&mut self, leaver: Id, process: Process) {
+        if !self.running.contains(&leaver) {
+            self.notified.insert((leaver, process));
         }
     }
 }
 
 impl Checker for Goodbye {
-    fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation> {
-        match happening {
-            Happening::HeardGoodbye { process, of } => self.heard(*of, *process),
-            Happening::Began { id, .. } => {
+    fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation> {
+        match entry {
+            TraceEvent::LeaveReceived { process, leaver } => self.record_notice(*leaver, *process),
+            TraceEvent::IdentityAcquired { id, .. } => {
                 self.running.insert(*id);
-                self.heard.retain(|(of, _)| of != id);
+                self.notified.retain(|(leaver, _)| leaver != id);
             }
-            Happening::Ended { id, .. } => {
+            TraceEvent::IdentityReleased { id, .. } => {
                 self.running.remove(id);
             }
-            Happening::Reported { process, event } => match event {
-                Event::MemberLeft(of) => self.heard(*of, *process),
-                Event::MemberDown(of)
-                    if self.told_apart && self.heard.contains(&(*of, *process)) =>
+            TraceEvent::Reported { process, event } => match event {
+                Event::MemberLeft(leaver) => self.record_notice(*leaver, *process),
+                Event::MemberDown(leaver)
+                    if self.is_enabled && self.notified.contains(&(*leaver, *process)) =>
                 {
                     return Err(Violation {
                         rule: Rule::Goodbye,
                         at,
-                        expected: format!("{} heard the goodbye of {of}", process.addr),
-                        seen: format!("it reports {of} as failed"),
+                        expected: format!("{} reports that {leaver} left gracefully", process.addr),
+                        seen: format!("it reports {leaver} as failed"),
                     });
                 }
                 _ => {}

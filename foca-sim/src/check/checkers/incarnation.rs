@@ -7,7 +7,7 @@ use foca_core::Instant;
 
 use crate::check::checker::{Checker, Rule, Violation};
 use crate::check::identity::Id;
-use crate::check::trace::{Happening, Process};
+use crate::check::trace::{Process, TraceEvent};
 
 /// Tracks the highest incarnation sent. It is kept per process, because a process that restarts
 /// with the same identity does not know its previous incarnation.
@@ -17,12 +17,12 @@ pub(crate) struct Incarnation {
 }
 
 impl Checker for Incarnation {
-    fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation> {
-        let Happening::Sent {
+    fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation> {
+        let TraceEvent::Sent {
             process,
-            says: Some((id, incarnation)),
+            sender: Some((id, incarnation)),
             ..
-        } = *happening
+        } = *entry
         else {
             return Ok(());
         };
@@ -31,7 +31,7 @@ impl Checker for Incarnation {
             return Err(Violation {
                 rule: Rule::Incarnation,
                 at,
-                expected: format!("{id} sends no incarnation below {shown}, which it has shown"),
+                expected: format!("{id} sends no incarnation below {shown}, which it sent earlier"),
                 seen: format!("it sends {incarnation}"),
             });
         }

@@ -2,7 +2,7 @@
 //! eventually.
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "each rule is about a few of all happenings"
+    reason = "each rule only concerns a few kinds of trace event"
 )]
 
 mod bounds;

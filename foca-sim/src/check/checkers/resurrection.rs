@@ -18,11 +18,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use foca_core::{Event, Instant, Rules};
 
 use crate::check::checker::{Checker, Rule, Violation};
-use crate::check::cluster::Stage;
+use crate::check::cluster::Cluster;
 use crate::check::feature::Feature;
 use crate::check::identity::Id;
 use crate::check::plan::Plan;
-use crate::check::trace::{Happening, Process};
+use crate::check::trace::{Process, TraceEvent};
 
 /// The processes that list a generation as down, or `None` until it is confirmed dead.
 type Observers = Option<BTreeSet<Process>>;
@@ -38,11 +38,11 @@ pub(crate) struct Resurrection {
     /// When each process last reported a generation as down or left.
     reported_gone: BTreeMap<(Process, Id), Instant>,
     /// When each process last withdrew its Down declarations.
-    withdrew: BTreeMap<Process, Instant>,
-    shown: BTreeMap<Process, (Id, u32)>,
+    withdrawn_at: BTreeMap<Process, Instant>,
+    last_sent: BTreeMap<Process, (Id, u32)>,
     /// Suspected violations. A refutation just before would excuse them, but it only becomes
     /// visible in the next datagram.
-    uncertain: Vec<(Process, Violation)>,
+    suspected: Vec<(Process, Violation)>,
     /// The identity and incarnation of each process at the previous tick.
     seen: BTreeMap<Process, (Id, u32)>,
 }
@@ -56,19 +56,19 @@ impl Resurrection {
             incarnations: BTreeMap::new(),
             dead: BTreeMap::new(),
             reported_gone: BTreeMap::new(),
-            withdrew: BTreeMap::new(),
-            shown: BTreeMap::new(),
-            uncertain: vec![],
+            withdrawn_at: BTreeMap::new(),
+            last_sent: BTreeMap::new(),
+            suspected: vec![],
             seen: BTreeMap::new(),
         }
     }
 
-    fn began(&mut self, process: Process, id: Id) {
+    fn handle_identity_acquired(&mut self, process: Process, id: Id) {
         self.running.entry(id).or_default().insert(process);
         self.dead.remove(&id);
     }
 
-    fn ended(&mut self, process: Process, id: Id, incarnation: u32) {
+    fn handle_identity_released(&mut self, process: Process, id: Id, incarnation: u32) {
         let greatest = self.incarnations.entry(id).or_default();
         *greatest = incarnation.max(*greatest);
         let running = self.running.entry(id).or_default();
@@ -78,76 +78,81 @@ impl Resurrection {
         }
     }
 
-    fn withdrew(&mut self, at: Instant, process: Process) {
-        self.withdrew.insert(process, at);
-        for mourners in self.dead.values_mut().flatten() {
-            mourners.remove(&process);
+    fn withdraw_declarations(&mut self, at: Instant, process: Process) {
+        self.withdrawn_at.insert(process, at);
+        for observers in self.dead.values_mut().flatten() {
+            observers.remove(&process);
         }
     }
 
-    fn is_up(&mut self, at: Instant, process: Process, id: Id) {
-        let mourners = self.dead.get(&id).and_then(Option::as_ref);
-        if self.is_exempt || mourners.is_none_or(|mourners| !mourners.contains(&process)) {
+    fn handle_up(&mut self, at: Instant, process: Process, id: Id) {
+        let observers = self.dead.get(&id).and_then(Option::as_ref);
+        if self.is_exempt || observers.is_none_or(|observers| !observers.contains(&process)) {
             return;
         }
         let violation = Violation {
             rule: Rule::Resurrection,
             at,
-            expected: format!("{id} runs no more, and everybody held it down"),
+            expected: format!("{id} stays down: it has stopped and all peers listed it as down"),
             seen: format!("{} reports it as up", process.addr),
         };
-        self.uncertain.push((process, violation));
+        self.suspected.push((process, violation));
     }
 
     /// Handles a refutation: the process sent a higher incarnation than before.
     fn raised(&mut self, at: Instant, process: Process) {
-        self.withdrew(at, process);
-        let at_once = |(by, it): &(Process, Violation)| *by == process && it.at == at;
-        self.uncertain.retain(|uncertain| !at_once(uncertain));
+        self.withdraw_declarations(at, process);
+        let at_once = |(by, violation): &(Process, Violation)| *by == process && violation.at == at;
+        self.suspected.retain(|suspected| !at_once(suspected));
     }
 
     /// Fails on the first suspected violation that no refutation since the previous tick excuses.
-    fn unexplained(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
-        let present = stage.participants();
-        let now: BTreeMap<_, _> = present
-            .map(|it| {
-                let foca = it.foca();
-                (it.process(), (*foca.identity(), foca.incarnation()))
+    fn check_suspected(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
+        let active_ids = cluster.active_nodes();
+        let now: BTreeMap<_, _> = active_ids
+            .map(|node| {
+                let foca = node.foca();
+                (node.process(), (*foca.identity(), foca.incarnation()))
             })
             .collect();
         let refuted = |process: Process| now.get(&process) > self.seen.get(&process);
-        let wrong = self.uncertain.iter().find(|(by, _)| !refuted(*by));
-        let wrong = wrong.map(|(_, violation)| violation.clone());
-        self.uncertain.clear();
+        let wrong = self
+            .suspected
+            .iter()
+            .find(|(by, _)| !refuted(*by))
+            .map(|(_, violation)| violation.clone());
+        self.suspected.clear();
         self.seen = now;
         wrong.map_or(Ok(()), Err)
     }
 }
 
 impl Checker for Resurrection {
-    fn hear(&mut self, at: Instant, happening: &Happening) -> Result<(), Violation> {
-        match happening {
-            Happening::Began { process, id } => self.began(*process, *id),
-            Happening::Ended {
+    fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation> {
+        match entry {
+            TraceEvent::IdentityAcquired { process, id } => {
+                self.handle_identity_acquired(*process, *id)
+            }
+            TraceEvent::IdentityReleased {
                 process,
                 id,
                 incarnation,
             } => {
-                self.ended(*process, *id, *incarnation);
+                self.handle_identity_released(*process, *id, *incarnation);
             }
-            Happening::Sent {
+            TraceEvent::Sent {
                 process,
-                says: Some(says),
+                sender: Some(sender),
                 ..
             } => {
-                let before = self.shown.insert(*process, *says);
-                let raised = before.is_some_and(|before| before < *says);
+                let before = self.last_sent.insert(*process, *sender);
+                let raised = before.is_some_and(|before| before < *sender);
                 raised.then(|| self.raised(at, *process));
             }
-            Happening::Reported { process, event } => match event {
-                Event::Alone | Event::Renewed(_) => self.withdrew(at, *process),
+            TraceEvent::Reported { process, event } => match event {
+                Event::Alone | Event::Renewed(_) => self.withdraw_declarations(at, *process),
                 Event::MemberUp(id) | Event::Renamed { to: id, .. } => {
-                    self.is_up(at, *process, *id);
+                    self.handle_up(at, *process, *id);
                 }
                 Event::MemberDown(id) | Event::MemberLeft(id) => {
                     self.reported_gone.insert((*process, *id), at);
@@ -159,29 +164,33 @@ impl Checker for Resurrection {
         Ok(())
     }
 
-    fn look(&mut self, stage: &Stage<'_>) -> Result<(), Violation> {
-        self.unexplained(stage)?;
-        for (id, dead) in self.dead.iter_mut().filter(|(_, it)| it.is_none()) {
+    fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
+        self.check_suspected(cluster)?;
+        for (id, dead) in self
+            .dead
+            .iter_mut()
+            .filter(|(_, observers)| observers.is_none())
+        {
             let last = self.incarnations.get(id).copied().unwrap_or(0);
-            let mut mourners = BTreeSet::new();
-            let buried = stage.participants().all(|subject| {
-                let Some(member) = subject.foca().member(&id.addr) else {
+            let mut observers = BTreeSet::new();
+            let is_confirmed_dead = cluster.active_nodes().all(|node| {
+                let Some(member) = node.foca().member(&id.addr) else {
                     return true;
                 };
                 let is_final = self.final_declarations || member.incarnation >= last;
                 let down = member.id == *id && !member.state.is_active() && is_final;
-                let process = subject.process();
+                let process = node.process();
                 let gone = self.reported_gone.get(&(process, *id));
-                let withdrew = self.withdrew.get(&process);
+                let withdrawn_at = self.withdrawn_at.get(&process);
                 // Only a node's own declarations are withdrawn, but the checker cannot tell them
                 // from gossiped ones.
-                if down && (withdrew.is_none() || withdrew < gone) {
-                    mourners.insert(process);
+                if down && (withdrawn_at.is_none() || withdrawn_at < gone) {
+                    observers.insert(process);
                 }
                 down || member.id.life > id.life
             });
-            if buried {
-                *dead = Some(mourners);
+            if is_confirmed_dead {
+                *dead = Some(observers);
             }
         }
         Ok(())

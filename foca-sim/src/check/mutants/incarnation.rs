@@ -1,7 +1,7 @@
 //! A member that sends a lower incarnation than it has.
 
 use super::assert_caught;
-use super::wire::changed;
+use super::wire::rewrite;
 use crate::check::{CheckedFoca, Mutation, Rule};
 
 #[derive(Default)]
@@ -13,7 +13,7 @@ impl Mutation for LowersIncarnation {
     fn send(&mut self, _: &CheckedFoca, to: u16, datagram: &[u8]) -> Vec<(u16, Vec<u8>)> {
         self.sent += 1;
         let lower = self.sent.is_multiple_of(10);
-        let sent = changed(datagram, |packet| {
+        let sent = rewrite(datagram, |packet| {
             packet.incarnation -= u32::from(lower && packet.incarnation > 0);
         });
         vec![(to, sent)]

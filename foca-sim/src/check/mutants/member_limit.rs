@@ -13,7 +13,9 @@ const NEVER_SEEN: std::ops::Range<u16> = 61_000..61_200;
 
 impl Mutation for KeepsMembers {
     fn tamper(&mut self, now: Instant, foca: &mut CheckedFoca) {
-        let raised = foca.config().with(|it| it.members_max = 100_000);
+        let raised = foca
+            .config()
+            .with(|settings| settings.members_max = 100_000);
         let _ = raised.map(|config| foca.set_config(now, config));
         let gone = NEVER_SEEN.map(|addr| Member {
             id: Id::first(addr),

@@ -35,20 +35,28 @@ fn plan(seed: u64) -> Plan {
 
 /// Asserts that some seed violates `rule` with the mutation and passes without it.
 fn assert_caught(rule: Rule, mutate: &Mutate) {
-    assert_caught_unlike(rule, mutate, &unmutated);
+    assert_caught_with_control(rule, mutate, &unmutated);
 }
 
 /// Like `assert_caught`, for a bug that needs a trigger. `control` has the trigger but not the bug.
-fn assert_caught_unlike(rule: Rule, mutate: &Mutate, control: &Mutate) {
+fn assert_caught_with_control(rule: Rule, mutate: &Mutate, control: &Mutate) {
     let mut others = BTreeSet::new();
     for seed in 0..SEEDS {
         let outcome = check_mutated(&plan(seed), mutate);
-        others.extend(outcome.violations.iter().map(|it| it.rule));
-        if outcome.violations.iter().any(|it| it.rule == rule) {
+        others.extend(outcome.violations.iter().map(|violation| violation.rule));
+        if outcome
+            .violations
+            .iter()
+            .any(|violation| violation.rule == rule)
+        {
             let control = check_mutated(&plan(seed), control);
-            assert_eq!(control.violations, [], "without what is wrong, seed {seed}");
+            assert_eq!(
+                control.violations,
+                [],
+                "seed {seed} fails without the mutation"
+            );
             return;
         }
     }
-    panic!("{SEEDS} seeds did not break {rule}, but {others:?}");
+    panic!("none of {SEEDS} seeds violated {rule}; violated: {others:?}");
 }

@@ -10,15 +10,15 @@ use crate::check::{CheckedFoca, Mutation, Rule};
 /// Alive.
 struct NeverDetects;
 
-const STANDS_STILL: Instant = Instant::from_micros(20_000_000);
+const FROZEN_AT: Instant = Instant::from_micros(20_000_000);
 
 impl Mutation for NeverDetects {
     fn clock(&self, now: Instant) -> Instant {
-        now.min(STANDS_STILL)
+        now.min(FROZEN_AT)
     }
 
     fn deadline(&self, deadline: Instant) -> Option<Instant> {
-        (deadline < STANDS_STILL).then_some(deadline)
+        (deadline < FROZEN_AT).then_some(deadline)
     }
 
     fn receive(&mut self, _: &CheckedFoca, datagram: &[u8]) -> Option<Vec<u8>> {
@@ -28,8 +28,8 @@ impl Mutation for NeverDetects {
         packet
             .members
             .retain(|(state, _, _)| !(SUSPECT..=LEFT).contains(state));
-        let compares = matches!(packet.kind, COMPARE | DIFFERENCES);
-        (!compares).then(|| packet.bytes())
+        let is_anti_entropy = matches!(packet.kind, COMPARE | DIFFERENCES);
+        (!is_anti_entropy).then(|| packet.bytes())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use foca_core::{Instant, Member, State};
 
-use super::assert_caught_unlike;
+use super::assert_caught_with_control;
 use super::wire::{ACK, PING_REQ, Packet};
 use crate::check::{CheckedFoca, Id, Mutation, Rule};
 
@@ -11,18 +11,18 @@ const MISSES_ONE_IN: u32 = 10;
 
 /// Drops some acks and correctly falls back to indirect probes.
 #[derive(Default)]
-struct MissesAnswers {
+struct DropsAcks {
     answers: u32,
 }
 
 /// Drops some acks and declares the target down instead of probing indirectly.
 #[derive(Default)]
 struct DeclaresAtOnce {
-    hears: MissesAnswers,
-    condemned: Vec<Id>,
+    receiver: DropsAcks,
+    targets: Vec<Id>,
 }
 
-impl Mutation for MissesAnswers {
+impl Mutation for DropsAcks {
     fn receive(&mut self, _: &CheckedFoca, datagram: &[u8]) -> Option<Vec<u8>> {
         let answers = Packet::parse(datagram).is_some_and(|packet| packet.kind == ACK);
         self.answers += u32::from(answers);
@@ -33,8 +33,8 @@ impl Mutation for MissesAnswers {
 
 impl Mutation for DeclaresAtOnce {
     fn tamper(&mut self, now: Instant, foca: &mut CheckedFoca) {
-        let condemned = std::mem::take(&mut self.condemned);
-        let known = condemned.iter().filter_map(|id| foca.member(&id.addr));
+        let targets = std::mem::take(&mut self.targets);
+        let known = targets.iter().filter_map(|id| foca.member(&id.addr));
         let declarations: Vec<_> = known
             .map(|member| Member {
                 state: State::Down,
@@ -45,13 +45,13 @@ impl Mutation for DeclaresAtOnce {
     }
 
     fn receive(&mut self, foca: &CheckedFoca, datagram: &[u8]) -> Option<Vec<u8>> {
-        self.hears.receive(foca, datagram)
+        self.receiver.receive(foca, datagram)
     }
 
     fn send(&mut self, _: &CheckedFoca, to: u16, datagram: &[u8]) -> Vec<(u16, Vec<u8>)> {
         match Packet::parse(datagram) {
             Some(packet) if packet.kind == PING_REQ => {
-                self.condemned.extend(packet.third);
+                self.targets.extend(packet.third);
                 vec![]
             }
             _ => vec![(to, datagram.to_vec())],
@@ -61,9 +61,9 @@ impl Mutation for DeclaresAtOnce {
 
 #[test]
 fn down_without_indirect_probe_is_caught() {
-    assert_caught_unlike(
+    assert_caught_with_control(
         Rule::Accusation,
         &|_, _| Some(Box::new(DeclaresAtOnce::default())),
-        &|_, _| Some(Box::new(MissesAnswers::default())),
+        &|_, _| Some(Box::new(DropsAcks::default())),
     );
 }

@@ -15,8 +15,8 @@ impl Mutation for NeverRefutes {
         packet
             .members
             .retain(|(state, _, id)| id.addr != own.addr || !(SUSPECT..=DOWN).contains(state));
-        let tells = matches!(packet.kind, TURN_UNDEAD | COMPARE | DIFFERENCES);
-        (!tells).then(|| packet.bytes())
+        let reveals_suspicion = matches!(packet.kind, TURN_UNDEAD | COMPARE | DIFFERENCES);
+        (!reveals_suspicion).then(|| packet.bytes())
     }
 }
 

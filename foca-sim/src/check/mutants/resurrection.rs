@@ -20,14 +20,14 @@ impl Mutation for ResurrectsMembers {
         let dead = foca
             .all_members()
             .filter(|member| member.state == State::Down);
-        let risen: Vec<_> = dead
+        let revived: Vec<_> = dead
             .map(|member| Member {
                 state: State::Alive,
                 incarnation: member.incarnation + 1,
                 ..*member
             })
             .collect();
-        foca.merge(now, risen);
+        foca.merge(now, revived);
     }
 }
 

@@ -112,7 +112,7 @@ impl Packet {
 }
 
 /// Applies `change` to a native datagram and re-encodes it. Other formats pass through unchanged.
-pub(super) fn changed(datagram: &[u8], change: impl FnOnce(&mut Packet)) -> Vec<u8> {
+pub(super) fn rewrite(datagram: &[u8], change: impl FnOnce(&mut Packet)) -> Vec<u8> {
     match Packet::parse(datagram) {
         None => datagram.to_vec(),
         Some(mut packet) => {

@@ -14,7 +14,7 @@ use super::invariant::{Invariant, Violation};
 use super::process::{Endpoint, Flag, Process, host_addr};
 use super::roster::Replicas;
 use crate::Network;
-use crate::check::process_faults::Stops;
+use crate::check::process_faults::ProcessFaults;
 use crate::check::{Feature, Plan};
 use crate::levels::DriverMachine;
 
@@ -38,7 +38,7 @@ const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 
 /// The lifecycle state of a process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Fate {
+pub(super) enum ProcessState {
     Running,
     Leaving,
     Crashed,
@@ -46,7 +46,7 @@ pub(super) enum Fate {
 
 /// The leader election API that the applications of a run use.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Recipe {
+pub(super) enum ElectionApi {
     /// `leading` and `step_down`, with a store that compares tokens only.
     Polling,
     /// An election object with this quorum.
@@ -56,13 +56,13 @@ pub(super) enum Recipe {
 pub(super) struct Cluster<'a> {
     pub(super) plan: &'a Plan,
     pub(super) network: Network<Endpoint>,
-    pub(super) stops: Stops<SocketAddr>,
-    pub(super) dice: Dice,
-    pub(super) recipe: Recipe,
+    pub(super) process_faults: ProcessFaults<SocketAddr>,
+    pub(super) rng: Dice,
+    pub(super) election_api: ElectionApi,
     /// Running processes, by host.
     pub(super) processes: BTreeMap<u16, Process>,
     /// The state of every process so far, indexed by process number.
-    pub(super) fates: Vec<Fate>,
+    pub(super) process_states: Vec<ProcessState>,
     /// How often each host has changed its address.
     pub(super) moves: BTreeMap<u16, u8>,
     /// Hosts that restart as soon as their graceful leave completes.
@@ -79,29 +79,29 @@ pub(super) struct Cluster<'a> {
 
 impl<'a> Cluster<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
-        let mut dice = Dice::new(plan.seed).aside(1);
-        let recipe = match dice.below(3) {
-            0 => Recipe::Polling,
-            1 => Recipe::Election { quorum: 1 },
-            _ => Recipe::Election {
+        let mut rng = Dice::new(plan.seed).aside(1);
+        let election_api = match rng.below(3) {
+            0 => ElectionApi::Polling,
+            1 => ElectionApi::Election { quorum: 1 },
+            _ => ElectionApi::Election {
                 quorum: usize::from(plan.nodes) / 2 + 1,
             },
         };
         Self {
             plan,
             network: Network::new(plan.seed).with_link(plan.link.clone()),
-            stops: Stops::default(),
-            padding: [0, 0, 200, 3_000][dice.below(4) as usize],
-            dice,
-            recipe,
+            process_faults: ProcessFaults::default(),
+            padding: [0, 0, 200, 3_000][rng.below(4) as usize],
+            rng,
+            election_api,
             processes: BTreeMap::new(),
-            fates: Vec::new(),
+            process_states: Vec::new(),
             moves: BTreeMap::new(),
             restarts_pending: BTreeSet::new(),
             next_name: None,
             declared_down: Vec::new(),
             violations: Vec::new(),
-            log: vec![(Instant::ZERO, format!("{recipe:?}"))],
+            log: vec![(Instant::ZERO, format!("{election_api:?}"))],
         }
     }
 
@@ -119,9 +119,9 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) fn quorum(&self) -> usize {
-        match self.recipe {
-            Recipe::Polling => 1,
-            Recipe::Election { quorum } => quorum,
+        match self.election_api {
+            ElectionApi::Polling => 1,
+            ElectionApi::Election { quorum } => quorum,
         }
     }
 
@@ -134,7 +134,7 @@ impl<'a> Cluster<'a> {
 
     pub(super) fn start_with(&mut self, host: u16, seeds: Vec<SocketAddr>, is_candidate: bool) {
         let addr = self.addr(host);
-        let number = self.fates.len();
+        let number = self.process_states.len();
         let mut generation = self.clock_millis();
         if self.plan.has(Feature::Jumps) {
             let mut skew = Dice::new(self.plan.seed).aside(u64::from(host) + 2);
@@ -142,7 +142,7 @@ impl<'a> Cluster<'a> {
         }
         let config = NodeConfig::new(NodeId::new(addr, generation), PostcardCodec)
             .config(self.plan.config.clone())
-            .random_seed(self.dice.below(u64::MAX))
+            .random_seed(self.rng.below(u64::MAX))
             .events_max(1)
             .seeds(seeds)
             .keep_gone(RETENTION)
@@ -154,12 +154,12 @@ impl<'a> Cluster<'a> {
             .tags(tags(number, is_candidate, 0, self.padding));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
-        let elector = match self.recipe {
-            Recipe::Polling => {
+        let elector = match self.election_api {
+            ElectionApi::Polling => {
                 let _ = node.leading(super::process::is_candidate);
                 None
             }
-            Recipe::Election { quorum } => Some(Elector::new(&node, quorum)),
+            ElectionApi::Election { quorum } => Some(Elector::new(&node, quorum)),
         };
         let process = Process {
             number,
@@ -184,7 +184,7 @@ impl<'a> Cluster<'a> {
         let mtu = usize::MAX;
         self.network.insert(addr, Endpoint { driver, mtu });
         self.processes.insert(host, process);
-        self.fates.push(Fate::Running);
+        self.process_states.push(ProcessState::Running);
         self.note(format!("{host} starts as {addr}#{generation}"));
     }
 
@@ -226,7 +226,7 @@ impl<'a> Cluster<'a> {
             process.number
         });
         if let Some(number) = number {
-            self.fates[number] = Fate::Leaving;
+            self.process_states[number] = ProcessState::Leaving;
             self.note(format!("{host} leaves"));
         }
     }
@@ -236,7 +236,7 @@ impl<'a> Cluster<'a> {
         let Some(process) = self.processes.get(&host) else {
             return false;
         };
-        self.fates[process.number] = Fate::Crashed;
+        self.process_states[process.number] = ProcessState::Crashed;
         self.note(format!("{host} crashes"));
         self.exit(host);
         true
@@ -247,8 +247,8 @@ impl<'a> Cluster<'a> {
         let Some(process) = self.processes.remove(&host) else {
             return;
         };
-        self.stops.clear(process.addr);
-        match self.dice.below(2) {
+        self.process_faults.clear(process.addr);
+        match self.rng.below(2) {
             0 => self.network.kill(&process.addr),
             _ => self.network.remove(&process.addr),
         };
@@ -256,7 +256,7 @@ impl<'a> Cluster<'a> {
 
     /// Describes the first mismatch between a view and the running processes, or returns `None` if
     /// all views have converged.
-    pub(super) fn disagreement(&self) -> Option<String> {
+    pub(super) fn view_mismatch(&self) -> Option<String> {
         let running: Vec<_> = self
             .processes
             .values()

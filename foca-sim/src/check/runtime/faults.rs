@@ -6,8 +6,8 @@ use std::rc::Rc;
 use super::cluster::Cluster;
 use super::process::host_of;
 use crate::Access;
-use crate::check::fault::expendable;
-use crate::check::process_faults::Stop;
+use crate::check::fault::non_seed;
+use crate::check::process_faults::ProcessFault;
 use crate::check::{Fault, Planned};
 
 /// A predicate that returns whether datagrams from one host to another are dropped.
@@ -26,21 +26,23 @@ impl Faults {
         clippy::wildcard_enum_match_arm,
         reason = "plans for the runtime have no other faults"
     )]
-    pub(super) fn begin(&mut self, cluster: &mut Cluster<'_>, planned: &Planned) {
+    pub(super) fn start(&mut self, cluster: &mut Cluster<'_>, planned: &Planned) {
         let nodes = cluster.plan.nodes;
         let index = planned.index;
-        let mut stop = |who: u16, stop: Stop| {
+        let mut degrade = |who: u16, fault: ProcessFault| {
             let addr = cluster.addr(who % nodes);
             if cluster.network.machine(&addr).is_some() {
-                cluster.stops.begin(&mut cluster.network, index, addr, stop);
+                cluster
+                    .process_faults
+                    .start(&mut cluster.network, index, addr, fault);
             }
         };
         match planned.fault {
-            Fault::Pause { who } => stop(who, Stop::Paused),
-            Fault::Block { who } => stop(who, Stop::Blocked),
-            Fault::Slow { who, per_datagram } => stop(who, Stop::Slow(per_datagram)),
-            Fault::Crash { who } => drop(cluster.crash(expendable(who, nodes))),
-            Fault::Leave { who } => cluster.leave(expendable(who, nodes)),
+            Fault::Pause { who } => degrade(who, ProcessFault::Paused),
+            Fault::Block { who } => degrade(who, ProcessFault::Blocked),
+            Fault::Slow { who, per_datagram } => degrade(who, ProcessFault::Slow(per_datagram)),
+            Fault::Crash { who } => drop(cluster.crash(non_seed(who, nodes))),
+            Fault::Leave { who } => cluster.leave(non_seed(who, nodes)),
             Fault::Restart { who, .. } if cluster.crash(who % nodes) => {
                 self.restarts.insert(index);
             }
@@ -48,8 +50,8 @@ impl Faults {
                 cluster.leave(who % nodes);
                 self.restarts.insert(index);
             }
-            Fault::Move { who } if cluster.crash(expendable(who, nodes)) => {
-                *cluster.moves.entry(expendable(who, nodes)).or_default() += 1;
+            Fault::Move { who } if cluster.crash(non_seed(who, nodes)) => {
+                *cluster.moves.entry(non_seed(who, nodes)).or_default() += 1;
                 self.restarts.insert(index);
             }
             Fault::Narrow { who, access } => {
@@ -84,11 +86,13 @@ impl Faults {
     )]
     pub(super) fn end(&mut self, cluster: &mut Cluster<'_>, planned: &Planned) {
         let nodes = cluster.plan.nodes;
-        cluster.stops.end(&mut cluster.network, planned.index);
+        cluster
+            .process_faults
+            .end(&mut cluster.network, planned.index);
         self.heal(cluster, planned.index);
         let host = match planned.fault {
             Fault::Restart { who, .. } | Fault::Return { who, .. } => who % nodes,
-            Fault::Move { who } => expendable(who, nodes),
+            Fault::Move { who } => non_seed(who, nodes),
             Fault::Narrow { who, .. } => {
                 let moves = cluster.moves.get(&(who % nodes)).copied();
                 for moves in 0..=moves.unwrap_or_default() {

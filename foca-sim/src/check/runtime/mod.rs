@@ -73,7 +73,8 @@ pub struct Outcome {
     pub datagrams: u64,
     /// The length of the run in virtual time.
     pub virtual_time: Duration,
-    /// How long the minority side of a partition kept its leader despite a quorum, if the run had that drill.
+    /// How long the minority side of a partition kept its leader despite a quorum, if the run had
+    /// that drill.
     pub minority_led_for: Option<Duration>,
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use super::cluster::{Cluster, Recipe, START_WINDOW};
+use super::cluster::{Cluster, ElectionApi, START_WINDOW};
 use super::faults::Faults;
 use super::invariant::Invariant;
 use super::workload::Workload;
@@ -34,9 +34,9 @@ pub(super) struct Run<'a> {
 }
 
 enum Step {
-    Start(u16),
-    Begin(usize),
-    End(usize),
+    StartMember(u16),
+    StartFault(usize),
+    EndFault(usize),
 }
 
 impl<'a> Run<'a> {
@@ -76,23 +76,22 @@ impl<'a> Run<'a> {
         let plan = self.cluster.plan;
         let mut steps = Vec::new();
         for host in 0..plan.nodes {
-            let at =
-                Duration::from_millis(self.cluster.dice.below(START_WINDOW.as_millis() as u64));
-            steps.push((at, Step::Start(host)));
+            let at = Duration::from_millis(self.cluster.rng.below(START_WINDOW.as_millis() as u64));
+            steps.push((at, Step::StartMember(host)));
         }
         for (position, planned) in plan.faults.iter().enumerate() {
             let end = (planned.at + planned.lasts).min(plan.calm_at);
-            steps.push((planned.at, Step::Begin(position)));
-            steps.push((end, Step::End(position)));
+            steps.push((planned.at, Step::StartFault(position)));
+            steps.push((end, Step::EndFault(position)));
         }
         steps.sort_by_key(|(at, _)| *at);
         for (at, step) in steps {
             self.advance_to(Instant::ZERO + at);
             let cluster = &mut self.cluster;
             match step {
-                Step::Start(host) => cluster.start(host),
-                Step::Begin(position) => self.faults.begin(cluster, &plan.faults[position]),
-                Step::End(position) => self.faults.end(cluster, &plan.faults[position]),
+                Step::StartMember(host) => cluster.start(host),
+                Step::StartFault(position) => self.faults.start(cluster, &plan.faults[position]),
+                Step::EndFault(position) => self.faults.end(cluster, &plan.faults[position]),
             }
         }
         self.advance_to(Instant::ZERO + plan.calm_at);
@@ -103,16 +102,16 @@ impl<'a> Run<'a> {
     pub(super) fn recover(&mut self) -> bool {
         let plan = self.cluster.plan;
         let deadline = self.cluster.now() + heals_within(&plan.config, plan.nodes);
-        let limit = match self.cluster.recipe {
-            Recipe::Polling => GUESSES_WITHIN,
-            Recipe::Election { .. } => ELECTS_WITHIN,
+        let limit = match self.cluster.election_api {
+            ElectionApi::Polling => GUESSES_WITHIN,
+            ElectionApi::Election { .. } => ELECTS_WITHIN,
         };
         let mut agreed_since = None;
         let mut elected_since = None;
         loop {
             self.advance(TICK);
             let now = self.cluster.now();
-            if let Some(difference) = self.cluster.disagreement() {
+            if let Some(difference) = self.cluster.view_mismatch() {
                 if now > deadline {
                     self.cluster.violate(Invariant::Views, difference);
                     return false;

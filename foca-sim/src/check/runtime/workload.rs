@@ -8,7 +8,7 @@ use std::time::Duration;
 use foca_runtime::{Change, MemberView, Why};
 
 use super::api;
-use super::cluster::{Cluster, Fate};
+use super::cluster::{Cluster, ProcessState};
 use super::invariant::Invariant;
 use super::process::{host_of, is_candidate, poll_once};
 use super::store::{Store, Write};
@@ -55,7 +55,7 @@ impl Workload {
     pub(super) fn tick(&mut self, cluster: &mut Cluster<'_>) {
         let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
         for host in hosts {
-            if cluster.stops.is_paused(cluster.addr(host)) {
+            if cluster.process_faults.is_paused(cluster.addr(host)) {
                 continue;
             }
             self.check_readiness(cluster, host);
@@ -143,7 +143,7 @@ impl Workload {
         }
         for change in update.changes {
             if let Change::Gone(member, why) = &change {
-                self.judge_departure(cluster, host, member, *why);
+                self.check_departure(cluster, host, member, *why);
             }
             if matches!(change, Change::Gone(..) | Change::Up(_)) {
                 cluster.note(format!("{host} sees: {change}"));
@@ -151,7 +151,7 @@ impl Workload {
         }
     }
 
-    fn judge_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: Why) {
+    fn check_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: Why) {
         if why == Why::Down {
             let failed = host_of(&member.id.socket_addr());
             cluster.declared_down.push((host, failed));
@@ -160,9 +160,9 @@ impl Workload {
         let Some(number) = number.filter(|_| self.is_reliable) else {
             return;
         };
-        let invariant = match (cluster.fates[number], why) {
-            (Fate::Running, Why::Replaced | Why::Down) => Invariant::Handover,
-            (Fate::Leaving, Why::Down) => Invariant::Leave,
+        let invariant = match (cluster.process_states[number], why) {
+            (ProcessState::Running, Why::Replaced | Why::Down) => Invariant::Handover,
+            (ProcessState::Leaving, Why::Down) => Invariant::Leave,
             _ => return,
         };
         cluster.violate(
@@ -176,7 +176,8 @@ impl Workload {
     fn run_job(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
         let has_changed = process.election_changed.take();
-        let (led, had_written) = (process.leads, process.has_written);
+        let led = process.leads;
+        let had_written = process.has_written;
         if !has_changed && !led && process.elector.is_some() {
             return;
         }
@@ -223,8 +224,9 @@ impl Workload {
     /// Occasionally sends a query or event, changes tags or steps down.
     fn act(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
-        let (leads, is_candidate) = (process.leads, process.is_candidate);
-        match cluster.dice.below(1_000) {
+        let leads = process.leads;
+        let is_candidate = process.is_candidate;
+        match cluster.rng.below(1_000) {
             0..30 => self.send_query(cluster, host),
             30..40 => drop(self.send_event(cluster, host)),
             40..45 => cluster.retag(host, is_candidate),
@@ -265,8 +267,8 @@ impl Workload {
     fn send_query(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         self.messages += 1;
         let name = self.messages.to_string();
-        let choice = cluster.dice.below(1 << 16) as usize;
-        let timeout = Duration::from_millis(200 + cluster.dice.below(5_000));
+        let choice = cluster.rng.below(1 << 16) as usize;
+        let timeout = Duration::from_millis(200 + cluster.rng.below(5_000));
         cluster.call(host, |process, node| {
             let view = node.view();
             let target = view.iter().nth(choice % view.len().max(1))?.id;

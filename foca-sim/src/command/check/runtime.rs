@@ -6,36 +6,23 @@ use std::time::Duration;
 
 use foca_sim::check::Selection;
 use foca_sim::check::runtime::{Invariant, Outcome, check, shrink};
-use rayon::prelude::*;
 use serde_json::json;
 
-use super::{Args, bar, counted, describe};
+use super::{Args, SeedOutcome, counted, describe, exit_code};
+
+impl SeedOutcome for Outcome {
+    fn has_failed(&self) -> bool {
+        !self.violations.is_empty()
+    }
+
+    fn discard_log(&mut self) {
+        self.log = Vec::new();
+    }
+}
 
 impl Args {
     pub(super) fn check_runtime(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
-        let progress = bar(seeds.len() as u64);
-        let results: Vec<(u64, Outcome)> = seeds
-            .par_iter()
-            .map(|seed| {
-                let plan = self.plan(*seed, selection);
-                if self.show {
-                    progress.suspend(|| eprintln!("{}", describe(&plan)));
-                }
-                let mut outcome = check(&plan);
-                progress.inc(1);
-                if outcome.violations.is_empty() || !self.reports {
-                    outcome.log = Vec::new();
-                }
-                (*seed, outcome)
-            })
-            .collect();
-        progress.finish_and_clear();
-        let has_failed = results
-            .iter()
-            .any(|(_, outcome)| !outcome.violations.is_empty());
-        if has_failed {
-            crate::print::tells_failure();
-        }
+        let results = self.run_seeds(seeds, selection, check);
         for (seed, outcome) in &results {
             if self.json {
                 println!("{}", self.runtime_json(*seed, selection, outcome));
@@ -46,7 +33,7 @@ impl Args {
         if !self.json {
             print_summary(&results);
         }
-        ExitCode::from(u8::from(has_failed))
+        exit_code(&results)
     }
 
     fn print_violations(&self, seed: u64, selection: &Selection, outcome: &Outcome) {
@@ -58,17 +45,19 @@ impl Args {
         for violation in &outcome.violations {
             println!("{violation}");
         }
-        println!("again:  {}", self.replay(seed, plan.nodes, selection));
+        println!("reproduce: {}", self.replay(seed, plan.nodes, selection));
         for violation in outcome.violations.iter().filter(|_| !self.no_shrink) {
             let invariant = violation.invariant;
             let Some((shorter, violation)) = shrink(seed, self.nodes_max(), selection, invariant)
             else {
-                println!("{invariant}: not violated in a second run, so the runs differ");
+                println!(
+                    "{invariant}: not reproduced in a second run; the run is nondeterministic"
+                );
                 continue;
             };
             let plan = self.plan(seed, &shorter);
             println!("shrunk to\n{}\n{violation}", describe(&plan));
-            println!("again:  {}", self.replay(seed, plan.nodes, &shorter));
+            println!("reproduce: {}", self.replay(seed, plan.nodes, &shorter));
         }
         println!();
     }
@@ -121,6 +110,6 @@ fn print_summary(results: &[(u64, Outcome)]) {
         println!("{invariant}: violated by {count}: {}", seeds.join(" "));
     }
     if failures.is_empty() {
-        println!("every invariant holds");
+        println!("all invariants hold");
     }
 }

@@ -1,8 +1,8 @@
 //! The experiments of `foca-sim goals`: built-in scenarios with overrides and performance targets.
 
 use super::figures::{
-    bytes, changes, declarations, downs, first, informed, knows_all, late, listed, longest, mean,
-    median, nearly, never_declared, p99, righted, wrongly_down,
+    bytes, changes, converged, declarations, downs, first, informed, knows_all, late, listed,
+    longest, mean, median, nearly_converged, never_declared, p99, wrongly_down,
 };
 use crate::command::batch::Runs;
 
@@ -40,7 +40,7 @@ const fn target(
     }
 }
 
-const fn note(
+const fn info(
     figure: &'static str,
     published: &'static str,
     measure: fn(&Runs) -> Option<f64>,
@@ -66,25 +66,28 @@ const fn crash(
             "first Down, median, s",
             first_goals.0,
             first_published,
-            |it| first(it, median),
+            |runs| first(runs, median),
         ),
-        target("first Down, 99th percentile, s", first_goals.1, "", |it| {
-            first(it, p99)
-        }),
+        target(
+            "first Down, 99th percentile, s",
+            first_goals.1,
+            "",
+            |runs| first(runs, p99),
+        ),
         target(
             "all informed, median, s",
             informed_goal,
             informed_published,
-            |it| informed(it, median),
+            |runs| informed(runs, median),
         ),
-        target("all informed, 99th percentile, s", 8.0, "", |it| {
-            informed(it, p99)
+        target("all informed, 99th percentile, s", 8.0, "", |runs| {
+            informed(runs, p99)
         }),
     ]
 }
 
 /// Returns the targets for a run without crashes, allowing `declarations_goal` false positives.
-const fn nobody_gone(declarations_goal: f64) -> [Target; 2] {
+const fn no_crashes(declarations_goal: f64) -> [Target; 2] {
     [
         target(
             "false declarations, mean",
@@ -145,14 +148,14 @@ experiments! {
     "size-3-crash": "crash", &["nodes=3"], 40, &crash((4.0, 8.0), "", "", 4.5);
     "size-10-crash": "crash", &["nodes=10"], 40, &crash((4.0, 8.0), "", "", 4.5);
     "size-32-crash": "crash", &["nodes=32"], 40, &crash((4.0, 8.0), "", "", 4.5);
-    "size-3-blocked-1": "blocked", &["nodes=3", ONE], 20, &nobody_gone(0.05);
-    "size-10-blocked-3": "blocked", &["nodes=10", THREE], 20, &nobody_gone(0.05);
-    "size-32-blocked-8": "blocked", &["nodes=32", EIGHT], 20, &nobody_gone(0.05);
-    "size-1000-blocked-250": "blocked", &["nodes=1000", MANY], 2, &nobody_gone(0.05);
-    "size-3-loss-25": "loss-25", &["nodes=3"], 20, &nobody_gone(1.0);
-    "size-10-loss-25": "loss-25", &["nodes=10"], 20, &nobody_gone(1.0);
-    "size-32-loss-25": "loss-25", &["nodes=32"], 20, &nobody_gone(1.0);
-    "size-1000-loss-25": "loss-25", &["nodes=1000"], 2, &nobody_gone(1.0);
+    "size-3-blocked-1": "blocked", &["nodes=3", ONE], 20, &no_crashes(0.05);
+    "size-10-blocked-3": "blocked", &["nodes=10", THREE], 20, &no_crashes(0.05);
+    "size-32-blocked-8": "blocked", &["nodes=32", EIGHT], 20, &no_crashes(0.05);
+    "size-1000-blocked-250": "blocked", &["nodes=1000", MANY], 2, &no_crashes(0.05);
+    "size-3-loss-25": "loss-25", &["nodes=3"], 20, &no_crashes(1.0);
+    "size-10-loss-25": "loss-25", &["nodes=10"], 20, &no_crashes(1.0);
+    "size-32-loss-25": "loss-25", &["nodes=32"], 20, &no_crashes(1.0);
+    "size-1000-loss-25": "loss-25", &["nodes=1000"], 2, &no_crashes(1.0);
 }
 
 const ONE: &str = "faults.block.members={ count = 1 }";
@@ -162,82 +165,90 @@ const MANY: &str = "faults.block.members={ count = 250 }";
 
 /// Targets for a killed process whose host responds with ICMP port unreachable.
 const KILLED: &[Target] = &[
-    target("all informed, median, s", 1.8, "", |it| {
-        informed(it, median)
+    target("all informed, median, s", 1.8, "", |runs| {
+        informed(runs, median)
     }),
-    target("all informed, longest, s", 4.0, "", |it| {
-        informed(it, longest)
+    target("all informed, longest, s", 4.0, "", |runs| {
+        informed(runs, longest)
     }),
 ];
 
 const BLOCKED: &[Target] = &[
     target("false declarations, mean", 0.05, "", declarations),
-    note("false Downs at healthy members, mean", "66", |it| {
-        mean(it, |run| run.tallies.downs_false_at_healthy as f64)
+    info("false Downs at healthy members, mean", "66", |runs| {
+        mean(runs, |run| run.tallies.downs_false_at_healthy as f64)
     }),
-    note("false Downs at all members, mean", "88", downs),
-    note("somebody wrongly held down, s, mean", "", wrongly_down),
+    info("false Downs at all members, mean", "88", downs),
+    info("somebody wrongly held down, s, mean", "", wrongly_down),
     target("identity changes, mean", 0.0, "454", changes),
-    note("bytes per node and second", "2636", bytes),
+    info("bytes per node and second", "2636", bytes),
 ];
 
 const LOSS_10: &[Target] = &[
     target("false Downs, mean", 0.0, "42", downs),
-    note("false declarations, mean", "", declarations),
+    info("false declarations, mean", "", declarations),
     target("identity changes, mean", 0.0, "230", changes),
     target("bytes per node and second", 300.0, "497", bytes),
 ];
 
 const LOSS_25: &[Target] = &[
     target("false declarations, mean", 1.0, "", declarations),
-    note("false Downs, mean", "3342", downs),
-    note("somebody wrongly held down, s, mean", "", wrongly_down),
+    info("false Downs, mean", "3342", downs),
+    info("somebody wrongly held down, s, mean", "", wrongly_down),
     target("identity changes, mean", 0.0, "1461", changes),
-    note("bytes per node and second", "2411", bytes),
+    info("bytes per node and second", "2411", bytes),
 ];
 
 const PARTITION: &[Target] = &[
-    target("heal until all know all, median, s", 10.0, "97", |it| {
-        listed(it, median)
+    target("heal until all know all, median, s", 10.0, "97", |runs| {
+        listed(runs, median)
     }),
-    target("heal until all know all, longest, s", 10.0, "152", |it| {
-        listed(it, longest)
+    target("heal until all know all, longest, s", 10.0, "152", |runs| {
+        listed(runs, longest)
     }),
-    note("all views right, median, s", "", |it| righted(it, median)),
+    info("all views right, median, s", "", |runs| {
+        converged(runs, median)
+    }),
     target("identity changes, mean", 0.0, "128", changes),
 ];
 
 const ISOLATED_ONE: &[Target] = &[
-    target("healthy members renewed, most", 0.0, "127", |it| {
-        let renewed = it.iter().map(|run| run.tallies.healthy_members_renewed);
+    target("healthy members renewed, most", 0.0, "127", |runs| {
+        let renewed = runs.iter().map(|run| run.tallies.healthy_members_renewed);
         Some(renewed.max()? as f64)
     }),
-    note("heal until all know all, longest, s", "", |it| {
-        listed(it, longest)
+    info("heal until all know all, longest, s", "", |runs| {
+        listed(runs, longest)
     }),
-    note("false declarations, mean", "", declarations),
+    info("false declarations, mean", "", declarations),
 ];
 
 const TOTAL_ISOLATION: &[Target] = &[
-    target("heal until all know all, median, s", 10.0, "never", |it| {
-        listed(it, median)
-    }),
-    target("heal until all know all, longest, s", 10.0, "never", |it| {
-        listed(it, longest)
-    }),
+    target(
+        "heal until all know all, median, s",
+        10.0,
+        "never",
+        |runs| listed(runs, median),
+    ),
+    target(
+        "heal until all know all, longest, s",
+        10.0,
+        "never",
+        |runs| listed(runs, longest),
+    ),
 ];
 
 const ROLLING_RESTART: &[Target] = &[
-    target("Downs of running processes, mean", 0.0, "2519", |it| {
-        mean(it, |run| {
+    target("Downs of running processes, mean", 0.0, "2519", |runs| {
+        mean(runs, |run| {
             (run.tallies.downs_of_earlier_lives + run.tallies.downs_false) as f64
         })
     }),
-    note("Downs of whoever said goodbye, mean", "", |it| {
-        mean(it, |run| run.tallies.downs_of_departed as f64)
+    info("Downs of whoever said goodbye, mean", "", |runs| {
+        mean(runs, |run| run.tallies.downs_of_departed as f64)
     }),
-    note("goodbyes heard after the return, mean", "", |it| {
-        mean(it, |run| run.tallies.goodbyes_heard_late as f64)
+    info("goodbyes heard after the return, mean", "", |runs| {
+        mean(runs, |run| run.tallies.goodbyes_heard_late as f64)
     }),
 ];
 
@@ -256,18 +267,18 @@ const SLOW: &[Target] = &[
 
 const SLOW_CRASHES: &[Target] = &[
     target("false declarations, mean", 130.0, "", declarations),
-    target("by healthy members, mean", 11.0, "", |it| {
-        mean(it, |run| run.tallies.declarations_false_by_healthy as f64)
+    target("by healthy members, mean", 11.0, "", |runs| {
+        mean(runs, |run| run.tallies.declarations_false_by_healthy as f64)
     }),
     target("bytes per node and second", 451.0, "", bytes),
-    target("crashes never declared, all runs", 0.0, "", |it| {
-        Some(never_declared(it) as f64)
+    target("crashes never declared, all runs", 0.0, "", |runs| {
+        Some(never_declared(runs) as f64)
     }),
 ];
 
 const STARVED: &[Target] = &[
     target("false declarations, mean", 0.0, "", declarations),
-    note("bytes per node and second", "", bytes),
+    info("bytes per node and second", "", bytes),
 ];
 
 const ROLLING_CRASH_RESTART: &[Target] = &[
@@ -276,7 +287,7 @@ const ROLLING_CRASH_RESTART: &[Target] = &[
         "Downs of the earlier life after the return, mean",
         0.0,
         "",
-        |it| mean(it, |run| run.tallies.downs_of_earlier_lives as f64),
+        |runs| mean(runs, |run| run.tallies.downs_of_earlier_lives as f64),
     ),
     target("bytes per node and second", 441.0, "", bytes),
 ];
@@ -284,11 +295,11 @@ const ROLLING_CRASH_RESTART: &[Target] = &[
 /// Returns the targets for crashes that happen while other members are degraded.
 const fn crashes_among(bytes_goal: f64) -> [Target; 4] {
     [
-        note("first Down, median, s", "", |it| first(it, median)),
-        target("first Down, 99th percentile, s", 10.0, "", |it| {
-            first(it, p99)
+        info("first Down, median, s", "", |runs| first(runs, median)),
+        target("first Down, 99th percentile, s", 10.0, "", |runs| {
+            first(runs, p99)
         }),
-        note("false declarations, mean", "", declarations),
+        info("false declarations, mean", "", declarations),
         target("bytes per node and second", bytes_goal, "", bytes),
     ]
 }
@@ -296,8 +307,8 @@ const fn crashes_among(bytes_goal: f64) -> [Target; 4] {
 const fn quiet(bytes_published: &'static str) -> [Target; 3] {
     [
         target("bytes per node and second", 150.0, bytes_published, bytes),
-        target("messages per node and second", 2.5, "2.1", |it| {
-            mean(it, |run| run.messages_per_node_second)
+        target("messages per node and second", 2.5, "2.1", |runs| {
+            mean(runs, |run| run.messages_per_node_second)
         }),
         target("false Downs, mean", 0.0, "0", downs),
     ]
@@ -308,15 +319,15 @@ const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target;
     [
         Target {
             goal: knows_all_goal,
-            ..note("newcomer knows all, median, s", "", |it| {
-                knows_all(it, median)
+            ..info("newcomer knows all, median, s", "", |runs| {
+                knows_all(runs, median)
             })
         },
         target(
             "all know all again, median, s",
             all_know_all_goal,
             "",
-            |it| listed(it, median),
+            |runs| listed(runs, median),
         ),
     ]
 }
@@ -330,10 +341,10 @@ const LATE: &[Target] = &[
         "newcomer knows all after 2.5 s or more, %",
         1.0,
         "0",
-        |it| late(it, |newcomer| newcomer.knows_all_seconds),
+        |runs| late(runs, |newcomer| newcomer.knows_all_seconds),
     ),
-    note("all know newcomer after 2.5 s or more, %", "", |it| {
-        late(it, |newcomer| newcomer.known_by_all_seconds)
+    info("all know newcomer after 2.5 s or more, %", "", |runs| {
+        late(runs, |newcomer| newcomer.known_by_all_seconds)
     }),
 ];
 
@@ -353,21 +364,23 @@ const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
     [
         Target {
             goal: seconds,
-            ..note("all know all, longest, s", "", |it| righted(it, longest))
+            ..info("all know all, longest, s", "", |runs| {
+                converged(runs, longest)
+            })
         },
-        note("99.9 % of the pairs, longest, s", "", |it| {
-            nearly(it, longest)
+        info("99.9 % of the pairs, longest, s", "", |runs| {
+            nearly_converged(runs, longest)
         }),
         Target {
             goal: mean,
-            ..note("kB sent, 8-byte identity, mean", "", |it| {
-                Some(it.kilobytes_mean())
+            ..info("kB sent, 8-byte identity, mean", "", |runs| {
+                Some(runs.kilobytes_mean())
             })
         },
         Target {
             goal: busiest,
-            ..note("kB sent, 8-byte identity, busiest", "", |it| {
-                Some(it.busiest().max)
+            ..info("kB sent, 8-byte identity, busiest", "", |runs| {
+                Some(runs.busiest().max)
             })
         },
         target("false Downs, mean", 0.0, "", downs),

@@ -44,7 +44,7 @@ struct Open {
 
 impl Detections {
     /// Records that `member` stopped while `listed_by` running peers listed it.
-    pub(in crate::scenario) fn went(
+    pub(in crate::scenario) fn record_stop(
         &mut self,
         at: (Instant, Duration),
         member: usize,
@@ -163,7 +163,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn crash(detections: &mut Detections, member: usize, listed_by: u64) {
-        detections.went((Instant::ZERO, Duration::ZERO), member, 0, false, listed_by);
+        detections.record_stop((Instant::ZERO, Duration::ZERO), member, 0, false, listed_by);
     }
 
     #[test]

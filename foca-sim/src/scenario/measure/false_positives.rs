@@ -65,7 +65,7 @@ pub(in crate::scenario) struct Declarations {
 
 struct Declaration {
     class: Class,
-    believers: BTreeSet<usize>,
+    observers: BTreeSet<usize>,
 }
 
 impl Declarations {
@@ -86,9 +86,9 @@ impl Declarations {
         let is_new = matches!(ongoing, std::collections::btree_map::Entry::Vacant(_));
         let declaration = ongoing.or_insert_with(|| Declaration {
             class,
-            believers: BTreeSet::new(),
+            observers: BTreeSet::new(),
         });
-        declaration.believers.insert(observer);
+        declaration.observers.insert(observer);
         match declaration.class {
             Class::False => {
                 self.tallies.downs_false += 1;
@@ -113,8 +113,8 @@ impl Declarations {
     /// Records that `observer` no longer lists `subject` as down.
     pub(in crate::scenario) fn corrected(&mut self, at: Instant, observer: usize, subject: usize) {
         if let Some(declaration) = self.ongoing.get_mut(&subject)
-            && declaration.believers.remove(&observer)
-            && declaration.believers.is_empty()
+            && declaration.observers.remove(&observer)
+            && declaration.observers.is_empty()
         {
             self.over(at, subject);
         }

@@ -9,4 +9,4 @@ mod views;
 pub use detections::Detection;
 pub use false_positives::Tallies;
 pub use join_time::Newcomer;
-pub(super) use recorder::Ledger;
+pub(super) use recorder::Recorder;

@@ -10,12 +10,12 @@ use super::join_time::Newcomer;
 use super::views::Views;
 use crate::scenario::identity::{Id, number};
 use crate::scenario::participant::{News, Report};
-use crate::scenario::reachability::Reach;
+use crate::scenario::reachability::Reachability;
 
 /// Collects the membership measurements of one run.
-pub(in crate::scenario) struct Ledger {
+pub(in crate::scenario) struct Recorder {
     pub(in crate::scenario) views: Views,
-    pub(in crate::scenario) reach: Reach,
+    pub(in crate::scenario) reachability: Reachability,
     detections: Detections,
     declarations: Declarations,
     members: Vec<Truth>,
@@ -38,16 +38,16 @@ struct Truth {
     departed: bool,
     paused: bool,
     /// Whether any fault has targeted the member.
-    touched: bool,
+    targeted: bool,
     renewed: bool,
 }
 
 /// Ground truth, as reported by the scenario runner.
-impl Ledger {
+impl Recorder {
     pub(in crate::scenario) fn new(nodes: usize) -> Self {
         Self {
             views: Views::new(nodes),
-            reach: Reach::default(),
+            reachability: Reachability::default(),
             detections: Detections::default(),
             declarations: Declarations::default(),
             members: vec![Truth::default(); nodes],
@@ -67,11 +67,11 @@ impl Ledger {
     }
 
     pub(in crate::scenario) fn started(&mut self, now: Instant, n: usize, generation: u16) {
-        let touched = self.members[n].touched;
+        let targeted = self.members[n].targeted;
         self.members[n] = Truth {
             started_as: generation,
             generation,
-            touched,
+            targeted,
             ..Truth::default()
         };
         self.views.start(n, generation);
@@ -95,7 +95,7 @@ impl Ledger {
             .filter(|observer| self.views.listed(*observer, n).is_some())
             .count();
         let since_warm_up = now.duration_since(self.opened);
-        self.detections.went(
+        self.detections.record_stop(
             (now, since_warm_up),
             n,
             generation,
@@ -111,8 +111,8 @@ impl Ledger {
     }
 
     /// Marks a member as targeted by a fault, so that it no longer counts as healthy.
-    pub(in crate::scenario) fn touched(&mut self, n: usize) {
-        self.members[n].touched = true;
+    pub(in crate::scenario) fn targeted(&mut self, n: usize) {
+        self.members[n].targeted = true;
     }
 
     /// Restarts the convergence measurement because a fault started or ended.
@@ -143,7 +143,7 @@ impl Ledger {
     }
 
     /// Resynchronizes an observer's whole view after it dropped events.
-    pub(in crate::scenario) fn reread(&mut self, at: Instant, observer: usize, listed: &[Id]) {
+    pub(in crate::scenario) fn resync(&mut self, at: Instant, observer: usize, listed: &[Id]) {
         let mut generations = vec![None; self.members.len()];
         for id in listed {
             if let Some(generation) = number(&id.addr).and_then(|n| generations.get_mut(n)) {
@@ -158,7 +158,7 @@ impl Ledger {
 }
 
 /// Handlers for the members' reports.
-impl Ledger {
+impl Recorder {
     fn up(&mut self, at: Instant, observer: usize, id: Id, news: News) {
         let Some(subject) = self.known(&id) else {
             return;
@@ -183,14 +183,14 @@ impl Ledger {
         } else if id.generation < truth.started_as {
             tallies.downs_of_earlier_lives += 1;
         } else {
-            let class = if !self.reach.joins(observer, subject) {
+            let class = if !self.reachability.is_connected(observer, subject) {
                 Class::OfUnreachable
             } else if truth.paused {
                 Class::OfPaused
             } else {
                 Class::False
             };
-            let healthy = !self.members[observer].touched;
+            let healthy = !self.members[observer].targeted;
             self.declarations
                 .down(at, (observer, healthy), subject, class);
         }
@@ -212,7 +212,7 @@ impl Ledger {
     fn renewed(&mut self, n: usize, generation: u16) {
         let truth = &mut self.members[n];
         let first = !std::mem::replace(&mut truth.renewed, true);
-        let healthy = !truth.touched;
+        let healthy = !truth.targeted;
         truth.generation = generation;
         self.views.renew(n, generation);
         let tallies = &mut self.declarations.tallies;
@@ -245,7 +245,7 @@ impl Ledger {
     fn note_newcomer(&mut self, at: Instant) {
         let (member, started) = self.latest;
         let seconds = at.duration_since(started).as_secs_f64();
-        let [knows_all, is_known_by_all] = self.views.acquainted(member);
+        let [knows_all, is_known_by_all] = self.views.join_state(member);
         if knows_all {
             self.newcomer.knows_all_seconds.get_or_insert(seconds);
         }
@@ -265,7 +265,7 @@ impl Ledger {
 }
 
 /// Results.
-impl Ledger {
+impl Recorder {
     /// Returns when views first converged after the last fault.
     pub(in crate::scenario) const fn complete_at(&self) -> Option<Instant> {
         self.complete_at
@@ -277,7 +277,7 @@ impl Ledger {
     }
 
     /// Returns whether all members have learned of every permanent crash or leave.
-    pub(in crate::scenario) fn is_everybody_informed(&self) -> bool {
+    pub(in crate::scenario) fn all_detections_done(&self) -> bool {
         self.detections.are_done()
     }
 

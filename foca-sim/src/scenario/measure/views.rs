@@ -93,8 +93,8 @@ impl Views {
     }
 
     /// Returns `[n lists all running peers, all running peers list n]`.
-    pub(in crate::scenario) fn acquainted(&self, n: usize) -> [bool; 2] {
-        let others = || (0..self.nodes).filter(|it| *it != n && self.is_running(*it));
+    pub(in crate::scenario) fn join_state(&self, n: usize) -> [bool; 2] {
+        let others = || (0..self.nodes).filter(|other| *other != n && self.is_running(*other));
         [
             others().all(|other| self.listed(n, other).is_some()),
             others().all(|other| self.listed(other, n).is_some()),
@@ -174,9 +174,9 @@ mod tests {
         for (observer, subject) in [(0, 2), (1, 2), (2, 0)] {
             views.set(observer, subject, Some(0));
         }
-        assert_eq!(views.acquainted(2), [false, true], "2 does not list 1");
+        assert_eq!(views.join_state(2), [false, true], "2 does not list 1");
         views.stop(1);
-        assert_eq!(views.acquainted(2), [true, true]);
+        assert_eq!(views.join_state(2), [true, true]);
         assert_eq!((views.completeness(), views.wrong()), (1.0, 1));
         assert!(!views.are_complete(), "0 still lists 1");
         assert!(!views.are_complete_by_address(), "0 still lists 1");

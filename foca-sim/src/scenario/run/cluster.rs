@@ -4,25 +4,25 @@ use foca_core::{Config, Instant};
 
 use super::effect::Active;
 use super::outcome::{Counted, Outcome, Sample};
-use super::queue::{Act, GOODBYE, Queue};
+use super::queue::{Action, LEAVE_GRACE_PERIOD, Queue};
 use super::seeds;
 use super::select::Choices;
 use super::traffic::Traffic;
 use crate::Network;
 use crate::scenario::identity::{Id, address};
-use crate::scenario::measure::Ledger;
+use crate::scenario::measure::Recorder;
 use crate::scenario::participant::{Diary, News, Participant, Report};
 use crate::scenario::schema::{Fault, Scenario};
 use foca_sim_network::random::Dice;
 
-pub(super) struct World<'a, P: Participant> {
+pub(super) struct Cluster<'a, P: Participant> {
     pub(super) scenario: &'a Scenario,
     pub(super) network: Network<P>,
-    pub(super) ledger: Ledger,
+    pub(super) recorder: Recorder,
     pub(super) queue: Queue,
     pub(super) choices: Choices,
     pub(super) active: Active,
-    pub(super) random: Dice,
+    pub(super) rng: Dice,
     recipe: &'a P::Recipe,
     seed: u64,
     diary: Diary,
@@ -36,7 +36,7 @@ pub(super) struct World<'a, P: Participant> {
 }
 
 /// Process lifecycle.
-impl<'a, P: Participant> World<'a, P> {
+impl<'a, P: Participant> Cluster<'a, P> {
     pub(super) fn new(
         scenario: &'a Scenario,
         recipe: &'a P::Recipe,
@@ -47,11 +47,11 @@ impl<'a, P: Participant> World<'a, P> {
         Self {
             scenario,
             network,
-            ledger: Ledger::new(members_max),
+            recorder: Recorder::new(members_max),
             queue: Queue::default(),
             choices: Choices::default(),
             active: Active::default(),
-            random: Dice::new(seeds::of_choices(seed)),
+            rng: Dice::new(seeds::for_faults(seed)),
             recipe,
             seed,
             diary: Diary::default(),
@@ -71,7 +71,7 @@ impl<'a, P: Participant> World<'a, P> {
     pub(super) fn advance(&mut self, to: Instant) {
         self.network.run_until(to);
         self.read_reports();
-        let running = self.ledger.views.running();
+        let running = self.recorder.views.running();
         self.traffic.read(to, running, self.network.stats());
     }
 
@@ -83,13 +83,13 @@ impl<'a, P: Participant> World<'a, P> {
             ..Id::new(member)
         };
         self.processes[member] += 1;
-        let seed = seeds::of_process(self.seed, member, self.processes[member]);
+        let seed = seeds::for_process(self.seed, member, self.processes[member]);
         let mut participant = P::start(self.recipe, id, seed, now, self.diary.clone());
         let mut faults = self.scenario.faults.iter();
         if faults.any(Fault::spares_host) {
             participant.expect_refusals();
         }
-        self.ledger.started(now, member, generation);
+        self.recorder.started(now, member, generation);
         // Replace an earlier process that is still leaving.
         let _ = self.network.remove(&id.addr);
         self.network.insert(id.addr, participant);
@@ -97,11 +97,12 @@ impl<'a, P: Participant> World<'a, P> {
     }
 
     /// Gives a member the full initial member list, unless it has restarted since.
-    pub(super) fn meet(&mut self, member: usize) {
+    pub(super) fn introduce(&mut self, member: usize) {
         let all_members: Vec<Id> = (0..self.scenario.nodes).map(Id::new).collect();
         if self.processes[member] == 1 {
-            self.network
-                .with(&address(member), |it, now| it.know(now, &all_members));
+            self.network.with(&address(member), |participant, now| {
+                participant.know(now, &all_members)
+            });
         }
         self.read_reports();
     }
@@ -109,33 +110,36 @@ impl<'a, P: Participant> World<'a, P> {
     /// Starts a process and makes it join the cluster.
     pub(super) fn join(&mut self, member: usize, generation: u16) {
         self.start(member, generation);
-        self.ask(member, self.processes[member], 0);
+        self.request_join(member, self.processes[member], 0);
     }
 
     /// Sends a join request and schedules a retry, if the process is still running and has no
     /// peers.
-    pub(super) fn ask(&mut self, member: usize, process: u64, unanswered: u32) {
+    pub(super) fn request_join(&mut self, member: usize, process: u64, attempts: u32) {
         let addr = address(member);
-        let is_lonely = self
+        let has_no_peers = self
             .network
             .machine(&addr)
-            .is_some_and(|it| it.listed_len() == 0);
-        if self.processes[member] != process || !self.ledger.views.is_running(member) || !is_lonely
+            .is_some_and(|participant| participant.listed_len() == 0);
+        if self.processes[member] != process
+            || !self.recorder.views.is_running(member)
+            || !has_no_peers
         {
             return;
         }
         if let Some(contact) = self.contact_of(member) {
-            self.network
-                .with(&addr, |it, now| it.announce(now, address(contact)));
+            self.network.with(&addr, |participant, now| {
+                participant.announce(now, address(contact))
+            });
             self.read_reports();
         }
-        let again = self.now() + Config::lan().announce_pause(unanswered);
-        let ask = Act::Ask {
+        let again = self.now() + Config::lan().announce_pause(attempts);
+        let retry = Action::RetryJoin {
             member,
             process,
-            unanswered: unanswered + 1,
+            attempts: attempts + 1,
         };
-        self.queue.push(again, ask);
+        self.queue.push(again, retry);
     }
 
     /// Stops a member's process without a leave notice.
@@ -144,23 +148,24 @@ impl<'a, P: Participant> World<'a, P> {
             true => self.network.kill(&address(member)),
             false => self.network.remove(&address(member)),
         };
-        self.ledger.stopped(self.now(), member, false);
+        self.recorder.stopped(self.now(), member, false);
     }
 
     /// Starts a graceful leave. The process keeps running for a grace period to send its leave
     /// notice.
     pub(super) fn leave(&mut self, member: usize) {
         let now = self.now();
-        self.network.with(&address(member), |it, now| it.leave(now));
+        self.network
+            .with(&address(member), |participant, now| participant.leave(now));
         self.read_reports();
-        self.ledger.stopped(now, member, true);
+        self.recorder.stopped(now, member, true);
         let process = self.processes[member];
         self.queue
-            .push(now + GOODBYE, Act::Gone { member, process });
+            .push(now + LEAVE_GRACE_PERIOD, Action::Exit { member, process });
     }
 
     /// Removes a process that has left, unless it was already replaced.
-    pub(super) fn gone(&mut self, member: usize, process: u64) {
+    pub(super) fn exit(&mut self, member: usize, process: u64) {
         if self.processes[member] == process {
             let _ = self.network.remove(&address(member));
         }
@@ -170,7 +175,7 @@ impl<'a, P: Participant> World<'a, P> {
     pub(super) fn running(&self) -> Vec<usize> {
         let all_members = 0..self.numbered;
         all_members
-            .filter(|n| self.ledger.views.is_running(*n))
+            .filter(|n| self.recorder.views.is_running(*n))
             .collect()
     }
 
@@ -181,12 +186,12 @@ impl<'a, P: Participant> World<'a, P> {
 
     /// Picks the peer to join through: member 0 if possible, otherwise a random running peer.
     fn contact_of(&mut self, member: usize) -> Option<usize> {
-        if member != 0 && self.ledger.views.is_running(0) {
+        if member != 0 && self.recorder.views.is_running(0) {
             return Some(0);
         }
         let mut others = self.running();
         others.retain(|n| *n != member);
-        let choice = self.random.below(others.len() as u64) as usize;
+        let choice = self.rng.below(others.len() as u64) as usize;
         others.get(choice).copied()
     }
 
@@ -198,13 +203,13 @@ impl<'a, P: Participant> World<'a, P> {
             // Convert from the member's own clock to network time.
             let ahead = self.network.clock_ahead(&address(report.observer));
             report.at = Instant::ZERO + report.at.duration_since(Instant::ZERO + ahead);
-            self.ledger.take(&report);
+            self.recorder.take(&report);
             if report.news == News::Missed
                 && let Some(machine) = self.network.machine(&address(report.observer))
-                && self.ledger.views.is_running(report.observer)
+                && self.recorder.views.is_running(report.observer)
             {
                 let listed = machine.listed();
-                self.ledger.reread(report.at, report.observer, &listed);
+                self.recorder.resync(report.at, report.observer, &listed);
             }
         }
         self.reports = reports;
@@ -212,11 +217,11 @@ impl<'a, P: Participant> World<'a, P> {
 }
 
 /// Measurements.
-impl<P: Participant> World<'_, P> {
+impl<P: Participant> Cluster<'_, P> {
     /// Ends the warm-up.
     pub(super) fn open(&mut self) {
         let now = self.now();
-        self.ledger.open(now);
+        self.recorder.open(now);
         self.traffic.open();
     }
 
@@ -225,7 +230,7 @@ impl<P: Participant> World<'_, P> {
         let sample = Sample {
             messages_per_node_second: rates.messages,
             bytes_per_node_second: rates.bytes,
-            ..self.look()
+            ..self.snapshot()
         };
         self.samples.push(sample);
         sample
@@ -233,8 +238,8 @@ impl<P: Participant> World<'_, P> {
 
     /// Returns the cluster state with zero traffic rates. Time is relative to the end of the
     /// warm-up.
-    pub(super) fn look(&self) -> Sample {
-        let views = &self.ledger.views;
+    pub(super) fn snapshot(&self) -> Sample {
+        let views = &self.recorder.views;
         let since_start = self.now().duration_since(Instant::ZERO);
         let warm_up = self.scenario.warm_up.0;
         Sample {
@@ -245,8 +250,8 @@ impl<P: Participant> World<'_, P> {
             completeness: views.completeness(),
             wrong_entries: views.wrong(),
             running: views.running(),
-            declarations_false: self.ledger.tallies().declarations_false,
-            wrongly_down: self.ledger.wrongly_down(),
+            declarations_false: self.recorder.tallies().declarations_false,
+            wrongly_down: self.recorder.wrongly_down(),
             messages_per_node_second: 0.0,
             bytes_per_node_second: 0.0,
         }
@@ -255,26 +260,31 @@ impl<P: Participant> World<'_, P> {
     /// Returns whether all faults are over, all crashes are detected and views have converged.
     pub(super) fn is_over(&self) -> bool {
         !self.queue.has_changes()
-            && self.ledger.is_everybody_informed()
-            && self.ledger.complete_at().is_some()
+            && self.recorder.all_detections_done()
+            && self.recorder.complete_at().is_some()
     }
 
-    pub(super) fn finish(self, seed: u64, calm_since: Instant) -> Counted {
+    pub(super) fn finish(self, seed: u64, last_change: Instant) -> Counted {
         let now = self.network.now();
         let rates = self.traffic.total();
-        let seconds = self.ledger.since_opened(now);
-        let complete_at_end = self.ledger.views.are_complete();
-        let calm_for = |at: Instant| at.duration_since(calm_since).as_secs_f64();
-        let heal_seconds = self.ledger.complete_at().map(calm_for);
-        let listed_seconds = self.ledger.complete_by_address_at().map(calm_for);
+        let seconds = self.recorder.since_opened(now);
+        let complete_at_end = self.recorder.views.are_complete();
+        let since_last_change = |at: Instant| at.duration_since(last_change).as_secs_f64();
+        let heal_seconds = self.recorder.complete_at().map(since_last_change);
+        let listed_seconds = self
+            .recorder
+            .complete_by_address_at()
+            .map(since_last_change);
         debug_assert!(
-            self.views_are_as_told(),
-            "a list is not what its member was told"
+            self.views_match_events(),
+            "a member list disagrees with its events"
         );
-        let newcomer = self.ledger.newcomer;
-        let (tallies, detections) = self.ledger.finish(now);
-        let members = self.network.machines();
-        let members = members.filter_map(|(addr, _)| self.network.node_stats(addr));
+        let newcomer = self.recorder.newcomer;
+        let (tallies, detections) = self.recorder.finish(now);
+        let members = self
+            .network
+            .machines()
+            .filter_map(|(addr, _)| self.network.node_stats(addr));
         let outcome = Outcome {
             seed,
             seconds: seconds.as_secs_f64(),
@@ -297,10 +307,10 @@ impl<P: Participant> World<'_, P> {
     }
 
     /// Returns whether each member's list matches the one reconstructed from its events.
-    fn views_are_as_told(&self) -> bool {
+    fn views_match_events(&self) -> bool {
         self.running().into_iter().all(|observer| {
             let reported = (0..self.numbered).filter_map(|subject| {
-                let generation = self.ledger.views.listed(observer, subject)?;
+                let generation = self.recorder.views.listed(observer, subject)?;
                 Some(Id {
                     generation,
                     ..Id::new(subject)

@@ -21,7 +21,7 @@ pub(super) enum Once {
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Lasting {
     /// The fault pauses, blocks or slows each selected process.
-    Process(Hold),
+    Process(ProcessFault),
     Loss,
     Cut,
     /// The network is partitioned.
@@ -29,23 +29,23 @@ pub(super) enum Lasting {
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum Hold {
+pub(super) enum ProcessFault {
     Pause,
     Block,
     Slow,
 }
 
 impl Effect {
-    pub(super) const fn of(kind: Kind) -> Self {
+    pub(super) const fn from_kind(kind: Kind) -> Self {
         match kind {
             Kind::Crash => Self::Once(Once::Crash),
             Kind::Restart => Self::Once(Once::Restart),
             Kind::Leave => Self::Once(Once::Leave),
             Kind::Join => Self::Once(Once::Join),
             Kind::ClockJump => Self::Once(Once::JumpClock),
-            Kind::Pause => Self::Lasting(Lasting::Process(Hold::Pause)),
-            Kind::Block => Self::Lasting(Lasting::Process(Hold::Block)),
-            Kind::Slow => Self::Lasting(Lasting::Process(Hold::Slow)),
+            Kind::Pause => Self::Lasting(Lasting::Process(ProcessFault::Pause)),
+            Kind::Block => Self::Lasting(Lasting::Process(ProcessFault::Block)),
+            Kind::Slow => Self::Lasting(Lasting::Process(ProcessFault::Slow)),
             Kind::Loss => Self::Lasting(Lasting::Loss),
             Kind::Cut => Self::Lasting(Lasting::Cut),
             Kind::Partition | Kind::Isolate => Self::Lasting(Lasting::Parts),
@@ -57,7 +57,7 @@ impl Effect {
 #[derive(Default)]
 pub(super) struct Active {
     pub(super) faults: BTreeMap<u64, Occurrence>,
-    pub(super) begun: u64,
+    pub(super) started: u64,
     /// Number of occurrences of each fault.
     pub(super) times: BTreeMap<usize, u32>,
 }
@@ -78,7 +78,9 @@ impl Active {
         process: (usize, u64),
     ) -> Option<&'a Fault> {
         let mut others = self.faults.values().rev();
-        let other = others.find(|it| it.effect == effect && it.members.contains(&process));
+        let other = others.find(|occurrence| {
+            occurrence.effect == effect && occurrence.members.contains(&process)
+        });
         other.map(|other| &scenario.faults[other.fault])
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use super::cluster::World;
-use super::effect::{Effect, Hold, Lasting, Occurrence, Once};
-use super::queue::Act;
-use super::select::{Place, draw};
+use super::cluster::Cluster;
+use super::effect::{Effect, Lasting, Occurrence, Once, ProcessFault};
+use super::queue::Action;
+use super::select::{Field, draw};
 use crate::scenario::identity::{address, number};
 use crate::scenario::network::{Losses, either};
 use crate::scenario::participant::Participant;
@@ -16,21 +16,27 @@ use crate::scenario::reachability::Barrier;
 use crate::scenario::schema::{Direction, Fault, Generation, Kind, Selection};
 
 /// Returns the time of a fault's first occurrence, before any random delay.
-pub(super) fn first_due<P: Participant>(world: &World<'_, P>, fault: &Fault) -> Instant {
-    Instant::ZERO + world.scenario.warm_up.0 + fault.at.0
+pub(super) fn first_due<P: Participant>(cluster: &Cluster<'_, P>, fault: &Fault) -> Instant {
+    Instant::ZERO + cluster.scenario.warm_up.0 + fault.at.0
 }
 
 /// Schedules a fault occurrence at `due` plus a random delay of up to `within`.
-pub(super) fn push_begin<P: Participant>(world: &mut World<'_, P>, fault: usize, due: Instant) {
-    let within = world.scenario.faults[fault].within.0;
+pub(super) fn schedule_fault<P: Participant>(
+    cluster: &mut Cluster<'_, P>,
+    fault: usize,
+    due: Instant,
+) {
+    let within = cluster.scenario.faults[fault].within.0;
     let span_us = u64::try_from(within.as_micros()).unwrap_or(u64::MAX);
-    let later = Duration::from_micros(world.random.below(span_us));
-    world.queue.push(due + later, Act::Begin { fault, due });
+    let later = Duration::from_micros(cluster.rng.below(span_us));
+    cluster
+        .queue
+        .push(due + later, Action::StartFault { fault, due });
 }
 
-impl<P: Participant> World<'_, P> {
+impl<P: Participant> Cluster<'_, P> {
     /// Starts an occurrence of a fault that was scheduled for `due`.
-    pub(super) fn begin(&mut self, fault: usize, due: Instant) {
+    pub(super) fn start_fault(&mut self, fault: usize, due: Instant) {
         let scenario = self.scenario;
         let spec = &scenario.faults[fault];
         let warm_up = Instant::ZERO + scenario.warm_up.0;
@@ -40,27 +46,27 @@ impl<P: Participant> World<'_, P> {
         let members = if spec.kind == Kind::Join {
             Vec::new()
         } else {
-            self.choose(fault, Place::Members)
+            self.choose(fault, Field::Members)
         };
         // Members still count as healthy under a network-wide fault.
         if !matches!(spec.kind, Kind::Partition) && spec.members != Selection::default() {
             members
                 .iter()
-                .for_each(|member| self.ledger.touched(*member));
+                .for_each(|member| self.recorder.targeted(*member));
         }
-        match Effect::of(spec.kind) {
-            Effect::Once(once) => self.happen(&once, spec, &members),
+        match Effect::from_kind(spec.kind) {
+            Effect::Once(once) => self.apply_instant(&once, spec, &members),
             Effect::Lasting(effect) => {
                 let over = spec.lasts.map(|lasts| self.now() + lasts.0);
                 let over = [over, until].into_iter().flatten().min().unwrap_or(end);
-                self.take_hold(effect, fault, &members, over);
+                self.apply_lasting(effect, fault, &members, over);
             }
         }
         if let Some(every) = spec.every {
             self.repeat(fault, due + every.0);
         }
         let now = self.now();
-        self.ledger.fault(now);
+        self.recorder.fault(now);
     }
 
     /// Ends a fault occurrence.
@@ -74,7 +80,7 @@ impl<P: Participant> World<'_, P> {
             Lasting::Process(hold) => {
                 for (member, process) in over.members {
                     // The fault does not carry over to a restarted process.
-                    if self.process(member) == process && self.ledger.views.is_running(member) {
+                    if self.process(member) == process && self.recorder.views.is_running(member) {
                         let active = &self.active;
                         let other = active.latest(scenario, over.effect, (member, process));
                         self.hold(hold, other, member);
@@ -83,15 +89,15 @@ impl<P: Participant> World<'_, P> {
             }
             Lasting::Loss => self.apply_loss(spec, &over.members),
             Lasting::Cut | Lasting::Parts => {
-                self.ledger.reach.lift(token);
-                self.apply_reach();
+                self.recorder.reachability.remove(token);
+                self.apply_reachability();
             }
         }
         if let Some(rest) = spec.rest {
             self.repeat(over.fault, self.now() + rest.0);
         }
         let now = self.now();
-        self.ledger.fault(now);
+        self.recorder.fault(now);
     }
 
     fn repeat(&mut self, fault: usize, due: Instant) {
@@ -101,16 +107,16 @@ impl<P: Participant> World<'_, P> {
         let until = warm_up + spec.until.unwrap_or(scenario.duration).0;
         let times = self.active.times.get(&fault).copied().unwrap_or(0);
         if due < until && spec.times.is_none_or(|max| times < max) {
-            push_begin(self, fault, due);
+            schedule_fault(self, fault, due);
         }
     }
 
-    fn choose(&mut self, fault: usize, place: Place) -> Vec<usize> {
+    fn choose(&mut self, fault: usize, field: Field) -> Vec<usize> {
         let scenario = self.scenario;
         let spec = &scenario.faults[fault];
-        let selection = match place {
-            Place::Members => &spec.members,
-            Place::Towards => match &spec.towards {
+        let selection = match field {
+            Field::Members => &spec.members,
+            Field::Towards => match &spec.towards {
                 Some(towards) => towards,
                 None => return (0..self.numbered).collect(),
             },
@@ -119,12 +125,12 @@ impl<P: Participant> World<'_, P> {
         let among = (running.as_slice(), scenario.nodes);
         let mut chosen = self
             .choices
-            .choose((fault, place), selection, among, &mut self.random);
+            .choose((fault, field), selection, among, &mut self.rng);
         chosen.retain(|member| running.contains(member));
         chosen
     }
 
-    fn happen(&mut self, once: &Once, spec: &Fault, members: &[usize]) {
+    fn apply_instant(&mut self, once: &Once, spec: &Fault, members: &[usize]) {
         match once {
             Once::Crash => members.iter().for_each(|member| self.crash(spec, *member)),
             Once::Leave => members.iter().for_each(|member| self.leave(*member)),
@@ -141,26 +147,29 @@ impl<P: Participant> World<'_, P> {
                 let by = spec.by.unwrap_or_default().0;
                 members
                     .iter()
-                    .for_each(|it| self.network.jump_clock(&address(*it), by));
+                    .for_each(|member| self.network.jump_clock(&address(*member), by));
                 self.read_reports();
             }
         }
     }
 
     /// Applies a lasting fault and schedules its end.
-    fn take_hold(&mut self, effect: Lasting, fault: usize, members: &[usize], over: Instant) {
+    fn apply_lasting(&mut self, effect: Lasting, fault: usize, members: &[usize], over: Instant) {
         let scenario = self.scenario;
         let spec = &scenario.faults[fault];
-        self.active.begun += 1;
-        let token = self.active.begun;
-        let processes: Vec<_> = members.iter().map(|it| (*it, self.process(*it))).collect();
+        self.active.started += 1;
+        let token = self.active.started;
+        let processes: Vec<_> = members
+            .iter()
+            .map(|member| (*member, self.process(*member)))
+            .collect();
         let occurrence = Occurrence {
             fault,
             effect,
             members: processes.clone(),
         };
         self.active.faults.insert(token, occurrence);
-        self.queue.push(over, Act::End { token });
+        self.queue.push(over, Action::EndFault { token });
         let barrier = match effect {
             Lasting::Process(hold) => {
                 let members = members.iter();
@@ -168,37 +177,38 @@ impl<P: Participant> World<'_, P> {
             }
             Lasting::Loss => return self.apply_loss(spec, &processes),
             Lasting::Cut => {
-                let towards = self.choose(fault, Place::Towards);
+                let towards = self.choose(fault, Field::Towards);
                 let [from, to] =
-                    [members, &towards].map(|it| it.iter().copied().collect::<BTreeSet<_>>());
+                    [members, &towards].map(|side| side.iter().copied().collect::<BTreeSet<_>>());
                 Barrier::Cut(from, to)
             }
             Lasting::Parts => Barrier::Parts(self.parts_of(spec, members)),
         };
-        self.ledger.reach.put(token, barrier);
-        self.apply_reach();
+        self.recorder.reachability.insert(token, barrier);
+        self.apply_reachability();
     }
 
     /// Applies `spec` to a member's process, or clears that kind of fault if `spec` is `None`.
-    fn hold(&mut self, hold: Hold, spec: Option<&Fault>, member: usize) {
-        let (addr, begins) = (address(member), spec.is_some());
-        if hold == Hold::Pause {
-            self.ledger.set_paused(member, begins);
+    fn hold(&mut self, hold: ProcessFault, spec: Option<&Fault>, member: usize) {
+        let addr = address(member);
+        let begins = spec.is_some();
+        if hold == ProcessFault::Pause {
+            self.recorder.set_paused(member, begins);
         }
         match (hold, begins) {
-            (Hold::Pause, true) => self.network.pause(&addr),
-            (Hold::Pause, false) => self.network.resume(&addr),
-            (Hold::Block, true) => self.network.block(&addr),
-            (Hold::Block, false) => self.network.unblock(&addr),
-            (Hold::Slow, _) => {
-                let per_datagram = spec.and_then(|it| it.per_datagram).unwrap_or_default();
+            (ProcessFault::Pause, true) => self.network.pause(&addr),
+            (ProcessFault::Pause, false) => self.network.resume(&addr),
+            (ProcessFault::Block, true) => self.network.block(&addr),
+            (ProcessFault::Block, false) => self.network.unblock(&addr),
+            (ProcessFault::Slow, _) => {
+                let per_datagram = spec.and_then(|spec| spec.per_datagram).unwrap_or_default();
                 self.network.slow(&addr, per_datagram.0);
             }
         }
     }
 
     fn restart(&mut self, spec: &Fault, member: usize) {
-        let generation = self.ledger.generation(member);
+        let generation = self.recorder.generation(member);
         let generation = match spec.generation.unwrap_or(Generation::New) {
             Generation::New => generation.saturating_add(1),
             Generation::Same => generation,
@@ -207,9 +217,9 @@ impl<P: Participant> World<'_, P> {
             true => self.leave(member),
             false => self.crash(spec, member),
         }
-        let back_after = spec.back_after.map_or(BACK_AFTER, |it| it.0);
+        let back_after = spec.back_after.map_or(BACK_AFTER, |span| span.0);
         let at = self.now() + back_after;
-        self.queue.push(at, Act::Return { member, generation });
+        self.queue.push(at, Action::Return { member, generation });
     }
 
     fn parts_of(&mut self, spec: &Fault, members: &[usize]) -> Vec<u32> {
@@ -224,7 +234,7 @@ impl<P: Participant> World<'_, P> {
             (_, Some(count)) => {
                 let mut rest = members.to_vec();
                 for part in (1..count).rev() {
-                    let chosen = draw(&rest, rest.len() / (part + 1), &mut self.random);
+                    let chosen = draw(&rest, rest.len() / (part + 1), &mut self.rng);
                     rest.retain(|member| !chosen.contains(member));
                     chosen
                         .iter()
@@ -235,15 +245,15 @@ impl<P: Participant> World<'_, P> {
         parts
     }
 
-    fn apply_reach(&mut self) {
-        if self.ledger.reach.is_open() {
+    fn apply_reachability(&mut self) {
+        if self.recorder.reachability.is_open() {
             self.network.heal();
             return;
         }
-        let reach = self.ledger.reach.clone();
+        let reachability = self.recorder.reachability.clone();
         self.network.partition(move |from, to| {
             let pair = number(from).zip(number(to));
-            pair.is_some_and(|(from, to)| reach.blocks(from, to))
+            pair.is_some_and(|(from, to)| reachability.blocks(from, to))
         });
     }
 
@@ -267,12 +277,14 @@ impl<P: Participant> World<'_, P> {
     fn losses_of(&self, member: Option<usize>) -> Losses {
         let mut losses = Losses::default();
         let losses_now = self.active.faults.values();
-        for loss in losses_now.filter(|it| it.effect == Lasting::Loss) {
+        for loss in losses_now.filter(|other| other.effect == Lasting::Loss) {
             let spec = &self.scenario.faults[loss.fault];
             let is_of_all = spec.members == Selection::default();
             let concerned = match member {
                 None => is_of_all,
-                Some(member) => !is_of_all && loss.members.iter().any(|(it, _)| *it == member),
+                Some(member) => {
+                    !is_of_all && loss.members.iter().any(|(other, _)| *other == member)
+                }
             };
             if !concerned {
                 continue;

@@ -2,10 +2,10 @@
 
 use foca_core::Instant;
 
-use super::cluster::World;
-use super::faults::{first_due, push_begin};
+use super::cluster::Cluster;
+use super::faults::{first_due, schedule_fault};
 use super::outcome::{Counted, Outcome, Progress};
-use super::queue::{Act, START_WITHIN};
+use super::queue::{Action, START_WITHIN};
 use super::seeds;
 use crate::Network;
 use crate::scenario::core_member::Ours;
@@ -42,7 +42,7 @@ pub fn run(
     seed: u64,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Outcome, ScenarioError> {
-    run_counted(scenario, system, seed, progress).map(|it| it.outcome)
+    run_counted(scenario, system, seed, progress).map(|counted| counted.outcome)
 }
 
 /// Like [`run`], but also returns per-member statistics.
@@ -94,7 +94,7 @@ fn run_published(
     _: &mut dyn FnMut(Progress),
 ) -> Result<Counted, ScenarioError> {
     Err(ScenarioError::Invalid(
-        "the published foca is not built in: build with `--features peers`".to_owned(),
+        "foca 2.0.0 is not compiled in; rebuild with `--features peers`".to_owned(),
     ))
 }
 
@@ -112,7 +112,7 @@ pub fn run_members<P: Participant>(
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Outcome, ScenarioError> {
     scenario.validate()?;
-    count_members::<P>(scenario, recipe, seed, progress).map(|it| it.outcome)
+    count_members::<P>(scenario, recipe, seed, progress).map(|counted| counted.outcome)
 }
 
 fn count_members<P: Participant>(
@@ -121,108 +121,110 @@ fn count_members<P: Participant>(
     seed: u64,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Counted, ScenarioError> {
-    let mut network = Network::new(seeds::of_links(seed));
+    let mut network = Network::new(seeds::for_links(seed));
     scenario.network.build(&mut network, scenario.nodes);
     let members_max = scenario.nodes + scenario.faults.iter().map(joining).sum::<usize>();
-    let mut world = World::<P>::new(scenario, recipe, seed, network, members_max);
-    begin(&mut world);
+    let mut cluster = Cluster::<P>::new(scenario, recipe, seed, network, members_max);
+    schedule_initial_actions(&mut cluster);
     let end = Instant::ZERO + scenario.warm_up.0 + scenario.duration.0;
-    let mut calm_since = Instant::ZERO + scenario.warm_up.0;
+    let mut last_change = Instant::ZERO + scenario.warm_up.0;
     if scenario.start == Start::Join {
-        calm_since = Instant::ZERO;
+        last_change = Instant::ZERO;
     }
     let whole = end.duration_since(Instant::ZERO).as_secs_f64();
-    while let Some((at, act)) = world.queue.pop(end) {
-        if matches!(act, Act::Watch) {
-            world.network.run_until(at);
-            world.read_reports();
+    while let Some((at, action)) = cluster.queue.pop(end) {
+        if matches!(action, Action::WarmUpProgress) {
+            cluster.network.run_until(at);
+            cluster.read_reports();
             let done = at.duration_since(Instant::ZERO).as_secs_f64() / whole;
-            let sample = world.look();
+            let sample = cluster.snapshot();
             progress(Progress { done, sample });
-            push_watch(&mut world, at);
+            schedule_progress(&mut cluster, at);
             continue;
         }
-        world.advance(at);
-        match act {
-            Act::Watch => {}
-            Act::Start(member) => world.join(member, 0),
-            Act::Meet(member) => world.meet(member),
-            Act::Ask {
+        cluster.advance(at);
+        match action {
+            Action::WarmUpProgress => {}
+            Action::Start(member) => cluster.join(member, 0),
+            Action::Introduce(member) => cluster.introduce(member),
+            Action::RetryJoin {
                 member,
                 process,
-                unanswered,
-            } => world.ask(member, process, unanswered),
-            Act::Gone { member, process } => world.gone(member, process),
-            Act::WarmedUp => world.open(),
-            Act::Begin { fault, due } => world.begin(fault, due),
-            Act::End { token } => world.end(token),
-            Act::Return { member, generation } => {
-                world.join(member, generation);
-                world.ledger.fault(at);
+                attempts,
+            } => cluster.request_join(member, process, attempts),
+            Action::Exit { member, process } => cluster.exit(member, process),
+            Action::WarmedUp => cluster.open(),
+            Action::StartFault { fault, due } => cluster.start_fault(fault, due),
+            Action::EndFault { token } => cluster.end(token),
+            Action::Return { member, generation } => {
+                cluster.join(member, generation);
+                cluster.recorder.fault(at);
             }
-            Act::Sample => {
-                let sample = world.sample();
+            Action::Sample => {
+                let sample = cluster.sample();
                 let done = at.duration_since(Instant::ZERO).as_secs_f64() / whole;
                 progress(Progress { done, sample });
-                if scenario.ends_early && world.is_over() {
+                if scenario.ends_early && cluster.is_over() {
                     break;
                 }
-                world.queue.push(at + scenario.sample_every.0, Act::Sample);
+                cluster
+                    .queue
+                    .push(at + scenario.sample_every.0, Action::Sample);
             }
         }
         if matches!(
-            act,
-            Act::Begin { .. } | Act::End { .. } | Act::Return { .. }
+            action,
+            Action::StartFault { .. } | Action::EndFault { .. } | Action::Return { .. }
         ) {
-            calm_since = at;
+            last_change = at;
         }
     }
-    if !(scenario.ends_early && world.is_over()) {
-        world.advance(end);
+    if !(scenario.ends_early && cluster.is_over()) {
+        cluster.advance(end);
     }
-    Ok(world.finish(seed, calm_since))
+    Ok(cluster.finish(seed, last_change))
 }
 
 /// Schedules the next progress report, unless the warm-up is over by then.
-fn push_watch<P: Participant>(world: &mut World<'_, P>, now: Instant) {
-    let scenario = world.scenario;
+fn schedule_progress<P: Participant>(cluster: &mut Cluster<'_, P>, now: Instant) {
+    let scenario = cluster.scenario;
     let next = now + scenario.sample_every.0;
     if next < Instant::ZERO + scenario.warm_up.0 {
-        world.queue.push(next, Act::Watch);
+        cluster.queue.push(next, Action::WarmUpProgress);
     }
 }
 
-fn begin<P: Participant>(world: &mut World<'_, P>) {
-    let scenario = world.scenario;
-    world.numbered = scenario.nodes;
+fn schedule_initial_actions<P: Participant>(cluster: &mut Cluster<'_, P>) {
+    let scenario = cluster.scenario;
+    cluster.numbered = scenario.nodes;
     let span_us = START_WITHIN.as_micros() as u64;
     let opens = Instant::ZERO + scenario.warm_up.0;
     match scenario.start {
         Start::Known => {
             for member in 0..scenario.nodes {
-                world.start(member, 0);
-                let after_us = world.random.below(span_us);
+                cluster.start(member, 0);
+                let after_us = cluster.rng.below(span_us);
                 let at = Instant::from_micros(after_us);
-                world.queue.push(at, Act::Meet(member));
+                cluster.queue.push(at, Action::Introduce(member));
             }
         }
         Start::Join => {
             for member in 0..scenario.nodes {
                 let after_us = match member {
                     0 => 0,
-                    _ => world.random.below(span_us),
+                    _ => cluster.rng.below(span_us),
                 };
-                world
+                cluster
                     .queue
-                    .push(Instant::from_micros(after_us), Act::Start(member));
+                    .push(Instant::from_micros(after_us), Action::Start(member));
             }
         }
     }
-    push_watch(world, Instant::ZERO);
-    world.queue.push(opens, Act::WarmedUp);
+    schedule_progress(cluster, Instant::ZERO);
+    cluster.queue.push(opens, Action::WarmedUp);
     for (n, fault) in scenario.faults.iter().enumerate() {
-        let due = first_due(world, fault);
-        push_begin(world, n, due);
+        let due = first_due(cluster, fault);
+        schedule_fault(cluster, n, due);
     }
-    world.queue.push(opens, Act::Sample);
+    cluster.queue.push(opens, Action::Sample);
 }

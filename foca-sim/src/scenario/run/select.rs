@@ -8,13 +8,13 @@ use foca_sim_network::random::Dice;
 /// Selection state that persists between occurrences, by fault index and field.
 #[derive(Default)]
 pub(super) struct Choices {
-    once: BTreeMap<(usize, Place), Vec<usize>>,
-    turns: BTreeMap<(usize, Place), usize>,
+    once: BTreeMap<(usize, Field), Vec<usize>>,
+    turns: BTreeMap<(usize, Field), usize>,
 }
 
 /// The field of a fault that holds a selection: `members` or `towards`.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Place {
+pub(super) enum Field {
     Members,
     Towards,
 }
@@ -24,31 +24,31 @@ impl Choices {
     /// cluster size.
     pub(super) fn choose(
         &mut self,
-        place: (usize, Place),
+        field: (usize, Field),
         selection: &Selection,
         (all_members, nodes): (&[usize], usize),
-        random: &mut Dice,
+        rng: &mut Dice,
     ) -> Vec<usize> {
-        if let Some(chosen) = self.once.get(&place) {
+        if let Some(chosen) = self.once.get(&field) {
             return chosen.clone();
         }
         let count = selection
             .count
-            .or_else(|| selection.fraction.map(|it| share(it, nodes)));
+            .or_else(|| selection.fraction.map(|fraction| share(fraction, nodes)));
         let chosen = match (&selection.index, count, selection.pick) {
             (Some(index), ..) => index.clone(),
             (None, None, Pick::Once | Pick::Each) => all_members.to_vec(),
-            (None, count, Pick::Next) => self.next(place, count.unwrap_or(1), nodes),
-            (None, Some(count), Pick::Once | Pick::Each) => draw(all_members, count, random),
+            (None, count, Pick::Next) => self.next(field, count.unwrap_or(1), nodes),
+            (None, Some(count), Pick::Once | Pick::Each) => draw(all_members, count, rng),
         };
         if selection.pick == Pick::Once {
-            self.once.insert(place, chosen.clone());
+            self.once.insert(field, chosen.clone());
         }
         chosen
     }
 
-    fn next(&mut self, place: (usize, Place), count: usize, nodes: usize) -> Vec<usize> {
-        let turn = self.turns.entry(place).or_default();
+    fn next(&mut self, field: (usize, Field), count: usize, nodes: usize) -> Vec<usize> {
+        let turn = self.turns.entry(field).or_default();
         let chosen = (*turn..nodes.min(*turn + count)).collect();
         *turn += count;
         chosen
@@ -56,11 +56,11 @@ impl Choices {
 }
 
 /// Returns `count` random members, sorted by index.
-pub(super) fn draw(all_members: &[usize], count: usize, random: &mut Dice) -> Vec<usize> {
+pub(super) fn draw(all_members: &[usize], count: usize, rng: &mut Dice) -> Vec<usize> {
     let mut pool = all_members.to_vec();
     let count = count.min(pool.len());
     for n in 0..count {
-        let other = n + random.below((pool.len() - n) as u64) as usize;
+        let other = n + rng.below((pool.len() - n) as u64) as usize;
         pool.swap(n, other);
     }
     pool.truncate(count);

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::FAULT;
-use crate::check::process_faults::Stop;
-use crate::check::runtime::cluster::Recipe;
+use crate::check::process_faults::ProcessFault;
+use crate::check::runtime::cluster::ElectionApi;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::{Run, TICK};
 
@@ -26,7 +26,10 @@ fn leader(run: &Run<'_>) -> u16 {
 pub(super) fn step_down(run: &mut Run<'_>) {
     let leader = leader(run);
     run.cluster.call(leader, |process, _| process.step_down());
-    if run.recover() && run.cluster.recipe != Recipe::Polling && run.cluster.leaders() == [leader] {
+    if run.recover()
+        && run.cluster.election_api != ElectionApi::Polling
+        && run.cluster.leaders() == [leader]
+    {
         let seen = format!("{leader} leads again after it stepped down");
         run.cluster.violate(Invariant::Leader, seen);
     }
@@ -35,9 +38,9 @@ pub(super) fn step_down(run: &mut Run<'_>) {
 /// Writes to the store once from outside the cluster. With the `Election` API the writer's clock
 /// may be decades ahead.
 pub(super) fn stray_writer(run: &mut Run<'_>) {
-    let ahead = match run.cluster.recipe {
-        Recipe::Polling => 0,
-        Recipe::Election { .. } => 1 << run.cluster.dice.below(41),
+    let ahead = match run.cluster.election_api {
+        ElectionApi::Polling => 0,
+        ElectionApi::Election { .. } => 1 << run.cluster.rng.below(41),
     };
     let token = run.cluster.clock_millis() + ahead;
     run.workload.store.stray_write(token);
@@ -45,16 +48,16 @@ pub(super) fn stray_writer(run: &mut Run<'_>) {
 
 /// Pauses, isolates or mutes the leader until a peer takes over, and checks that it does not lead
 /// again. It cannot reach the store meanwhile, so no rejected write tells it to step down.
-pub(super) fn outage_of_leader(run: &mut Run<'_>) {
+pub(super) fn leader_outage(run: &mut Run<'_>) {
     let leader = leader(run);
     let addr = run.cluster.addr(leader);
     run.workload.is_reliable = false;
     run.workload.cut_off_from_store = Some(leader);
     let cluster = &mut run.cluster;
-    match cluster.dice.below(3) {
+    match cluster.rng.below(3) {
         0 => cluster
-            .stops
-            .begin(&mut cluster.network, FAULT, addr, Stop::Paused),
+            .process_faults
+            .start(&mut cluster.network, FAULT, addr, ProcessFault::Paused),
         1 => run.faults.isolate(cluster, FAULT, vec![leader]),
         _ => run
             .faults
@@ -69,9 +72,11 @@ pub(super) fn outage_of_leader(run: &mut Run<'_>) {
     });
     let longer = run.random_time(20 * SECOND);
     run.advance(longer);
-    run.cluster.stops.end(&mut run.cluster.network, FAULT);
+    run.cluster
+        .process_faults
+        .end(&mut run.cluster.network, FAULT);
     run.faults.heal(&mut run.cluster, FAULT);
-    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.disagreement().is_none());
+    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
     run.advance(10 * SECOND);
     run.workload.cut_off_from_store = None;
     if run.cluster.leaders().contains(&leader) {
@@ -82,7 +87,7 @@ pub(super) fn outage_of_leader(run: &mut Run<'_>) {
 
 /// Isolates a follower until it declares some or all peers down, and checks that its return does
 /// not unseat the leader.
-pub(super) fn outage_of_follower(run: &mut Run<'_>) {
+pub(super) fn follower_outage(run: &mut Run<'_>) {
     let leader = leader(run);
     let follower = (leader + 1) % run.cluster.plan.nodes;
     run.workload.is_reliable = false;
@@ -92,15 +97,15 @@ pub(super) fn outage_of_follower(run: &mut Run<'_>) {
     run.advance(outage);
     run.faults.heal(&mut run.cluster, FAULT);
     let mark = run.cluster.declared_down.len();
-    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.disagreement().is_none());
+    run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
     run.advance(10 * SECOND);
     run.workload.cut_off_from_store = None;
     // The follower may gossip its Down declarations, and a leader that other members declare down
     // must step down.
-    let verdicts = &run.cluster.declared_down[mark..];
-    let was_declared_down = verdicts
+    let declarations = &run.cluster.declared_down[mark..];
+    let was_declared_down = declarations
         .iter()
-        .any(|(by, of)| *by != follower && *of == leader);
+        .any(|(by, target)| *by != follower && *target == leader);
     if !was_declared_down && run.cluster.leaders() != [leader] {
         let seen = format!("{leader} lost the lead because {follower} was cut off");
         run.cluster.violate(Invariant::Demotion, seen);
@@ -114,21 +119,21 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     run.advance(40 * SECOND);
     let leader = leader(run);
     let nodes = run.cluster.plan.nodes;
-    let size = 1 + run.cluster.dice.below(u64::from((nodes - 1) / 2)) as u16;
+    let size = 1 + run.cluster.rng.below(u64::from((nodes - 1) / 2)) as u16;
     let minority: Vec<u16> = (0..size).map(|offset| (leader + offset) % nodes).collect();
     run.workload.is_reliable = false;
     run.faults
         .isolate(&mut run.cluster, FAULT, minority.clone());
     if run.cluster.quorum() > 1 {
-        let began = run.cluster.now();
+        let started = run.cluster.now();
         let limit = minority_leads_within(size);
         let has_leader = |leaders: Vec<u16>| leaders.iter().any(|host| minority.contains(host));
         // A rejected leader pauses for the handover delay, so a short gap proves nothing.
         let mut led_for = Duration::ZERO;
-        while led_for <= limit && run.cluster.now() < began + led_for + 10 * SECOND {
+        while led_for <= limit && run.cluster.now() < started + led_for + 10 * SECOND {
             run.advance(TICK);
             if has_leader(run.cluster.leaders()) {
-                led_for = run.cluster.now().duration_since(began);
+                led_for = run.cluster.now().duration_since(started);
             }
         }
         run.minority_led_for = run.minority_led_for.max(Some(led_for));

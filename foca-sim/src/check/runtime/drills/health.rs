@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::FAULT;
 use crate::check::heals_within;
-use crate::check::process_faults::Stop;
+use crate::check::process_faults::ProcessFault;
 use crate::check::runtime::api;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
@@ -21,8 +21,8 @@ pub(super) fn stall(run: &mut Run<'_>) {
     let cluster = &mut run.cluster;
     let addr = cluster.addr(stalled);
     cluster
-        .stops
-        .begin(&mut cluster.network, FAULT, addr, Stop::Paused);
+        .process_faults
+        .start(&mut cluster.network, FAULT, addr, ProcessFault::Paused);
     run.faults.isolate(cluster, FAULT, vec![isolated]);
     let longer = run.random_time(10 * SECOND);
     run.advance(15 * SECOND + longer);
@@ -32,7 +32,9 @@ pub(super) fn stall(run: &mut Run<'_>) {
             run.cluster.violate(Invariant::Liveness, seen);
         }
     }
-    run.cluster.stops.end(&mut run.cluster.network, FAULT);
+    run.cluster
+        .process_faults
+        .end(&mut run.cluster.network, FAULT);
     run.faults.heal(&mut run.cluster, FAULT);
 }
 
@@ -51,7 +53,8 @@ pub(super) fn send_errors(run: &mut Run<'_>) {
     for other in (0..nodes).filter(|other| *other != host) {
         run.cluster.crash(other);
     }
-    // An isolated member probes slowly, and gives a peer that has returned before up to four times as long.
+    // An isolated member probes slowly, and gives a peer that has returned before up to four times
+    // as long.
     let limit = heals_within(&run.cluster.plan.config, nodes) + 10 * SECOND * u32::from(nodes);
     let is_alone = run.advance_until(limit, |cluster| {
         cluster.processes[&host].node.members_count() == 0

@@ -69,7 +69,8 @@ pub(super) fn slow_join(run: &mut Run<'_>) {
     run.advance_until(6 * JOIN_TIMEOUT, |cluster| {
         cluster.processes[&host].is_ready
     });
-    let (known, nodes) = (tags_known(run, host), run.cluster.plan.nodes);
+    let known = tags_known(run, host);
+    let nodes = run.cluster.plan.nodes;
     if known < nodes {
         let seen = format!("{host} is ready with the tags of {known} of {nodes} members");
         run.cluster.violate(Invariant::ReadyTags, seen);
@@ -106,7 +107,7 @@ pub(super) fn small_mtu(run: &mut Run<'_>) {
         network.with(&addr, |endpoint, _| endpoint.mtu = mtu);
     };
     set_mtu(run, 1_200 - IP_AND_UDP_HEADERS);
-    if !run.advance_until(60 * SECOND, |cluster| cluster.disagreement().is_none()) {
+    if !run.advance_until(60 * SECOND, |cluster| cluster.view_mismatch().is_none()) {
         let seen = format!("{host} has the tags of {} members", tags_known(run, host));
         run.cluster.violate(Invariant::SmallMtu, seen);
     }

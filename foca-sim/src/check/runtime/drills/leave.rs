@@ -12,8 +12,8 @@ const DELIVERS_WITHIN: Duration = Duration::from_secs(60);
 /// members receive every event.
 pub(super) fn wave(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
-    let staying = 1 + run.cluster.dice.below(2) as u16 * (run.random_host() % (nodes - 1));
-    let gap = [0, 1, 100][run.cluster.dice.below(3) as usize] * Duration::from_millis(1);
+    let staying = 1 + run.cluster.rng.below(2) as u16 * (run.random_host() % (nodes - 1));
+    let gap = [0, 1, 100][run.cluster.rng.below(3) as usize] * Duration::from_millis(1);
     run.workload.failed_leaves.clear();
     let mut events = Vec::new();
     for host in staying..nodes {

@@ -22,8 +22,8 @@ type Drill = fn(&mut Run<'_>);
 const DRILLS: [(&str, Drill); 16] = [
     ("step down", election::step_down),
     ("stray writer", election::stray_writer),
-    ("outage of the leader", election::outage_of_leader),
-    ("outage of a follower", election::outage_of_follower),
+    ("outage of the leader", election::leader_outage),
+    ("outage of a follower", election::follower_outage),
     ("leader in the minority", election::leader_in_minority),
     ("cold start", election::cold_start),
     ("two newcomers", join::two_newcomers),
@@ -41,14 +41,14 @@ const DRILLS: [(&str, Drill); 16] = [
 impl Run<'_> {
     pub(super) fn run_drills(&mut self) {
         // Use a separate RNG, so that a shrunk plan runs the same drills.
-        let mut dice = Dice::new(self.cluster.plan.seed).aside(u64::MAX);
+        let mut rng = Dice::new(self.cluster.plan.seed).aside(u64::MAX);
         for _ in 0..DRILLS_PER_RUN {
             if self.restore_cluster() && !self.recover() {
                 return;
             }
-            let (name, drill) = DRILLS[dice.below(DRILLS.len() as u64) as usize];
+            let (name, drill) = DRILLS[rng.below(DRILLS.len() as u64) as usize];
             self.cluster.note(format!("drill: {name}"));
-            self.cluster.dice = Dice::new(dice.below(u64::MAX));
+            self.cluster.rng = Dice::new(rng.below(u64::MAX));
             drill(self);
             if !self.recover() {
                 return;
@@ -79,10 +79,10 @@ impl Run<'_> {
 
     /// Returns a random duration below `limit`.
     fn random_time(&mut self, limit: Duration) -> Duration {
-        Duration::from_micros(self.cluster.dice.below(limit.as_micros() as u64))
+        Duration::from_micros(self.cluster.rng.below(limit.as_micros() as u64))
     }
 
     fn random_host(&mut self) -> u16 {
-        self.cluster.dice.below(self.cluster.plan.nodes.into()) as u16
+        self.cluster.rng.below(self.cluster.plan.nodes.into()) as u16
     }
 }

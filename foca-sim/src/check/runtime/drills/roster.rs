@@ -32,9 +32,9 @@ pub(super) fn address_reuse(run: &mut Run<'_>) {
     run.cluster.crash(host);
     let pause = run.random_time(15 * SECOND);
     run.advance(pause);
-    run.cluster.next_name = Some(format!("tenant-{}", run.cluster.fates.len()));
+    run.cluster.next_name = Some(format!("tenant-{}", run.cluster.process_states.len()));
     run.cluster.start(host);
-    run.advance_until(DETECTS_WITHIN, |cluster| cluster.disagreement().is_none());
+    run.advance_until(DETECTS_WITHIN, |cluster| cluster.view_mismatch().is_none());
     let cluster = &run.cluster;
     let wrong = cluster.processes.keys().find(|other| {
         **other != host
@@ -103,7 +103,7 @@ pub(super) fn restart(run: &mut Run<'_>) {
     run.cluster.crash(host);
     let pause = run.random_time(15 * SECOND);
     run.advance(pause);
-    *run.cluster.moves.entry(host).or_default() += run.cluster.dice.below(2) as u8;
+    *run.cluster.moves.entry(host).or_default() += run.cluster.rng.below(2) as u8;
     run.cluster.next_name.clone_from(&restarted);
     run.cluster.start(host);
     for _ in 0..400 {
