@@ -425,8 +425,7 @@ fn compare_runs_foca2_or_names_the_missing_feature() {
     let text = String::from_utf8(foca_sim(&compare).stdout).expect("text");
     let informed = text
         .lines()
-        .filter(|line| line.starts_with("all informed"))
-        .next()
+        .find(|line| line.starts_with("all informed"))
         .expect("a row about the crash");
     let numbers: Vec<f64> = informed
         .split_whitespace()

@@ -5,7 +5,7 @@ use foca_core::{Envelope as _, Wire};
 
 use super::identity::Id;
 use super::trace::Ledger;
-use super::wire::ENVELOPE_BYTES;
+use super::wire::{HEADER_BYTES, TRAILER_BYTES};
 use foca_sim_network::random::Dice;
 
 /// Number of simulated unknown peers. They only send and never receive.
@@ -74,7 +74,7 @@ fn foca2_from(from: Id, to: Id, kind: u64) -> Vec<u8> {
 }
 
 fn native_from(rng: &mut Dice, from: Id, to: Id, kind: u64) -> Vec<u8> {
-    let mut bytes = vec![0; ENVELOPE_BYTES.0];
+    let mut bytes = vec![0; HEADER_BYTES];
     // Ping, Announce, Compare.
     bytes.push([0, 6, 12][kind as usize]);
     put_identity(&mut bytes, from);
@@ -95,7 +95,7 @@ fn native_from(rng: &mut Dice, from: Id, to: Id, kind: u64) -> Vec<u8> {
             bytes.extend(words[1]);
         }
     }
-    bytes.extend([0; ENVELOPE_BYTES.1]);
+    bytes.extend([0; TRAILER_BYTES]);
     CheckedEnvelope::default().seal(&mut bytes);
     bytes
 }

@@ -40,8 +40,13 @@ impl FaultInjector {
     /// Starts a fault. Does nothing if the target member is not running.
     pub(crate) fn start(&mut self, cluster: &mut Cluster<'_>, planned: &Planned) {
         let nodes = cluster.plan.nodes;
-        let index = planned.index;
+        let Planned { index, salt, .. } = *planned;
         let addr = |cluster: &Cluster<'_>, who: u16| cluster.addr_of(who % nodes);
+        let mut degrade = |who: u16, fault: ProcessFault| {
+            let addr = addr(cluster, who);
+            self.process_faults
+                .start(&mut cluster.network, index, addr, fault);
+        };
         match planned.fault {
             Fault::Crash { who } => {
                 cluster.crash(cluster.addr_of(non_seed(who, nodes)));
@@ -58,32 +63,16 @@ impl FaultInjector {
                     self.pending_restarts.insert(who % nodes, restart);
                 }
             }
-            Fault::Leave { who } => {
-                let addr = cluster.addr_of(non_seed(who, nodes));
-                cluster.command(addr, |foca, now| foca.leave(now));
-            }
-            Fault::Return { who, .. } => {
-                cluster.command(addr(cluster, who), |foca, now| foca.leave(now));
-            }
+            Fault::Leave { who } => leave(cluster, cluster.addr_of(non_seed(who, nodes))),
+            Fault::Return { who, .. } => leave(cluster, addr(cluster, who)),
             Fault::Move { who } => cluster.relocate(non_seed(who, nodes)),
             Fault::Rename { who } => change_identity(cluster, addr(cluster, who), Life::Next),
             Fault::Change { who, per_cent } => {
                 scale_probe_period(cluster, addr(cluster, who), per_cent)
             }
-            Fault::Pause { who } => {
-                self.start_process_fault(cluster, index, addr(cluster, who), ProcessFault::Paused)
-            }
-            Fault::Block { who } => {
-                self.start_process_fault(cluster, index, addr(cluster, who), ProcessFault::Blocked)
-            }
-            Fault::Slow { who, per_datagram } => {
-                self.start_process_fault(
-                    cluster,
-                    index,
-                    addr(cluster, who),
-                    ProcessFault::Slow(per_datagram),
-                );
-            }
+            Fault::Pause { who } => degrade(who, ProcessFault::Paused),
+            Fault::Block { who } => degrade(who, ProcessFault::Blocked),
+            Fault::Slow { who, per_datagram } => degrade(who, ProcessFault::Slow(per_datagram)),
             Fault::Narrow { who, access } => {
                 let addr = addr(cluster, who);
                 cluster.network.set_access(&addr, access.to_access());
@@ -99,23 +88,19 @@ impl FaultInjector {
             }),
             Fault::Jump { who, by } => cluster.jump(addr(cluster, who), by),
             Fault::Garbage { who, count } => {
-                inject_garbage(cluster, addr(cluster, who), count, planned.salt);
+                inject_garbage(cluster, addr(cluster, who), count, salt)
             }
-            Fault::Replay { who, count } => {
-                replay(cluster, addr(cluster, who), count, planned.salt)
-            }
+            Fault::Replay { who, count } => replay(cluster, addr(cluster, who), count, salt),
             Fault::Flood { who, per_second } | Fault::Insider { who, per_second } => {
                 let sender = Sender {
                     to: who % nodes,
                     per_second,
-                    rng: Dice::new(planned.salt),
+                    rng: Dice::new(salt),
                     is_insider: matches!(planned.fault, Fault::Insider { .. }),
                 };
                 self.senders.insert(index, sender);
             }
-            Fault::Broadcast { who, count } => {
-                broadcast(cluster, addr(cluster, who), count, planned.salt);
-            }
+            Fault::Broadcast { who, count } => broadcast(cluster, addr(cluster, who), count, salt),
         }
     }
 
@@ -179,9 +164,10 @@ impl FaultInjector {
                     break;
                 };
                 let identity = *node.foca().identity();
-                let datagram = match sender.is_insider {
-                    true => forge(&mut sender.rng, cluster, &to),
-                    false => from_unknown_peer(&mut sender.rng, wire, identity),
+                let datagram = if sender.is_insider {
+                    forge(&mut sender.rng, cluster, &to)
+                } else {
+                    from_unknown_peer(&mut sender.rng, wire, identity)
                 };
                 cluster.network.inject(&to, &datagram);
             }
@@ -200,17 +186,10 @@ impl FaultInjector {
             }
         }
     }
+}
 
-    fn start_process_fault(
-        &mut self,
-        cluster: &mut Cluster<'_>,
-        index: usize,
-        addr: u16,
-        fault: ProcessFault,
-    ) {
-        self.process_faults
-            .start(&mut cluster.network, index, addr, fault);
-    }
+fn leave(cluster: &mut Cluster<'_>, addr: u16) {
+    cluster.command(addr, |foca, now| foca.leave(now));
 }
 
 /// Makes a member rejoin, with the next generation if `life` asks for it.

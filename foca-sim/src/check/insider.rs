@@ -9,7 +9,7 @@ use foca_core::{Accept, Envelope as _, Wire};
 use super::bad_datagrams::{FIRST_UNKNOWN_PEER, UNKNOWN_PEERS, put_identity, put_varint};
 use super::cluster::Cluster;
 use super::identity::Id;
-use super::wire::ENVELOPE_BYTES;
+use super::wire::{HEADER_BYTES, TRAILER_BYTES};
 use foca_sim_network::random::Dice;
 
 /// Maximum number of updates per datagram.
@@ -64,7 +64,7 @@ impl Forger<'_> {
         let kind = [8, 8, 0, 7, 10, 12, 12, 13, 2, 5, 14, 15][self.rng.below(12) as usize];
         // A random kind makes a valid datagram only if the body happens to parse.
         let kind = if kind == 15 { self.byte() % 16 } else { kind };
-        let mut bytes = vec![0; ENVELOPE_BYTES.0];
+        let mut bytes = vec![0; HEADER_BYTES];
         bytes.push(kind);
         let (source, incarnation) = self.random_member();
         put_identity(&mut bytes, source);
@@ -90,7 +90,7 @@ impl Forger<'_> {
                 bytes.extend((0..length).map(|_| self.byte()).collect::<Vec<_>>());
             }
         }
-        bytes.extend([0; ENVELOPE_BYTES.1]);
+        bytes.extend([0; TRAILER_BYTES]);
         CheckedEnvelope::default().seal(&mut bytes);
         bytes
     }

@@ -75,9 +75,10 @@ impl Plan {
         let features = draw_features(&mut rng);
         let on = |feature| features.contains(&feature) && !selection.without.contains(&feature);
         let usual = nodes_max.max(NODES_MIN);
-        let (least, most) = match on(Feature::Crowds) {
-            true => (usual, usual.saturating_mul(CROWD_TIMES)),
-            false => (NODES_MIN, usual),
+        let (least, most) = if on(Feature::Crowds) {
+            (usual, usual.saturating_mul(CROWD_TIMES))
+        } else {
+            (NODES_MIN, usual)
         };
         let drawn = least + rng.below(u64::from(most - least) + 1) as u16;
         let nodes = selection.nodes.unwrap_or(drawn).max(NODES_MIN);

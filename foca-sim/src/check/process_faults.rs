@@ -67,13 +67,15 @@ impl<A: Copy + Eq> ProcessFaults<A> {
         });
         // Resume last, so that a process that is still blocked or slow does not read early.
         network.slow(&addr, per_datagram.max().unwrap_or_default());
-        match is(ProcessFault::Blocked) {
-            true => network.block(&addr),
-            false => network.unblock(&addr),
+        if is(ProcessFault::Blocked) {
+            network.block(&addr)
+        } else {
+            network.unblock(&addr)
         }
-        match is(ProcessFault::Paused) {
-            true => network.pause(&addr),
-            false => network.resume(&addr),
+        if is(ProcessFault::Paused) {
+            network.pause(&addr)
+        } else {
+            network.resume(&addr)
         }
     }
 }

@@ -21,9 +21,10 @@ pub(crate) fn draw_config(rng: &mut Dice, nodes: u16, on: &BTreeSet<Feature>) ->
         _ => Config::simple(),
     };
     let migrates = on.contains(&Feature::Migration);
-    let preset = match on.contains(&Feature::Foca2) || migrates {
-        true => preset.foca2(),
-        false => preset,
+    let preset = if on.contains(&Feature::Foca2) || migrates {
+        preset.foca2()
+    } else {
+        preset
     };
     let mut draws = [0; 16];
     draws.fill_with(|| rng.below(u64::MAX));

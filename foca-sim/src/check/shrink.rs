@@ -39,9 +39,10 @@ pub fn shrink(
     let plan_of = |selection: &Selection| Plan::new(seed, nodes_max, selection);
     let (selection, violation, runs) = minimize(selection, &plan_of, &mut |runs, plan| {
         progress(runs, plan);
-        let outcome = match rule == Rule::Replay {
-            true => check_mutated(plan, mutate),
-            false => run(plan, mutate),
+        let outcome = if rule == Rule::Replay {
+            check_mutated(plan, mutate)
+        } else {
+            run(plan, mutate)
         };
         let mut violations = outcome.violations.into_iter();
         violations.find(|violation| violation.rule == rule)
@@ -80,13 +81,16 @@ pub(crate) fn minimize<V>(
         ..selection.clone()
     };
     let violation = search.violation_for(&whole)?;
-    let mut best = (whole, violation);
+    let mut best = Best {
+        selection: whole,
+        violation,
+    };
     search.drop_faults(&mut best);
     search.drop_features(&mut best);
     search.drop_nodes(&mut best);
     search.reduce_intensity(&mut best);
     search.drop_faults(&mut best);
-    Some((best.0, best.1, search.runs))
+    Some((best.selection, best.violation, search.runs))
 }
 
 struct Search<'a, V> {
@@ -95,7 +99,11 @@ struct Search<'a, V> {
     runs: u32,
 }
 
-type Best<V> = (Selection, V);
+/// The smallest failing selection found so far.
+struct Best<V> {
+    selection: Selection,
+    violation: V,
+}
 
 impl<V> Search<'_, V> {
     fn violation_for(&mut self, selection: &Selection) -> Option<V> {
@@ -108,27 +116,30 @@ impl<V> Search<'_, V> {
 
     /// Replaces `best` with `shorter` if that fails too. Returns whether it did.
     fn try_candidate(&mut self, best: &mut Best<V>, shorter: Selection) -> bool {
-        if shorter == best.0 {
+        if shorter == best.selection {
             return false;
         }
         let violation = self.violation_for(&shorter);
         let taken = violation.is_some();
         if let Some(violation) = violation {
-            *best = (shorter, violation);
+            *best = Best {
+                selection: shorter,
+                violation,
+            };
         }
         taken
     }
 
     /// Tries to remove chunks of faults, halving the chunk size down to one.
     fn drop_faults(&mut self, best: &mut Best<V>) {
-        let count = best.0.keep.as_ref().map_or(0, BTreeMap::len);
+        let count = best.selection.keep.as_ref().map_or(0, BTreeMap::len);
         let mut part = count.div_ceil(2);
         while part > 0 {
             let mut from = 0;
-            while from < best.0.keep.as_ref().map_or(0, BTreeMap::len) {
-                let mut shorter = best.0.clone();
+            while from < best.selection.keep.as_ref().map_or(0, BTreeMap::len) {
+                let mut shorter = best.selection.clone();
                 let kept = best
-                    .0
+                    .selection
                     .keep
                     .iter()
                     .flatten()
@@ -144,17 +155,17 @@ impl<V> Search<'_, V> {
     }
 
     fn drop_features(&mut self, best: &mut Best<V>) {
-        let plan = (self.plan_of)(&best.0);
+        let plan = (self.plan_of)(&best.selection);
         let on: BTreeSet<Feature> = plan.features;
         for feature in on {
-            let mut shorter = best.0.clone();
+            let mut shorter = best.selection.clone();
             shorter.without.insert(feature);
             self.try_candidate(best, shorter);
         }
     }
 
     fn drop_nodes(&mut self, best: &mut Best<V>) {
-        let most = best.0.nodes.unwrap_or(NODES_MIN);
+        let most = best.selection.nodes.unwrap_or(NODES_MIN);
         for nodes in [3, 4, 5, 6, 8, 12, 16, 24]
             .into_iter()
             .filter(|nodes| *nodes < most)
@@ -162,7 +173,7 @@ impl<V> Search<'_, V> {
             let nodes = Some(nodes);
             let shorter = Selection {
                 nodes,
-                ..best.0.clone()
+                ..best.selection.clone()
             };
             if self.try_candidate(best, shorter) {
                 return;
@@ -172,7 +183,7 @@ impl<V> Search<'_, V> {
 
     fn reduce_intensity(&mut self, best: &mut Best<V>) {
         let indices: Vec<usize> = best
-            .0
+            .selection
             .keep
             .iter()
             .flatten()
@@ -180,7 +191,7 @@ impl<V> Search<'_, V> {
             .collect();
         for index in indices {
             for by in [64, 16, 4, 2] {
-                let mut shorter = best.0.clone();
+                let mut shorter = best.selection.clone();
                 if let Some(keep) = &mut shorter.keep {
                     keep.insert(index, by);
                 }

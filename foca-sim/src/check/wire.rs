@@ -6,15 +6,17 @@ use foca_core::MAGIC;
 
 use super::identity::Id;
 
-/// Header and trailer sizes of the checksummed envelope, in bytes.
-pub(crate) const ENVELOPE_BYTES: (usize, usize) = (7, 4);
+/// Size of the envelope header that precedes the payload.
+pub(crate) const HEADER_BYTES: usize = 7;
+/// Size of the checksum that follows the payload.
+pub(crate) const TRAILER_BYTES: usize = 4;
 
 /// Returns a datagram's sender and incarnation, or `None` if it is malformed.
 pub(crate) fn sender(datagram: &[u8]) -> Option<(Id, u32)> {
     let mut input = if datagram.starts_with(&MAGIC) {
-        let end = datagram.len().checked_sub(ENVELOPE_BYTES.1)?;
+        let end = datagram.len().checked_sub(TRAILER_BYTES)?;
         // The kind of the message follows the envelope.
-        datagram.get(ENVELOPE_BYTES.0 + 1..end)?
+        datagram.get(HEADER_BYTES + 1..end)?
     } else {
         datagram
     };

@@ -132,9 +132,10 @@ impl BatchProgress {
         done.runs += more;
         let sample = progress.sample;
         self.bar.set_position((done.runs * STEPS) as u64);
-        let moment = match sample.at_seconds < 0.0 {
-            true => format!("warm-up, {:.0} s left", -sample.at_seconds),
-            false => format!("{:.0} s", sample.at_seconds),
+        let moment = if sample.at_seconds < 0.0 {
+            format!("warm-up, {:.0} s left", -sample.at_seconds)
+        } else {
+            format!("{:.0} s", sample.at_seconds)
         };
         self.bar.set_message(format!(
             "{} of {} done · {moment}: {:.1}% known, {} stale, {} wrongly down, {:.0} B/node/s",
@@ -162,9 +163,10 @@ impl BatchProgress {
 
 /// Truncates a title so that the progress bar fits on its line.
 fn truncate_title(title: &str) -> String {
-    match title.chars().count() > TITLE_MAX {
-        true => title.chars().take(TITLE_MAX - 1).chain(['…']).collect(),
-        false => title.to_owned(),
+    if title.chars().count() > TITLE_MAX {
+        title.chars().take(TITLE_MAX - 1).chain(['…']).collect()
+    } else {
+        title.to_owned()
     }
 }
 

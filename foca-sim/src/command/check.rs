@@ -130,23 +130,26 @@ impl Args {
         self.validate_kept_faults(&selection)?;
         // Panics are reported as violations with their seed, so silence the default hook.
         std::panic::set_hook(Box::new(|_| {}));
-        match self.runtime {
-            true => Ok(self.check_runtime(&seeds, &selection)),
-            false => Ok(self.check_protocol(&seeds, &selection)),
+        if self.runtime {
+            Ok(self.check_runtime(&seeds, &selection))
+        } else {
+            Ok(self.check_protocol(&seeds, &selection))
         }
     }
 
     fn nodes_max(&self) -> u16 {
-        self.nodes_max.unwrap_or(match self.runtime {
-            true => foca_sim::check::runtime::NODES_MAX,
-            false => NODES_MAX,
+        self.nodes_max.unwrap_or(if self.runtime {
+            foca_sim::check::runtime::NODES_MAX
+        } else {
+            NODES_MAX
         })
     }
 
     fn plan(&self, seed: u64, selection: &Selection) -> Plan {
-        match self.runtime {
-            true => foca_sim::check::runtime::plan(seed, self.nodes_max(), selection),
-            false => Plan::new(seed, self.nodes_max(), selection),
+        if self.runtime {
+            foca_sim::check::runtime::plan(seed, self.nodes_max(), selection)
+        } else {
+            Plan::new(seed, self.nodes_max(), selection)
         }
     }
 

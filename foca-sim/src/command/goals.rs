@@ -105,14 +105,15 @@ impl Args {
     ) -> Result<Vec<Row>, ScenarioError> {
         let runs = self.runs.unwrap_or(experiment.runs);
         // Run foca 2.0.0 first, to fail fast without the `peers` feature.
-        let theirs = match self.with_peer {
-            true => Some(run_seeds(
+        let theirs = if self.with_peer {
+            Some(run_seeds(
                 scenario,
                 System::Published,
                 runs,
                 experiment.name,
-            )?),
-            false => None,
+            )?)
+        } else {
+            None
         };
         let ours = run_seeds(scenario, System::Ours, runs, experiment.name)?;
         let rows = experiment.targets.iter().map(|target| Row {
@@ -142,11 +143,10 @@ impl Args {
 
     fn line<S: AsRef<str>>(&self, cells: [S; 6]) -> String {
         let [name, figure, goal, ours, theirs, verdict] = cells.each_ref().map(AsRef::as_ref);
-        match self.markdown {
-            true => format!("| {name} | {figure} | {goal} | {ours} | {theirs} | {verdict} |"),
-            false => {
-                format!("{name:<30} {figure:<42} {goal:>8} {ours:>10} {theirs:>12}  {verdict}")
-            }
+        if self.markdown {
+            format!("| {name} | {figure} | {goal} | {ours} | {theirs} | {verdict} |")
+        } else {
+            format!("{name:<30} {figure:<42} {goal:>8} {ours:>10} {theirs:>12}  {verdict}")
         }
     }
 }

@@ -37,7 +37,8 @@ pub(crate) struct Args {
     json: bool,
 }
 
-const EXPLANATION: &str = "The first column is simulated, from --seeds runs with one crash each and several \
+const EXPLANATION: &str = "\
+    The first column is simulated, from --seeds runs with one crash each and several \
     five-minute runs without failures. The second is the analytical prediction for plain SWIM \
     with the same settings.";
 
@@ -93,9 +94,10 @@ impl Args {
             quiet_node_hours,
             rows,
         };
-        match self.json {
-            true => json(&estimates)?,
-            false => estimates.show(&formulas),
+        if self.json {
+            json(&estimates)?
+        } else {
+            estimates.show(&formulas)
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -140,9 +142,10 @@ fn crash_rows(figures: &[Figure], formulas: &Formulas) -> Vec<Row> {
             formula: (name == "first Down").then_some(formulas.first_down_seconds),
         });
         rows.push(Row {
-            question: match crashes >= PERCENTILE_CRASHES_MIN {
-                true => format!("crash: {name}, 99th percentile, s"),
-                false => format!("crash: {name}, longest, s"),
+            question: if crashes >= PERCENTILE_CRASHES_MIN {
+                format!("crash: {name}, 99th percentile, s")
+            } else {
+                format!("crash: {name}, longest, s")
             },
             simulated: figure.map_or(f64::INFINITY, |candidate| candidate.p99),
             formula: None,

@@ -140,9 +140,10 @@ fn show(scenario: &Scenario, runs: &[Outcome], figures: &[Figure]) {
 fn command_line() -> String {
     let arguments = std::env::args().skip(1).map(|argument| {
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_=./,:".contains(c);
-        match argument.chars().all(plain) {
-            true => argument,
-            false => format!("'{}'", argument.replace('\'', r"'\''")),
+        if argument.chars().all(plain) {
+            argument
+        } else {
+            format!("'{}'", argument.replace('\'', r"'\''"))
         }
     });
     std::iter::once("foca-sim".to_owned())

@@ -41,9 +41,10 @@ const COLUMNS_MAX: usize = 256;
 impl Args {
     pub(crate) fn run(self) -> CommandResult {
         let scenario = self.scenario_args.scenario()?;
-        let system = match self.peer {
-            true => System::Published,
-            false => System::Ours,
+        let system = if self.peer {
+            System::Published
+        } else {
+            System::Ours
         };
         let grid = grid(&self.vary)?;
         // Validate all scenarios before starting any long run.
@@ -64,9 +65,10 @@ impl Args {
                 figures: runs.figures(),
             });
         }
-        match self.json {
-            true => json(&columns)?,
-            false => show(&columns),
+        if self.json {
+            json(&columns)?
+        } else {
+            show(&columns)
         }
         Ok(ExitCode::SUCCESS)
     }

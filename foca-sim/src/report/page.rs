@@ -166,9 +166,10 @@ fn detections(html: &mut String, runs: &[Outcome]) -> Result<(), PlotError> {
 /// Renders a line plot, or the message `none` if all values are zero.
 fn lines_unless_zero(unit: &str, drawn: &[Line<'_>], none: &str) -> Result<String, PlotError> {
     let mut values = drawn.iter().flat_map(|line| &line.points);
-    match values.all(|(_, value)| *value == 0.0) {
-        true => Ok(format!("<p>{none}</p>")),
-        false => lines(unit, drawn),
+    if values.all(|(_, value)| *value == 0.0) {
+        Ok(format!("<p>{none}</p>"))
+    } else {
+        lines(unit, drawn)
     }
 }
 

@@ -36,7 +36,8 @@ impl fmt::Display for SpanError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "invalid duration {:?}: expected a number and a unit (h, m, s, ms, us), such as \"2.5s\"",
+            "invalid duration {:?}: expected a number and a unit (h, m, s, ms, us), \
+             such as \"2.5s\"",
             self.0
         )
     }

@@ -110,9 +110,10 @@ impl Scenario {
 fn set(root: &mut toml::Value, key: &str, value: toml::Value) -> Result<(), ScenarioError> {
     let top = key.split('.').next().unwrap_or(key);
     let is_field = FIELDS.contains(&top);
-    let path = match !is_field && is_setting(top) {
-        true => format!("settings.{key}"),
-        false => key.to_owned(),
+    let path = if !is_field && is_setting(top) {
+        format!("settings.{key}")
+    } else {
+        key.to_owned()
     };
     if !is_field && !is_setting(top) {
         return Err(ScenarioError::Invalid(format!(

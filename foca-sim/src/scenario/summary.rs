@@ -62,10 +62,7 @@ impl Figure {
     /// Returns the median for latencies and the mean for other metrics.
     #[must_use]
     pub const fn typical(&self) -> f64 {
-        match self.is_time {
-            true => self.median,
-            false => self.mean,
-        }
+        if self.is_time { self.median } else { self.mean }
     }
 }
 
@@ -79,9 +76,10 @@ fn percentile(sorted: &[f64], percent: f64) -> f64 {
             .copied()
             .unwrap_or(f64::NAN)
     };
-    match percent == 50.0 && sorted.len().is_multiple_of(2) && !sorted.is_empty() {
-        true => (at(rank) + at(rank + 1.0)) / 2.0,
-        false => at(rank.ceil().max(1.0)),
+    if percent == 50.0 && sorted.len().is_multiple_of(2) && !sorted.is_empty() {
+        (at(rank) + at(rank + 1.0)) / 2.0
+    } else {
+        at(rank.ceil().max(1.0))
     }
 }
 
@@ -135,6 +133,7 @@ pub const FIRST_DOWN: &str = "first Down after a crash, s";
 /// Metric name: seconds from a crash until no peer lists the crashed member.
 pub const ALL_INFORMED: &str = "all informed of a crash, s";
 /// Metric name: seconds from a graceful leave until no peer lists the departed member.
+#[doc(alias = "graceful leave")]
 pub const GOODBYE_HEARD: &str = "all informed of a goodbye, s";
 /// Metric name: seconds from the last fault until views converge, ignoring generations.
 pub const ALL_LISTED: &str = "all listed after the last fault, s";

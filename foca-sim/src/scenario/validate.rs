@@ -117,9 +117,10 @@ fn validate_link(name: &str, link: &LinkSpec) -> Result<(), String> {
 }
 
 fn percent(name: &str, value: f64) -> Result<(), String> {
-    match (0.0..=100.0).contains(&value) {
-        true => Ok(()),
-        false => Err(format!("{name} = {value} must be between 0 and 100")),
+    if (0.0..=100.0).contains(&value) {
+        Ok(())
+    } else {
+        Err(format!("{name} = {value} must be between 0 and 100"))
     }
 }
 

@@ -121,9 +121,12 @@ impl EventAccount {
 impl PeerState {
     fn take(&mut self, event: &Event<Id>) -> Result<(), String> {
         let Self { id, up, suspect } = *self;
-        let require = |holds: bool, what: &str| match holds {
-            true => Ok(()),
-            false => Err(format!("{what} (state so far: {self:?})")),
+        let require = |holds: bool, what: &str| {
+            if holds {
+                Ok(())
+            } else {
+                Err(format!("{what} (state so far: {self:?})"))
+            }
         };
         match *event {
             Event::MemberUp(peer) => {

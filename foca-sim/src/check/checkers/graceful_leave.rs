@@ -17,7 +17,7 @@ use crate::check::identity::Id;
 use crate::check::plan::Plan;
 use crate::check::trace::{Process, TraceEvent};
 
-pub(crate) struct Goodbye {
+pub(crate) struct GracefulLeave {
     is_enabled: bool,
     /// Running identities. A leave notice is stale if its sender has rejoined with the same
     /// identity.
@@ -25,7 +25,7 @@ pub(crate) struct Goodbye {
     notified: BTreeSet<(Id, Process)>,
 }
 
-impl Goodbye {
+impl GracefulLeave {
     pub(crate) fn new(plan: &Plan) -> Self {
         Self {
             is_enabled: plan.config.rules == Rules::Native
@@ -43,7 +43,7 @@ impl Goodbye {
     }
 }
 
-impl Checker for Goodbye {
+impl Checker for GracefulLeave {
     fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation> {
         match entry {
             TraceEvent::LeaveReceived { process, leaver } => self.record_notice(*leaver, *process),

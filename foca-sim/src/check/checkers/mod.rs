@@ -23,6 +23,6 @@ pub(crate) fn all(plan: &Plan) -> Vec<Box<dyn Checker>> {
         Box::new(incarnation::Incarnation::default()),
         Box::new(event_order::Alternation::default()),
         Box::new(bounds::Bounds::new(plan)),
-        Box::new(graceful_leave::Goodbye::new(plan)),
+        Box::new(graceful_leave::GracefulLeave::new(plan)),
     ]
 }

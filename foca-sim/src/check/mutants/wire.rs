@@ -5,7 +5,7 @@ use foca_core::{Envelope as _, MAGIC};
 
 use crate::check::bad_datagrams::{put_identity, put_varint};
 use crate::check::identity::Id;
-use crate::check::wire::{ENVELOPE_BYTES, take_identity, take_varint};
+use crate::check::wire::{HEADER_BYTES, TRAILER_BYTES, take_identity, take_varint};
 
 pub(super) const ACK: u8 = 1;
 pub(super) const PING_REQ: u8 = 2;
@@ -37,8 +37,8 @@ pub(super) struct Packet {
 impl Packet {
     /// Parses a datagram. Returns `None` if it is not in the native format.
     pub(super) fn parse(datagram: &[u8]) -> Option<Self> {
-        let end = datagram.len().checked_sub(ENVELOPE_BYTES.1)?;
-        let mut input = datagram.get(ENVELOPE_BYTES.0..end)?;
+        let end = datagram.len().checked_sub(TRAILER_BYTES)?;
+        let mut input = datagram.get(HEADER_BYTES..end)?;
         if !datagram.starts_with(&MAGIC) {
             return None;
         }
@@ -91,7 +91,7 @@ impl Packet {
     }
 
     pub(super) fn bytes(&self) -> Vec<u8> {
-        let mut bytes = vec![0; ENVELOPE_BYTES.0];
+        let mut bytes = vec![0; HEADER_BYTES];
         bytes.push(self.kind);
         put_identity(&mut bytes, self.source);
         put_varint(&mut bytes, self.incarnation);
@@ -105,7 +105,7 @@ impl Packet {
             put_identity(&mut bytes, *id);
         }
         bytes.extend(&self.rest);
-        bytes.extend([0; ENVELOPE_BYTES.1]);
+        bytes.extend([0; TRAILER_BYTES]);
         CheckedEnvelope::default().seal(&mut bytes);
         bytes
     }

@@ -104,9 +104,10 @@ impl Faults {
             _ => return,
         };
         if self.restarts.remove(&planned.index) {
-            match cluster.processes.contains_key(&host) {
-                true => drop(cluster.restarts_pending.insert(host)),
-                false => cluster.start(host),
+            if cluster.processes.contains_key(&host) {
+                cluster.restarts_pending.insert(host);
+            } else {
+                cluster.start(host);
             }
         }
     }

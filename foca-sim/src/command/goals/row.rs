@@ -30,9 +30,10 @@ impl Row {
             published,
             ..
         } = self.target;
-        let name = match is_first {
-            true => format!("{} ({})", self.experiment, counted(self.runs, "run")),
-            false => String::new(),
+        let name = if is_first {
+            format!("{} ({})", self.experiment, counted(self.runs, "run"))
+        } else {
+            String::new()
         };
         let theirs = match self.theirs {
             Some(theirs) => show(theirs),

@@ -129,19 +129,23 @@ impl Views {
 
     /// Adds an entry to the counters or removes it. Every entry counts, because stopped members
     /// have none.
-    fn count(&mut self, listed: u16, subject: usize, comes: bool) {
+    fn count(&mut self, listed: u16, subject: usize, is_added: bool) {
         let Some(generation) = listed.checked_sub(1) else {
             return;
         };
         let truth = self.truth[subject];
-        let counter = match truth == Some(generation) {
-            true => &mut self.right,
-            false => &mut self.wrong,
+        let counter = if truth == Some(generation) {
+            &mut self.right
+        } else {
+            &mut self.wrong
         };
         let known = u64::from(truth.is_some());
-        match comes {
-            true => (*counter, self.known) = (*counter + 1, self.known + known),
-            false => (*counter, self.known) = (*counter - 1, self.known - known),
+        if is_added {
+            *counter += 1;
+            self.known += known;
+        } else {
+            *counter -= 1;
+            self.known -= known;
         }
     }
 }

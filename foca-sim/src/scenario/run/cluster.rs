@@ -144,9 +144,10 @@ impl<'a, P: Participant> Cluster<'a, P> {
 
     /// Stops a member's process without a leave notice.
     pub(super) fn crash(&mut self, spec: &Fault, member: usize) {
-        let _ = match spec.spares_host() {
-            true => self.network.kill(&address(member)),
-            false => self.network.remove(&address(member)),
+        let _ = if spec.spares_host() {
+            self.network.kill(&address(member))
+        } else {
+            self.network.remove(&address(member))
         };
         self.recorder.stopped(self.now(), member, false);
     }

@@ -213,9 +213,10 @@ impl<P: Participant> Cluster<'_, P> {
             Generation::New => generation.saturating_add(1),
             Generation::Same => generation,
         };
-        match spec.graceful.unwrap_or(false) {
-            true => self.leave(member),
-            false => self.crash(spec, member),
+        if spec.graceful.unwrap_or(false) {
+            self.leave(member)
+        } else {
+            self.crash(spec, member)
         }
         let back_after = spec.back_after.map_or(BACK_AFTER, |span| span.0);
         let at = self.now() + back_after;

@@ -57,9 +57,12 @@ impl Traffic {
 impl Reading {
     fn since(&self, earlier: Self) -> Rates {
         let node_seconds = self.node_seconds - earlier.node_seconds;
-        let rate = |count: u64| match node_seconds > 0.0 {
-            true => count as f64 / node_seconds,
-            false => 0.0,
+        let rate = |count: u64| {
+            if node_seconds > 0.0 {
+                count as f64 / node_seconds
+            } else {
+                0.0
+            }
         };
         Rates {
             messages: rate(self.datagrams - earlier.datagrams),
