@@ -1,12 +1,12 @@
 //! A deterministic network in virtual time. `foca-sim` exports all of it: depend on that crate.
 #![forbid(unsafe_code)]
 
-mod access;
-mod address;
-mod alarms;
-mod bursts;
+mod access_link;
+mod address_table;
+mod timers;
+mod burst_loss;
 pub mod cluster;
-mod cut;
+mod partition;
 mod huge_pages;
 #[cfg(feature = "runtime")]
 pub mod levels;
@@ -14,20 +14,20 @@ mod link;
 mod machine;
 mod medium;
 mod network;
-mod node;
+mod process;
 #[doc(hidden)]
 pub mod random;
-mod schedule;
+mod event_queue;
 mod stats;
-mod trace;
-mod watched;
+mod trace_hash;
+mod journal;
 
-pub use access::Access;
-pub use bursts::Bursts;
+pub use access_link::Access;
+pub use burst_loss::Bursts;
 pub use huge_pages::use_huge_pages;
 pub use link::Link;
 pub use machine::Machine;
 pub use network::{DATAGRAM_BYTES_MAX, Network, SOCKET_BUFFER_DATAGRAMS_MAX};
-pub use node::{TIMEOUTS_AT_ONCE_MAX, TRANSMITS_AT_ONCE_MAX};
+pub use process::{TIMEOUTS_AT_ONCE_MAX, TRANSMITS_AT_ONCE_MAX};
 pub use stats::{NodeStats, Stats};
-pub use watched::{Entry, Journal, Watched};
+pub use journal::{Entry, Journal, Watched};

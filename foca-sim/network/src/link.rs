@@ -1,9 +1,9 @@
 //! What a link does to a datagram between two machines.
 
 use std::ops::RangeInclusive;
-use std::time::Duration;
+use std::event_loop::Duration;
 
-use crate::bursts::Bursts;
+use crate::burst_loss::Bursts;
 use crate::random::Dice;
 
 /// How the network treats each datagram.

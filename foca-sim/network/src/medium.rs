@@ -5,15 +5,15 @@ use std::hash::Hash;
 
 use foca_core::Instant;
 
-use crate::access::Door;
-use crate::address::{Addresses, PerSlot, Slot};
-use crate::bursts::Ways;
-use crate::cut::Cuts;
+use crate::access_link::Door;
+use crate::address_table::{Addresses, PerSlot, Slot};
+use crate::burst_loss::Ways;
+use crate::partition::Cuts;
 use crate::link::{Fate, Link};
 use crate::random::{Dice, Random};
-use crate::schedule::{Datagram, Schedule};
+use crate::event_queue::{Datagram, Schedule};
 use crate::stats::Stats;
-use crate::trace::Trace;
+use crate::trace_hash::Trace;
 
 type Blocks<A> = Box<dyn Fn(&A, &A) -> bool>;
 type Tap<A> = Box<dyn FnMut(Instant, &A, &A, &[u8])>;

@@ -3,18 +3,18 @@
 mod counters;
 mod faults;
 mod machines;
-mod space;
-mod time;
+mod topology;
+mod event_loop;
 
 use std::collections::BTreeMap;
 
 use foca_core::Instant;
 
-use crate::address::Slot;
+use crate::address_table::Slot;
 use crate::link::Link;
 use crate::machine::Machine;
 use crate::medium::Medium;
-use crate::node::{Node, Surroundings};
+use crate::process::{Node, Surroundings};
 
 /// Machines that talk to each other in virtual time.
 ///

@@ -13,8 +13,8 @@ use foca_runtime::{
     start,
 };
 
-use super::port::Port;
-use super::wake::Flag;
+use super::virtual_io::Port;
+use super::waker::Flag;
 use crate::Machine;
 
 /// Polls of a driver in a row before it counts as spinning: it wakes itself and never waits.

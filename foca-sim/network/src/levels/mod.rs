@@ -11,8 +11,8 @@
 mod driver;
 mod level;
 mod node;
-mod port;
-mod wake;
+mod virtual_io;
+mod waker;
 
 pub use driver::{DriverMachine, POLLS_AT_ONCE_MAX};
 pub use level::Level;

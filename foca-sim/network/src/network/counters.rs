@@ -2,7 +2,7 @@
 
 use super::Network;
 use crate::machine::Machine;
-use crate::node::Node;
+use crate::process::Node;
 use crate::stats::{NodeStats, Stats};
 
 impl<M: Machine> Network<M> {

@@ -1,10 +1,10 @@
 //! Faults in the process of a machine.
 
-use std::time::Duration;
+use std::event_loop::Duration;
 
 use super::Network;
 use crate::machine::Machine;
-use crate::node::Node;
+use crate::process::Node;
 
 impl<M: Machine> Network<M> {
     /// Stops the process of a machine: its timers are not served, and datagrams that arrive wait in

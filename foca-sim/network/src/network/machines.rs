@@ -4,7 +4,7 @@ use foca_core::Instant;
 
 use super::Network;
 use crate::machine::Machine;
-use crate::node::Node;
+use crate::process::Node;
 
 impl<M: Machine> Network<M> {
     /// Starts a machine at this address and sends its first datagrams.

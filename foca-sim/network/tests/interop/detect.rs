@@ -2,7 +2,7 @@
 
 use foca_core::State;
 
-use crate::support::accusation::{Accusation, Accusations};
+use crate::support::suspicion_log::{Accusation, Accusations};
 use crate::support::cluster::{
     Cluster, Configs, MIXED, all_believe, assert_no_complaints, complete, describe, news,
 };

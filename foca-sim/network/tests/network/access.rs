@@ -2,7 +2,7 @@
 
 use foca_sim_network::{Access, Link, Network};
 
-use crate::toy::{Toy, exactly, ms, seen, send};
+use crate::pinger::{Toy, exactly, ms, seen, send};
 
 const SENT: usize = 10_000;
 

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use foca_core::Instant;
 use foca_sim_network::{Access, Network};
 
-use crate::toy::{Toy, at_ms, exactly, ms, send};
+use crate::pinger::{Toy, at_ms, exactly, ms, send};
 
 /// 1 and 2 with 1 ms of latency; 1 can send a thousand bytes a second.
 fn pair(queue_bytes_max: usize) -> Network<Toy> {

@@ -1,6 +1,6 @@
 //! The input and output of a machine are blocked while its timers run.
 
-use crate::toy::{Seen, at_ms, datagram, number, pair, ping, seen, send};
+use crate::pinger::{Seen, at_ms, datagram, number, pair, ping, seen, send};
 
 #[test]
 fn blocked_machine_keeps_its_timers() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_sim_network::{Bursts, Link, Network};
 
-use crate::toy::{Toy, exactly, ms, number, send};
+use crate::pinger::{Toy, exactly, ms, number, send};
 
 /// Bad for a tenth of the time, 100 ms on average.
 const BURSTS: Bursts = Bursts {

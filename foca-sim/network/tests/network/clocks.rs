@@ -2,7 +2,7 @@
 
 use foca_core::Instant;
 
-use crate::toy::{Seen, at_ms, datagram, ms, pair, seen, send};
+use crate::pinger::{Seen, at_ms, datagram, ms, pair, seen, send};
 
 #[test]
 fn clock_jump_serves_passed_deadlines_at_once() {

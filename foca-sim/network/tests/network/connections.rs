@@ -2,7 +2,7 @@
 
 use foca_sim_network::Network;
 
-use crate::toy::{Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Toy, at_ms, datagram, exactly, ms, seen, send};
 
 /// Everything takes 1 ms to arrive, and machine 2 takes 10 ms for each datagram.
 fn pair() -> Network<Toy> {

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use foca_sim_network::{Access, Link, Network};
 
-use crate::toy::{Toy, at_ms, exactly, ms, send};
+use crate::pinger::{Toy, at_ms, exactly, ms, send};
 
 #[test]
 fn counters_account_for_every_datagram() {

@@ -2,7 +2,7 @@
 
 use foca_sim_network::Network;
 
-use crate::toy::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
 
 fn pair() -> Network<Toy> {
     let mut network = Network::new(1).with_link(exactly(ms(5)));

@@ -2,7 +2,7 @@
 
 use foca_sim_network::Network;
 
-use crate::toy::{Toy, exactly, ms, seen, send};
+use crate::pinger::{Toy, exactly, ms, seen, send};
 
 fn four() -> Network<Toy> {
     let mut network = Network::new(1).with_link(exactly(ms(5)));

@@ -3,7 +3,7 @@
 use foca_core::Instant;
 use foca_sim_network::{Link, Network};
 
-use crate::toy::{Seen, Toy, ms, send};
+use crate::pinger::{Seen, Toy, ms, send};
 
 type Run = (u64, Vec<Vec<(Instant, Seen)>>);
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_sim_network::{Link, Network};
 
-use crate::toy::{Toy, exactly, ms, number, send};
+use crate::pinger::{Toy, exactly, ms, number, send};
 
 const SENT: u32 = 10_000;
 

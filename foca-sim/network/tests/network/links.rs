@@ -8,7 +8,7 @@ use std::time::Duration;
 use foca_core::Instant;
 use foca_sim_network::{Link, Network};
 
-use crate::toy::{Toy, ms, number};
+use crate::pinger::{Toy, ms, number};
 
 const PINGS: usize = 20_000;
 

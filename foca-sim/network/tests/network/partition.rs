@@ -2,7 +2,7 @@
 
 use foca_sim_network::Network;
 
-use crate::toy::{Toy, at_ms, exactly, ms, seen, send};
+use crate::pinger::{Toy, at_ms, exactly, ms, seen, send};
 
 fn both_ways(network: &mut Network<Toy>) -> (usize, usize) {
     let before = [1, 2].map(|addr| seen(network, addr).len());

@@ -2,7 +2,7 @@
 
 use foca_sim_network::{Network, SOCKET_BUFFER_DATAGRAMS_MAX};
 
-use crate::toy::{Seen, Toy, at_ms, datagram, ms, pair, seen, send};
+use crate::pinger::{Seen, Toy, at_ms, datagram, ms, pair, seen, send};
 
 #[test]
 fn resumed_machine_reads_before_its_late_timer() {

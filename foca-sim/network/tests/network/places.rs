@@ -3,7 +3,7 @@
 use foca_core::Instant;
 use foca_sim_network::Network;
 
-use crate::toy::{Toy, exactly, ms, seen, send};
+use crate::pinger::{Toy, exactly, ms, seen, send};
 
 /// The travel time of a datagram.
 fn travels_ms(network: &mut Network<Toy>, from: u8, to: u8) -> u128 {

@@ -2,7 +2,7 @@
 
 use foca_sim_network::{Link, Network};
 
-use crate::toy::{Toy, at_ms, exactly, ms, number, seen, send};
+use crate::pinger::{Toy, at_ms, exactly, ms, number, seen, send};
 
 const SENT: u32 = 10_000;
 

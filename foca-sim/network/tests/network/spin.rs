@@ -3,7 +3,7 @@
 use foca_core::Instant;
 use foca_sim_network::{Machine, Network, TIMEOUTS_AT_ONCE_MAX};
 
-use crate::toy::ms;
+use crate::pinger::ms;
 
 /// Its deadline stays in the past for a number of time-outs. If it babbles, it never stops sending.
 struct Spinner {

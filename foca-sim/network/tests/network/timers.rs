@@ -3,7 +3,7 @@
 use foca_core::Instant;
 use foca_sim_network::Network;
 
-use crate::toy::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
 
 #[test]
 fn deadline_is_served_exactly_on_time() {

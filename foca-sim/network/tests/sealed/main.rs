@@ -1,6 +1,6 @@
 //! Clusters with a secret: an attacker that records datagrams and plays them back, and wrong
 //! clocks.
 
-mod clocks;
+mod clock_skew;
 mod cluster;
-mod recordings;
+mod replay;

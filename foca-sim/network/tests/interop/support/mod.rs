@@ -1,8 +1,8 @@
 //! Shared by the tests: members of every implementation, and clusters of them in virtual time.
 #![allow(dead_code, unreachable_pub, reason = "each scenario uses its part")]
 
-pub mod accusation;
-pub mod board;
+pub mod suspicion_log;
+pub mod broadcast_store;
 pub mod cluster;
 pub mod identity;
 pub mod ours;

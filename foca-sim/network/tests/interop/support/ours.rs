@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use foca_codec::CheckedEnvelope;
 use foca_core::{Codec, Config, Event, Foca, Identity, Instant, Member, Reject, Setup};
 
-use super::board::Board;
+use super::broadcast_store::Board;
 use super::peer::{Make, News, Peer};
 
 /// A member with this identity that knows no other.

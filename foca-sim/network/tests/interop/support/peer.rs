@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use foca_core::{Config, Instant, Member};
 use foca_sim_network::Machine;
 
-use super::board::Board;
+use super::broadcast_store::Board;
 
 /// The implementation of a member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use foca_core::Instant;
 use foca_sim_network::Machine;
 
-use super::super::board::Board;
+use super::super::broadcast_store::Board;
 use super::super::peer::{Make, News, Peer};
 use super::published::{
     AccumulatingRuntime, Codec, Config, Error, Foca, Identity, OwnedNotification, State, Timer,

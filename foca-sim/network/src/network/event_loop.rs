@@ -1,13 +1,13 @@
 //! Moves the clock from event to event.
 
-use std::time::Duration;
+use std::event_loop::Duration;
 
 use foca_core::Instant;
 
 use super::Network;
 use crate::machine::Machine;
-use crate::node::Node;
-use crate::schedule::{Datagram, Due};
+use crate::process::Node;
+use crate::event_queue::{Datagram, Due};
 
 impl<M: Machine> Network<M> {
     /// The virtual time.

@@ -1,6 +1,6 @@
 //! One-way cuts between groups of machines.
 
-use crate::address::{PerSlot, Slot};
+use crate::address_table::{PerSlot, Slot};
 
 /// One-way cuts between groups of machines.
 pub(crate) struct Cuts(Vec<Cut>);

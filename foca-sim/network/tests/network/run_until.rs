@@ -3,7 +3,7 @@
 use foca_core::Instant;
 use foca_sim_network::Network;
 
-use crate::toy::{Toy, at_ms, exactly, ms, seen};
+use crate::pinger::{Toy, at_ms, exactly, ms, seen};
 
 fn pair() -> Network<Toy> {
     let mut network = Network::new(1).with_link(exactly(ms(2)));

@@ -5,8 +5,8 @@ use std::collections::BinaryHeap;
 
 use foca_core::Instant;
 
-use crate::address::Slot;
-use crate::alarms::Alarms;
+use crate::address_table::Slot;
+use crate::timers::Alarms;
 
 /// A datagram on its way. An injected one has no sender.
 pub(crate) struct Datagram {
@@ -146,7 +146,7 @@ const BUFFERS_MAX: usize = 4_096;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::address::Addresses;
+    use crate::address_table::Addresses;
 
     const fn at(micros: u64) -> Instant {
         Instant::from_micros(micros)

@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 use foca_core::Instant;
 
-use crate::address::Slot;
+use crate::address_table::Slot;
 
 /// At most one alarm for each slot. The next is the earliest, and among equal times that of the lowest address.
 pub(crate) struct Alarms<A> {
@@ -71,10 +71,10 @@ const SPARE: usize = 64;
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::time::Duration;
+    use std::event_loop::Duration;
 
     use super::*;
-    use crate::address::Addresses;
+    use crate::address_table::Addresses;
     use crate::random::Dice;
 
     /// Compares alarms up to `ahead_micros` away with a sorted list, under random changes.

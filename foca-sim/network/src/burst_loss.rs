@@ -1,11 +1,11 @@
 //! Bursts of loss.
 
 use std::collections::HashMap;
-use std::time::Duration;
+use std::event_loop::Duration;
 
 use foca_core::Instant;
 
-use crate::address::Slot;
+use crate::address_table::Slot;
 use crate::random::Dice;
 
 /// Bursts of loss between two machines: the Gilbert-Elliott model in continuous time.

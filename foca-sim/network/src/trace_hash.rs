@@ -2,8 +2,8 @@
 
 use foca_core::Instant;
 
-use crate::address::Slot;
-use crate::schedule::Datagram;
+use crate::address_table::Slot;
+use crate::event_queue::Datagram;
 
 /// Hashes a run, event by event, as [`Network::trace_hash`](crate::Network::trace_hash) documents.
 pub(crate) struct Trace(u64);

@@ -2,7 +2,7 @@
 
 use foca_sim_network::{Access, Link, Network};
 
-use crate::toy::{Toy, exactly, ms, seen, send};
+use crate::pinger::{Toy, exactly, ms, seen, send};
 
 /// Whether a datagram with this time to live passes this many routers.
 fn arrives(ttl: u8, hops: u8) -> bool {

@@ -1,7 +1,7 @@
 //! The space between machines: links, places, cuts.
 
 use super::Network;
-use crate::access::{Access, Door};
+use crate::access_link::{Access, Door};
 use crate::link::Link;
 use crate::machine::Machine;
 

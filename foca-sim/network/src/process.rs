@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 use std::hash::Hash;
-use std::time::Duration;
+use std::event_loop::Duration;
 
 use foca_core::Instant;
 
-use crate::address::Slot;
+use crate::address_table::Slot;
 use crate::machine::Machine;
 use crate::medium::Medium;
-use crate::schedule::Datagram;
+use crate::event_queue::Datagram;
 use crate::stats::NodeStats;
 
 /// Time-outs served at one instant before a machine counts as spinning: its deadline stays in the past.

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use foca_core::Instant;
 use foca_sim_network::{Machine, Network};
 
-use crate::toy::{Toy, exactly, ms};
+use crate::pinger::{Toy, exactly, ms};
 
 /// Counts datagrams and sends none.
 struct Counter<'a>(&'a Cell<u32>);
