@@ -30,7 +30,7 @@ pub const EXPERIMENTS: &[Experiment] = &[
     lifeguard::tuning::EXPERIMENT,
     rapid::conflicts::EXPERIMENT,
     rapid::crash::EXPERIMENT,
-    rapid::cut::EXPERIMENT,
+    rapid::one_way_cut::EXPERIMENT,
     rapid::loss::EXPERIMENT,
 ];
 

@@ -11,10 +11,10 @@ use std::time::Duration;
 use foca_codec::PostcardCodec;
 use foca_core::{Foca, Instant, Member, NoBroadcasts, State};
 
-use super::connection::{CONNECTION, Call, DATAGRAM};
+use super::tcp_message::{CONNECTION, Call, DATAGRAM};
 use super::datagram::{OfOthers, PING_REQ, ack};
 use super::relay::Relays;
-use super::socket::Socket;
+use super::send_queue::Socket;
 use crate::cluster::{Id, Node};
 use foca_sim_network::Machine;
 use foca_sim_network::random::Dice;

@@ -3,7 +3,7 @@
 use super::anomaly::CONCURRENT;
 use super::configuration::{Configuration, Parts};
 use super::interval::{FalseDowns, false_downs};
-use super::repeats::{PUBLISHED_REPEATS, at_healthy_percent};
+use super::bootstrap::{PUBLISHED_REPEATS, at_healthy_percent};
 use crate::sample::Sample;
 use crate::{Experiment, Plot, Row, Run, Table, Tolerance};
 
