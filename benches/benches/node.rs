@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use benches::Make;
-use benches::work::{Work, time};
+use benches::workload::{Work, time};
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Criterion, criterion_group, criterion_main};
 

@@ -1,6 +1,6 @@
 //! The cost of a listener: time from a datagram that reports a restarted member to the listener.
 
-use benches::work::{WatchedNode, Workload as _, time};
+use benches::workload::{WatchedNode, Workload as _, time};
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 
 fn views(criterion: &mut Criterion) {

@@ -11,7 +11,7 @@ use kinship_proto::{Alive, Codec, Limits, Message, NodeId, PacketKind, Ping, WIR
 
 use crate::Make;
 use crate::identity::Id;
-use crate::peer::{self, Duty, GOSSIP_MEMBERS, GOSSIP_PERIOD, NEVER, Peer, Seen, Sent};
+use crate::bench_node::{self, Duty, GOSSIP_MEMBERS, GOSSIP_PERIOD, NEVER, Peer, Seen, Sent};
 
 /// How often updates are sent while a backlog has to last, in a unit that the crate scales.
 const RETRANSMIT_MULT: u32 = 1_000;
@@ -81,10 +81,10 @@ impl Peer for Kinship {
         }
     }
 
-    fn write(&self, from: Id, message: peer::Message, updates: &[Member<Id>]) -> Vec<u8> {
+    fn write(&self, from: Id, message: bench_node::Message, updates: &[Member<Id>]) -> Vec<u8> {
         let (source, target) = (name(from), name(Id::new(0)));
         let names: Vec<String> = updates.iter().map(|update| name(update.id)).collect();
-        let peer::Message::Ping { number: seq } = message else {
+        let bench_node::Message::Ping { number: seq } = message else {
             panic!("{message:?} has no counterpart");
         };
         let mut messages = vec![Message::Ping(Ping {
@@ -109,12 +109,12 @@ impl Peer for Kinship {
             .open(PacketKind::Datagram, &mut datagram)
             .expect("a datagram");
         let mut seen = Seen {
-            message: peer::Message::Gossip,
+            message: bench_node::Message::Gossip,
             members: 0,
         };
         for message in payload.iter() {
             if let Message::Ack { seq } = message {
-                seen.message = peer::Message::Ack { number: seq };
+                seen.message = bench_node::Message::Ack { number: seq };
             } else if let Message::Alive(_) = message {
                 seen.members += 1;
             } else {
@@ -155,7 +155,7 @@ impl Peer for Kinship {
     /// It needs no address proof, but includes its own record in the first datagrams.
     fn trust(&mut self, others: &[Id]) {
         for id in others.iter().cycle().take(OWN_NEWS_MAX) {
-            self.receive(&self.write(*id, peer::Message::Ping { number: 7 }, &[]));
+            self.receive(&self.write(*id, bench_node::Message::Ping { number: 7 }, &[]));
         }
     }
 

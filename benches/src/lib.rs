@@ -5,12 +5,12 @@ mod chitchat;
 mod identity;
 #[cfg(feature = "peers")]
 mod kinship;
-mod make;
+mod implementation;
 mod metadata;
 mod ours;
-mod peer;
+mod bench_node;
 mod published;
 pub mod report;
-pub mod work;
+pub mod workload;
 
-pub use make::Make;
+pub use implementation::Make;

@@ -11,7 +11,7 @@ use foca_core::{
 
 use crate::Make;
 use crate::identity::{Id, Name};
-use crate::peer::{self, Duty, Message, Peer, Seen, Sent};
+use crate::bench_node::{self, Duty, Message, Peer, Seen, Sent};
 
 /// Time between two datagrams, so long that no member reaches a limit on replies.
 const PACE: Duration = Duration::from_millis(50);
@@ -23,7 +23,7 @@ const NATIVE_EXTRA_BYTES: usize = 15;
 pub(crate) struct Ours<I: Name = Id> {
     foca: Foca<I, PostcardCodec>,
     now: Instant,
-    out: [u8; peer::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES],
+    out: [u8; bench_node::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES],
     sent: Sent,
 }
 
@@ -54,17 +54,17 @@ impl<I: Name> Peer<I> for Ours<I> {
         Self {
             foca: Foca::new(setup, Instant::ZERO).expect("an identity that fits"),
             now: Instant::ZERO,
-            out: [0; peer::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES],
+            out: [0; bench_node::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES],
             sent: Sent::default(),
         }
     }
 
     fn write(&self, from: I, message: Message<I>, updates: &[Member<I>]) -> Vec<u8> {
-        peer::write(self.foca.config().wire, from, message, updates)
+        bench_node::write(self.foca.config().wire, from, message, updates)
     }
 
     fn read(&self, datagram: &[u8]) -> Seen<I> {
-        peer::read(self.foca.config().wire, datagram)
+        bench_node::read(self.foca.config().wire, datagram)
     }
 
     fn restore(&mut self, others: &[I], incarnation: u32) {
@@ -153,22 +153,22 @@ fn config(make: Make, duty: Duty) -> Config {
         false => Config::lan(),
     };
     let datagram_bytes_max = match lan.wire {
-        Wire::Foca2 => peer::DATAGRAM_BYTES_MAX,
-        Wire::Native => peer::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES,
+        Wire::Foca2 => bench_node::DATAGRAM_BYTES_MAX,
+        Wire::Native => bench_node::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES,
     };
     let settings = |settings: &mut Settings| {
         settings.datagram_bytes_max = datagram_bytes_max;
-        settings.transmissions = peer::TRANSMISSIONS_MAX.into();
+        settings.transmissions = bench_node::TRANSMISSIONS_MAX.into();
         settings.gossip_burst_bytes_per_second = None;
         settings.gossip_base_members = usize::MAX;
         settings.periodic_announce = None;
         settings.periodic_announce_to_down = None;
         settings.periodic_gossip = None;
         if duty == Duty::Gossip {
-            settings.probe_period = peer::NEVER;
+            settings.probe_period = bench_node::NEVER;
             settings.periodic_gossip = Some(Periodic {
-                every: peer::GOSSIP_PERIOD,
-                members: peer::GOSSIP_MEMBERS,
+                every: bench_node::GOSSIP_PERIOD,
+                members: bench_node::GOSSIP_MEMBERS,
             });
         }
     };

@@ -13,7 +13,7 @@ use rand::rngs::SmallRng;
 
 use crate::Make;
 use crate::identity::{Id, Name};
-use crate::peer::{self, Duty, Message, Peer, Seen, Sent};
+use crate::bench_node::{self, Duty, Message, Peer, Seen, Sent};
 
 /// A `foca::Foca` with the fastest random number generator that it accepts.
 pub(crate) struct Published<I: Name + foca::Identity = Id> {
@@ -64,13 +64,13 @@ impl<I: Name + foca::Identity> Peer<I> for Published<I> {
     fn new(_: Make, members: usize, duty: Duty, _room: usize) -> Self {
         let members = u32::try_from(members).ok().and_then(NonZeroU32::new);
         let mut config = Config::new_lan(members.expect("1 to 2^32 - 1 members"));
-        config.max_packet_size = NonZeroUsize::new(peer::DATAGRAM_BYTES_MAX).expect("more than 0");
-        config.max_transmissions = NonZeroU8::new(peer::TRANSMISSIONS_MAX).expect("more than 0");
+        config.max_packet_size = NonZeroUsize::new(bench_node::DATAGRAM_BYTES_MAX).expect("more than 0");
+        config.max_transmissions = NonZeroU8::new(bench_node::TRANSMISSIONS_MAX).expect("more than 0");
         config.periodic_announce = None;
         config.periodic_announce_to_down_members = None;
         config.periodic_gossip = (duty == Duty::Gossip).then_some(PeriodicParams {
-            frequency: peer::GOSSIP_PERIOD,
-            num_members: NonZeroUsize::new(peer::GOSSIP_MEMBERS).expect("more than 0"),
+            frequency: bench_node::GOSSIP_PERIOD,
+            num_members: NonZeroUsize::new(bench_node::GOSSIP_MEMBERS).expect("more than 0"),
         });
         let random = SmallRng::seed_from_u64(0xF0CA);
         Self {
@@ -84,11 +84,11 @@ impl<I: Name + foca::Identity> Peer<I> for Published<I> {
     }
 
     fn write(&self, from: I, message: Message<I>, updates: &[foca_core::Member<I>]) -> Vec<u8> {
-        peer::write(Wire::Foca2, from, message, updates)
+        bench_node::write(Wire::Foca2, from, message, updates)
     }
 
     fn read(&self, datagram: &[u8]) -> Seen<I> {
-        peer::read(Wire::Foca2, datagram)
+        bench_node::read(Wire::Foca2, datagram)
     }
 
     fn restore(&mut self, others: &[I], incarnation: u32) {

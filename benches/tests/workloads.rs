@@ -1,7 +1,7 @@
 //! Every workload does what its name says, for every implementation.
 
 use benches::Make;
-use benches::work::{Work, time};
+use benches::workload::{Work, time};
 
 /// Enough to reach a limit on replies, if a workload ran into one.
 const RUNS: u64 = 600;

@@ -2,8 +2,8 @@
 
 use super::Effort;
 use super::table::{Table, digits, factor, judge, thousands, time};
-use super::timing::in_turns;
-use crate::work::{Enveloping, Workload};
+use super::sampler::in_turns;
+use crate::workload::{Enveloping, Workload};
 
 /// Lengths of payloads: of a `Ping`, and of a full datagram.
 const PAYLOADS: [usize; 2] = [64, 1_200];

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use super::table::{Table, digits, factor, thousands};
 use super::{Rows, name};
 use crate::Make;
-use crate::work::{Work, Workload, time};
+use crate::workload::{Work, Workload, time};
 
 /// Uncounted runs first, so that every buffer has reached its size, then counted ones.
 const WARM_UP_RUNS: u64 = 64;

@@ -7,9 +7,9 @@ use super::{Effort, Rows};
 use crate::Make;
 use crate::identity::{Id, Name as _, Named, others};
 use crate::ours::Ours;
-use crate::peer::{Duty, Message, Peer};
+use crate::bench_node::{Duty, Message, Peer};
 use crate::published::Published;
-use crate::work::{Work, time};
+use crate::workload::{Work, time};
 
 /// The smallest number of members in the figure for the worst case.
 const MEMBERS_MIN: usize = 10;

@@ -3,12 +3,12 @@
 mod document;
 mod envelopes;
 mod instructions;
-mod machine;
+mod host_info;
 mod memory;
 mod metadata;
 mod table;
 mod times;
-mod timing;
+mod sampler;
 
 pub use document::insert;
 pub use instructions::{count_here, valgrind_works};
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
-use crate::work::Work;
+use crate::workload::Work;
 
 /// A part of the report that can be made on its own.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
@@ -51,7 +51,7 @@ impl Section {
             Self::Allocations => memory::allocations_section(effort, rows),
             Self::Metadata => metadata::section(effort),
         };
-        Ok(format!("{}\n\n{tables}", machine::describe()))
+        Ok(format!("{}\n\n{tables}", host_info::describe()))
     }
 }
 

@@ -1,10 +1,10 @@
 //! Time per workload.
 
 use super::table::{Table, factor, judge, thousands, time};
-use super::timing::in_turns;
+use super::sampler::in_turns;
 use super::{Effort, Rows};
 use crate::Make;
-use crate::work::Work;
+use crate::workload::Work;
 
 /// A goal for ours on `Wire::Native`.
 #[derive(Clone, Copy)]

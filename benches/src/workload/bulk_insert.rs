@@ -3,7 +3,7 @@
 use super::{MEMBERS_SHORT, Workload};
 use crate::Make;
 use crate::identity::{Id, others};
-use crate::peer::{Duty, Peer};
+use crate::bench_node::{Duty, Peer};
 
 /// Approximate number of members added by all nodes of one preparation.
 const MEMBERS_PER_BATCH: usize = 4_000;

@@ -11,7 +11,7 @@ use foca_runtime::{Driver, Handle, Io, NodeConfig, PostcardCodec, Updates, start
 
 use super::Workload;
 use crate::identity::{Id, others};
-use crate::peer::{Message, write};
+use crate::bench_node::{Message, write};
 
 /// Datagrams prepared at a time.
 const DATAGRAMS: usize = 256;

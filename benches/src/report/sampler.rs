@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::work::{Workload, time};
+use crate::workload::{Workload, time};
 
 /// Minimum time of a batch. Short batches are rarely interrupted; long ones refill the caches that
 /// another implementation has used.

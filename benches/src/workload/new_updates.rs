@@ -2,11 +2,11 @@
 
 use foca_core::Member;
 
-use super::exchange::{PING, senders, spread};
+use super::request_response::{PING, senders, spread};
 use super::{MEMBERS_LONG, Steady, Workload};
 use crate::Make;
 use crate::identity::{Id, others};
-use crate::peer::{Duty, Message, Peer, Seen, observe};
+use crate::bench_node::{Duty, Message, Peer, Seen, observe};
 
 /// Requests prepared at a time.
 const REQUESTS: usize = 256;

@@ -5,7 +5,7 @@ use foca_core::Member;
 use super::{INCARNATION_LONG, MEMBERS_LONG, MEMBERS_SHORT, Steady, Workload};
 use crate::Make;
 use crate::identity::{Id, others};
-use crate::peer::{Duty, Message, Peer, Seen, observe};
+use crate::bench_node::{Duty, Message, Peer, Seen, observe};
 
 /// Members that take turns in sending, evenly spread over all.
 const SENDERS_MAX: usize = 256;

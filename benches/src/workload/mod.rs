@@ -3,15 +3,15 @@
 //! Every workload checks on creation that it does what its name says, and
 //! [`verify`](Workload::verify) checks that all of it was done.
 
-mod applied;
-mod bulk;
+mod new_updates;
+mod bulk_insert;
 mod envelope;
-mod exchange;
+mod request_response;
 mod gossip;
-mod watched;
+mod subscriber;
 
 pub(crate) use envelope::Enveloping;
-pub use watched::WatchedNode;
+pub use subscriber::WatchedNode;
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,7 @@ use crate::Make;
 #[cfg(feature = "peers")]
 use crate::kinship::Kinship;
 use crate::ours::Ours;
-use crate::peer::{Peer, Sent};
+use crate::bench_node::{Peer, Sent};
 use crate::published::Published;
 
 /// Members in a full datagram at incarnations below 128, with ten bytes each. A few bytes are left,
@@ -123,13 +123,13 @@ impl Work {
 
     fn prepare_node<P: Peer + 'static>(self, make: Make, members: usize) -> Box<dyn Workload> {
         match self {
-            Self::Ping => Box::new(exchange::ping::<P>(make, members)),
-            Self::KnownUpdates => Box::new(exchange::known_updates::<P>(make, members)),
-            Self::AppliedUpdates => Box::new(applied::AppliedUpdates::<P>::new(make, members)),
+            Self::Ping => Box::new(request_response::ping::<P>(make, members)),
+            Self::KnownUpdates => Box::new(request_response::known_updates::<P>(make, members)),
+            Self::AppliedUpdates => Box::new(new_updates::AppliedUpdates::<P>::new(make, members)),
             Self::GossipRound => Box::new(gossip::GossipRound::<P>::new(make, members)),
-            Self::Announce => Box::new(exchange::announce::<P>(make, members)),
-            Self::Restore => Box::new(bulk::Bulk::<P>::restore(make, members)),
-            Self::Merge => Box::new(bulk::Bulk::<P>::merge(make, members)),
+            Self::Announce => Box::new(request_response::announce::<P>(make, members)),
+            Self::Restore => Box::new(bulk_insert::Bulk::<P>::restore(make, members)),
+            Self::Merge => Box::new(bulk_insert::Bulk::<P>::merge(make, members)),
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::{INCARNATION_LONG, MEMBERS_LONG, Steady, Workload};
 use crate::Make;
 use crate::identity::others;
-use crate::peer::{Duty, GOSSIP_MEMBERS, Message, Peer, Seen, TRANSMISSIONS_MAX, observe};
+use crate::bench_node::{Duty, GOSSIP_MEMBERS, Message, Peer, Seen, TRANSMISSIONS_MAX, observe};
 
 /// Sends as many updates as fit to a few random members. None is used up.
 pub(super) struct GossipRound<P> {
