@@ -1,7 +1,7 @@
 //! Bursts of loss.
 
 use std::collections::HashMap;
-use std::event_loop::Duration;
+use std::time::Duration;
 
 use foca_core::Instant;
 

@@ -1,7 +1,7 @@
 //! What a link does to a datagram between two machines.
 
 use std::ops::RangeInclusive;
-use std::event_loop::Duration;
+use std::time::Duration;
 
 use crate::burst_loss::Bursts;
 use crate::random::Dice;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::hash::Hash;
-use std::event_loop::Duration;
+use std::time::Duration;
 
 use foca_core::Instant;
 

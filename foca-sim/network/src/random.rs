@@ -1,6 +1,6 @@
 //! The only source of randomness of the network.
 
-use std::event_loop::Duration;
+use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};

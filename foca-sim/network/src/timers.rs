@@ -71,7 +71,7 @@ const SPARE: usize = 64;
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::event_loop::Duration;
+    use std::time::Duration;
 
     use super::*;
     use crate::address_table::Addresses;

@@ -1,6 +1,6 @@
 //! Moves the clock from event to event.
 
-use std::event_loop::Duration;
+use std::time::Duration;
 
 use foca_core::Instant;
 

@@ -1,6 +1,6 @@
 //! Faults in the process of a machine.
 
-use std::event_loop::Duration;
+use std::time::Duration;
 
 use super::Network;
 use crate::machine::Machine;
