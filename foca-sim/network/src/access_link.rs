@@ -1,31 +1,34 @@
-//! How one machine is connected to the network.
+//! Per-machine access links: loss, bandwidth limit and TTL.
 
 use std::num::NonZeroU32;
 
 use foca_core::Instant;
 
-/// The connection of one machine to the network, besides its links to others.
+/// Properties of the access link that connects one machine to the network.
 ///
-/// More fields may follow: fill up with `..Access::default()`.
+/// They apply in addition to the [`Link`](crate::Link) between two machines. Fields may be added,
+/// so construct it with `..Access::default()`.
 #[derive(Clone, Debug, Eq, PartialEq)]
+#[doc(alias("AccessLink", "bandwidth"))]
 pub struct Access {
-    /// Datagrams lost on their way to this machine, in a million.
+    /// Loss rate of inbound datagrams, in parts per million.
     pub loss_in_per_million: u32,
-    /// Datagrams lost that it sends, in a million.
+    /// Loss rate of outbound datagrams, in parts per million.
     pub loss_out_per_million: u32,
-    /// Bytes of datagrams that it can send in a second, without headers of lower layers; `None` for no limit. The rest
-    /// waits in its send queue.
+    /// Outbound bandwidth in payload bytes per second, or `None` for no limit. Excess datagrams
+    /// wait in the send queue.
     pub bytes_per_second_out: Option<NonZeroU32>,
-    /// Bytes that the send queue holds, including the datagram being sent. A datagram that does not fit is dropped and
-    /// counted in [`Stats::datagrams_congested`](crate::Stats::datagrams_congested), unless the queue is empty.
+    /// Capacity of the send queue in bytes, including the datagram being sent. Unless the queue is
+    /// empty, a datagram that does not fit is dropped and counted in
+    /// [`Stats::datagrams_congested`](crate::Stats::datagrams_congested).
     pub queue_bytes_max: usize,
-    /// Time to live of its datagrams: those that would take as many hops or more are counted in
-    /// [`Stats::datagrams_expired`](crate::Stats::datagrams_expired).
+    /// TTL of outbound datagrams. If the link has at least this many hops, they are dropped and
+    /// counted in [`Stats::datagrams_expired`](crate::Stats::datagrams_expired).
     pub ttl: u8,
 }
 
 impl Default for Access {
-    /// No loss, no limit of bytes, a send queue of 256 KiB, 64 hops.
+    /// Returns a lossless link with unlimited bandwidth, a 256 KiB send queue and a TTL of 64.
     fn default() -> Self {
         Self {
             loss_in_per_million: 0,
@@ -37,15 +40,16 @@ impl Default for Access {
     }
 }
 
-/// An access and the time at which its send queue is empty.
+/// A machine's network interface: its access link and the state of its send queue.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Door {
+pub(crate) struct Interface {
     pub(crate) access: Access,
-    /// In nanoseconds since the origin: a byte takes less than a microsecond.
+    /// Time at which the send queue drains, in nanoseconds because a byte can take less than a
+    /// microsecond.
     empty_at_ns: u64,
 }
 
-impl Door {
+impl Interface {
     pub(crate) const fn new(access: Access) -> Self {
         Self {
             access,
@@ -53,13 +57,14 @@ impl Door {
         }
     }
 
-    /// Changes the access. Datagrams in the send queue leave as planned.
+    /// Replaces the link properties. Queued datagrams keep their departure times.
     pub(crate) fn set(&mut self, access: Access) {
         self.access = access;
     }
 
-    /// The time at which a datagram of this length has left; `None` if the send queue is full.
-    pub(crate) fn leave(&mut self, now: Instant, bytes: usize) -> Option<Instant> {
+    /// Queues a datagram of `bytes` bytes and returns its departure time, or `None` if the send
+    /// queue is full.
+    pub(crate) fn enqueue(&mut self, now: Instant, bytes: usize) -> Option<Instant> {
         let Some(bytes_per_second) = self.access.bytes_per_second_out else {
             return Some(now);
         };
@@ -70,8 +75,8 @@ impl Door {
         if wait_ns > 0 && queued + bytes as u128 > self.access.queue_bytes_max as u128 {
             return None;
         }
-        let takes_ns = (bytes as u64).saturating_mul(SECOND_NS).div_ceil(rate);
-        self.empty_at_ns = now_ns.saturating_add(wait_ns).saturating_add(takes_ns);
+        let transmit_ns = (bytes as u64).saturating_mul(SECOND_NS).div_ceil(rate);
+        self.empty_at_ns = now_ns.saturating_add(wait_ns).saturating_add(transmit_ns);
         Some(now.max(Instant::from_micros(self.empty_at_ns.div_ceil(1_000))))
     }
 }

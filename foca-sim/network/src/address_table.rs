@@ -1,9 +1,9 @@
-//! Maps addresses to small numbers, so that each datagram needs one look-up.
+//! Interning of addresses as dense indices, so that each datagram needs only one hash lookup.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-/// The index of an address in every table of the network.
+/// The index of an address in the network's per-address tables.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Slot(u32);
 
@@ -17,13 +17,13 @@ impl Slot {
     }
 }
 
-/// Every address that was ever named, in the order of its first mention. None is forgotten.
-pub(crate) struct Addresses<A> {
-    slots: HashMap<A, Slot, BuildHasherDefault<Folded>>,
+/// Append-only table that assigns slots to addresses in order of first use.
+pub(crate) struct AddressTable<A> {
+    slots: HashMap<A, Slot, BuildHasherDefault<FoldHasher>>,
     addrs: Vec<A>,
 }
 
-impl<A: Ord + Clone + Hash> Addresses<A> {
+impl<A: Ord + Clone + Hash> AddressTable<A> {
     pub(crate) fn new() -> Self {
         Self {
             slots: HashMap::default(),
@@ -31,7 +31,7 @@ impl<A: Ord + Clone + Hash> Addresses<A> {
         }
     }
 
-    /// The slot of this address, a new one if it was never named.
+    /// Returns the slot of `addr`, allocating one on first use.
     pub(crate) fn slot(&mut self, addr: &A) -> Slot {
         if let Some(slot) = self.slots.get(addr) {
             return *slot;
@@ -51,18 +51,18 @@ impl<A: Ord + Clone + Hash> Addresses<A> {
     }
 }
 
-/// Multiplies and folds each word. A fast hash is enough: no attacker chooses the addresses.
+/// A multiply-and-fold hasher. It need not resist collision attacks because addresses are trusted.
 #[derive(Default)]
-struct Folded(u64);
+struct FoldHasher(u64);
 
-impl Folded {
+impl FoldHasher {
     fn word(&mut self, word: u64) {
         let product = u128::from(self.0.rotate_left(23) ^ word) * MULTIPLIER;
         self.0 = product as u64 ^ (product >> 64) as u64;
     }
 }
 
-impl Hasher for Folded {
+impl Hasher for FoldHasher {
     fn write(&mut self, bytes: &[u8]) {
         for chunk in bytes.chunks(size_of::<u64>()) {
             let mut word = [0; size_of::<u64>()];
@@ -96,10 +96,10 @@ impl Hasher for Folded {
     }
 }
 
-/// The golden ratio in units of 2^-64, odd.
+/// 2^64 divided by the golden ratio, rounded to an odd number.
 const MULTIPLIER: u128 = 0x9E37_79B9_7F4A_7C15;
 
-/// One value for each slot that differs from the default.
+/// A table indexed by slot that grows on demand and fills gaps with the default value.
 #[derive(Debug)]
 pub(crate) struct PerSlot<T>(Vec<T>);
 

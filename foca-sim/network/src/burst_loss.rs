@@ -1,4 +1,4 @@
-//! Bursts of loss.
+//! Bursty packet loss (Gilbert-Elliott model).
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -8,23 +8,25 @@ use foca_core::Instant;
 use crate::address_table::Slot;
 use crate::random::Dice;
 
-/// Bursts of loss between two machines: the Gilbert-Elliott model in continuous time.
+/// Parameters of bursty packet loss, following the continuous-time Gilbert-Elliott model.
 ///
-/// The path from one machine to another alternates between good and bad, for exponentially distributed times. Each
-/// ordered pair of machines has its own times, which depend on the seed and not on the traffic. A good path loses only
-/// what [`Link::loss_per_million`](crate::Link::loss_per_million) says.
+/// The path between two machines alternates between a good and a bad state, with exponentially
+/// distributed durations. Each direction of each pair has its own state, which depends on the seed
+/// and not on the traffic. In the good state only
+/// [`Link::loss_per_million`](crate::Link::loss_per_million) applies.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[doc(alias("BurstLoss", "GilbertElliott"))]
 pub struct Bursts {
-    /// Mean length of a good time.
+    /// Mean duration of the good state, between two bursts.
     pub good_mean: Duration,
-    /// Mean length of a bad time.
+    /// Mean duration of the bad state, that is, of a burst.
     pub bad_mean: Duration,
-    /// Datagrams lost in a bad time, in a million.
+    /// Loss rate during a burst, in parts per million.
     pub loss_per_million: u32,
 }
 
 impl Default for Bursts {
-    /// A second in which everything is lost, once a minute.
+    /// Returns one second of total loss per minute, on average.
     fn default() -> Self {
         Self {
             good_mean: Duration::from_secs(59),
@@ -34,73 +36,72 @@ impl Default for Bursts {
     }
 }
 
-/// The state of the paths between machines.
-pub(crate) struct Ways {
+/// The good or bad state of each directed path between two machines.
+pub(crate) struct PathStates {
     seed: u64,
-    ways: HashMap<(Slot, Slot), Way>,
+    paths: HashMap<(Slot, Slot), PathState>,
 }
 
-struct Way {
+struct PathState {
     bad: bool,
     until: Instant,
     dice: Dice,
     bursts: Bursts,
 }
 
-impl Ways {
+impl PathStates {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
             seed,
-            ways: HashMap::new(),
+            paths: HashMap::new(),
         }
     }
 
-    /// Whether the path is bad. Time must not run backwards from call to call.
+    /// Returns whether the path is in a loss burst. `now` must not decrease between calls.
     pub(crate) fn is_bad(&mut self, now: Instant, from: Slot, to: Slot, bursts: Bursts) -> bool {
         let pair = u64::from(from.number()) << 32 | u64::from(to.number());
         let seed = self.seed;
-        let start = || Way::start(now, Dice::new(seed).aside(pair.wrapping_add(1)), bursts);
-        let way = self.ways.entry((from, to)).or_insert_with(start);
-        if way.bursts != bursts {
-            *way = Way::start(now, way.dice, bursts);
+        let start = || PathState::start(now, Dice::new(seed).aside(pair.wrapping_add(1)), bursts);
+        let path = self.paths.entry((from, to)).or_insert_with(start);
+        if path.bursts != bursts {
+            *path = PathState::start(now, path.dice, bursts);
         }
-        way.advance(now);
-        way.bad
+        path.advance(now);
+        path.bad
     }
 }
 
-impl Way {
-    /// A random moment: good and bad are as likely as they are long on average.
+impl PathState {
+    /// Draws the initial state from the stationary distribution.
     fn start(now: Instant, mut dice: Dice, bursts: Bursts) -> Self {
         let [good_us, bad_us] = [bursts.good_mean, bursts.bad_mean]
             .map(|mean| u64::try_from(mean.as_micros()).unwrap_or(u64::MAX));
         let bad = dice.below(good_us.saturating_add(bad_us)) >= good_us && bad_us > 0;
-        let mut way = Self {
+        let mut path = Self {
             bad,
             until: now,
             dice,
             bursts,
         };
-        way.until = now + way.turn();
-        way
+        path.until = now + path.draw_duration();
+        path
     }
 
     fn advance(&mut self, now: Instant) {
-        let mut turns = 0;
+        let mut transitions = 0;
         while self.until <= now {
-            turns += 1;
-            if turns > TURNS_FOLLOWED_MAX {
-                // After so many turns the earlier state does not matter.
+            transitions += 1;
+            if transitions > TRANSITIONS_MAX {
+                // The chain has forgotten its earlier state by now, so resampling is equivalent.
                 *self = Self::start(now, self.dice, self.bursts);
                 return;
             }
             self.bad = !self.bad;
-            let turn = self.turn();
-            self.until = self.until + turn;
+            self.until = self.until + self.draw_duration();
         }
     }
 
-    fn turn(&mut self) -> Duration {
+    fn draw_duration(&mut self) -> Duration {
         let mean = match self.bad {
             true => self.bursts.bad_mean,
             false => self.bursts.good_mean,
@@ -109,5 +110,5 @@ impl Way {
     }
 }
 
-/// Turns that are drawn one by one for a path without traffic.
-const TURNS_FOLLOWED_MAX: u32 = 64;
+/// Maximum number of state transitions simulated for an idle path before its state is resampled.
+const TRANSITIONS_MAX: u32 = 64;

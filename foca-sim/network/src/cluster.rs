@@ -1,13 +1,15 @@
-//! Questions about a network of plain [`Foca`] members.
+//! Convergence checks for networks of plain [`Foca`] nodes.
 
 use foca_core::{Broadcasts, Codec, Foca, Identity};
 
 use crate::Network;
 
-/// Whether every member lists exactly all other members as active, in their current generations.
+/// Returns whether every node lists exactly all other nodes as active, in their current
+/// generations.
 ///
-/// Each member must have been inserted under the address of its identity. Paused members count.
+/// Each node must have been inserted at the address of its identity. Paused nodes are included.
 #[must_use]
+#[doc(alias("converged"))]
 pub fn views_complete<I, C, B>(network: &Network<Foca<I, C, B>>) -> bool
 where
     I: Identity,
@@ -16,7 +18,8 @@ where
 {
     let others = network.machines().len().saturating_sub(1);
     network.machines().all(|(_, observer)| {
-        // A view holds each address once and never its owner's, so equal size and inclusion suffice.
+        // A view has no duplicates and excludes its owner, so checking size and inclusion is
+        // enough.
         observer.members().len() == others
             && observer.members().all(|member| {
                 network

@@ -1,4 +1,4 @@
-//! The order of coming events: arrivals of datagrams, and times at which machines wake.
+//! The queue of future events: datagram arrivals and timer expiries.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -6,70 +6,70 @@ use std::collections::BinaryHeap;
 use foca_core::Instant;
 
 use crate::address_table::Slot;
-use crate::timers::Alarms;
+use crate::timers::Timers;
 
-/// A datagram on its way. An injected one has no sender.
+/// A datagram in transit. `from` is `None` if it was injected.
 pub(crate) struct Datagram {
     pub(crate) from: Option<Slot>,
     pub(crate) to: Slot,
-    /// Its number among all datagrams, copies included.
+    /// Sequence number among all scheduled datagrams, including duplicates.
     pub(crate) number: u64,
     pub(crate) bytes: Vec<u8>,
 }
 
-/// The next event.
+/// A datagram arrival or timer expiry that is due.
 pub(crate) enum Due {
     Arrival(Datagram),
-    Wake(Slot),
+    Timer(Slot),
 }
 
-/// The total order of events: by time, then arrivals before alarms, arrivals in the order in which they were scheduled,
-/// alarms by address.
-pub(crate) struct Schedule<A> {
+/// Pending events, ordered by time. At equal times arrivals come first, in scheduling order, and
+/// then timers, in address order.
+pub(crate) struct EventQueue<A> {
     arrivals: BinaryHeap<Reverse<Arrival>>,
-    /// The datagrams of the arrivals, and free places.
-    on_their_way: Vec<Datagram>,
+    /// Slab of datagrams in transit. `vacant` lists its free indices.
+    in_transit: Vec<Datagram>,
     vacant: Vec<u32>,
-    alarms: Alarms<A>,
-    numbered: u64,
-    /// Buffers for reuse.
+    timers: Timers<A>,
+    last_sequence: u64,
+    /// Pool of empty payload buffers.
     buffers: Vec<Vec<u8>>,
 }
 
-/// Ordered by time, then by number.
+/// A heap entry, ordered by arrival time and then by sequence number.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 struct Arrival {
     at: Instant,
     number: u64,
-    place: u32,
+    index: u32,
 }
 
-impl<A: Ord + Clone> Schedule<A> {
+impl<A: Ord + Clone> EventQueue<A> {
     pub(crate) const fn new() -> Self {
         Self {
             arrivals: BinaryHeap::new(),
-            on_their_way: Vec::new(),
+            in_transit: Vec::new(),
             vacant: Vec::new(),
-            alarms: Alarms::new(),
-            numbered: 0,
+            timers: Timers::new(),
+            last_sequence: 0,
             buffers: Vec::new(),
         }
     }
 
-    /// A datagram with a number and a buffer of its own.
+    /// Copies `bytes` into a pooled buffer and assigns the next sequence number.
     pub(crate) fn datagram(&mut self, from: Option<Slot>, to: Slot, bytes: &[u8]) -> Datagram {
         let mut buffer = self.buffers.pop().unwrap_or_default();
         buffer.extend_from_slice(bytes);
-        self.numbered += 1;
+        self.last_sequence += 1;
         Datagram {
             from,
             to,
-            number: self.numbered,
+            number: self.last_sequence,
             bytes: buffer,
         }
     }
 
-    /// Takes back the buffer of a datagram.
+    /// Returns a datagram's buffer to the pool.
     pub(crate) fn recycle(&mut self, datagram: Datagram) {
         if self.buffers.len() < BUFFERS_MAX {
             let mut buffer = datagram.bytes;
@@ -80,26 +80,27 @@ impl<A: Ord + Clone> Schedule<A> {
 
     pub(crate) fn add_arrival(&mut self, at: Instant, datagram: Datagram) {
         let number = datagram.number;
-        let place = if let Some(place) = self.vacant.pop() {
-            self.on_their_way[place as usize] = datagram;
-            place
+        let index = if let Some(index) = self.vacant.pop() {
+            self.in_transit[index as usize] = datagram;
+            index
         } else {
-            self.on_their_way.push(datagram);
-            u32::try_from(self.on_their_way.len() - 1).expect("fewer than 2^32 datagrams at once")
+            self.in_transit.push(datagram);
+            u32::try_from(self.in_transit.len() - 1).expect("fewer than 2^32 datagrams at once")
         };
-        self.arrivals.push(Reverse(Arrival { at, number, place }));
+        self.arrivals.push(Reverse(Arrival { at, number, index }));
     }
 
-    /// Removes the datagrams on their way to `to` and returns their number.
+    /// Drops all datagrams in transit to `to` and returns how many there were.
     pub(crate) fn remove_arrivals(&mut self, to: Slot) -> usize {
         let before = self.arrivals.len();
-        let (on_their_way, vacant) = (&self.on_their_way, &mut self.vacant);
+        let in_transit = &self.in_transit;
+        let vacant = &mut self.vacant;
         self.arrivals.retain(|Reverse(arrival)| {
-            let stays = on_their_way[arrival.place as usize].to != to;
-            if !stays {
-                vacant.push(arrival.place);
+            let keep = in_transit[arrival.index as usize].to != to;
+            if !keep {
+                vacant.push(arrival.index);
             }
-            stays
+            keep
         });
         before - self.arrivals.len()
     }
@@ -108,31 +109,31 @@ impl<A: Ord + Clone> Schedule<A> {
         self.arrivals.len()
     }
 
-    /// Changes when the machine with this address wakes; `None` for never.
-    pub(crate) fn set_alarm(&mut self, addr: &A, slot: Slot, at: Option<Instant>) {
-        self.alarms.set(addr, slot, at);
+    /// Sets a machine's wake-up time, or cancels it if `at` is `None`.
+    pub(crate) fn set_timer(&mut self, addr: &A, slot: Slot, at: Option<Instant>) {
+        self.timers.set(addr, slot, at);
     }
 
     /// Removes and returns the next event, unless it is later than `until`.
     pub(crate) fn pop(&mut self, until: Instant) -> Option<(Instant, Due)> {
         let arrival = self.arrivals.peek().map(|Reverse(next)| next.at);
-        let alarm = self.alarms.next();
-        match (arrival, alarm) {
-            (Some(at), alarm) if at <= until && alarm.is_none_or(|(alarm, _)| at <= alarm) => {
-                let Reverse(Arrival { place, .. }) = self.arrivals.pop()?;
-                Some((at, Due::Arrival(self.take(place))))
+        let timer = self.timers.peek();
+        match (arrival, timer) {
+            (Some(at), timer) if at <= until && timer.is_none_or(|(timer, _)| at <= timer) => {
+                let Reverse(Arrival { index, .. }) = self.arrivals.pop()?;
+                Some((at, Due::Arrival(self.take(index))))
             }
             (_, Some((at, slot))) if at <= until => {
-                self.alarms.take_next();
-                Some((at, Due::Wake(slot)))
+                self.timers.pop();
+                Some((at, Due::Timer(slot)))
             }
             _ => None,
         }
     }
 
-    fn take(&mut self, place: u32) -> Datagram {
-        self.vacant.push(place);
-        let taken = &mut self.on_their_way[place as usize];
+    fn take(&mut self, index: u32) -> Datagram {
+        self.vacant.push(index);
+        let taken = &mut self.in_transit[index as usize];
         Datagram {
             bytes: std::mem::take(&mut taken.bytes),
             ..*taken
@@ -140,84 +141,85 @@ impl<A: Ord + Clone> Schedule<A> {
     }
 }
 
-/// Buffers kept for reuse: as many as a large burst needs.
+/// Maximum number of pooled buffers, enough for a large burst.
 const BUFFERS_MAX: usize = 4_096;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::address_table::Addresses;
+    use crate::address_table::AddressTable;
 
     const fn at(micros: u64) -> Instant {
         Instant::from_micros(micros)
     }
 
-    /// Slots for these addresses, in this order.
-    fn addresses(addrs: &[u8]) -> Addresses<u8> {
-        let mut addresses = Addresses::new();
+    /// Builds an address table that assigns slots in the given order.
+    fn addresses(addrs: &[u8]) -> AddressTable<u8> {
+        let mut addresses = AddressTable::new();
         for addr in addrs {
             addresses.slot(addr);
         }
         addresses
     }
 
-    fn add(schedule: &mut Schedule<u8>, at: Instant, to: Slot, byte: u8) {
-        let datagram = schedule.datagram(None, to, &[byte]);
-        schedule.add_arrival(at, datagram);
+    fn add(queue: &mut EventQueue<u8>, at: Instant, to: Slot, byte: u8) {
+        let datagram = queue.datagram(None, to, &[byte]);
+        queue.add_arrival(at, datagram);
     }
 
     fn drain(
-        schedule: &mut Schedule<u8>,
-        addresses: &Addresses<u8>,
+        queue: &mut EventQueue<u8>,
+        addresses: &AddressTable<u8>,
         until: Instant,
     ) -> Vec<(u64, String)> {
-        std::iter::from_fn(|| schedule.pop(until))
+        std::iter::from_fn(|| queue.pop(until))
             .map(|(at, due)| match due {
                 Due::Arrival(datagram) => (at.as_micros(), format!("arrival {:?}", datagram.bytes)),
-                Due::Wake(slot) => (at.as_micros(), format!("alarm {}", addresses.addr(slot))),
+                Due::Timer(slot) => (at.as_micros(), format!("timer {}", addresses.addr(slot))),
             })
             .collect()
     }
 
     #[test]
-    fn schedule_orders_time_arrivals_alarms() {
+    fn events_are_ordered_by_time_then_arrivals_then_timers() {
         let addresses = addresses(&[9, 4, 5]);
-        let [nine, four, five] = [9, 4, 5].map(|addr| addresses.find(&addr).expect("it is there"));
-        let mut schedule = Schedule::new();
-        schedule.set_alarm(&9, nine, Some(at(5)));
-        schedule.set_alarm(&4, four, Some(at(5)));
-        schedule.set_alarm(&5, five, Some(at(3)));
-        add(&mut schedule, at(5), nine, 2);
-        add(&mut schedule, at(5), nine, 1);
-        add(&mut schedule, at(4), nine, 3);
+        let [nine, four, five] =
+            [9, 4, 5].map(|addr| addresses.find(&addr).expect("known address"));
+        let mut queue = EventQueue::new();
+        queue.set_timer(&9, nine, Some(at(5)));
+        queue.set_timer(&4, four, Some(at(5)));
+        queue.set_timer(&5, five, Some(at(3)));
+        add(&mut queue, at(5), nine, 2);
+        add(&mut queue, at(5), nine, 1);
+        add(&mut queue, at(4), nine, 3);
         assert_eq!(
-            drain(&mut schedule, &addresses, at(4)),
-            [(3, "alarm 5".to_owned()), (4, "arrival [3]".to_owned())]
+            drain(&mut queue, &addresses, at(4)),
+            [(3, "timer 5".to_owned()), (4, "arrival [3]".to_owned())]
         );
-        let order: Vec<_> = drain(&mut schedule, &addresses, at(5))
+        let order: Vec<_> = drain(&mut queue, &addresses, at(5))
             .into_iter()
             .map(|(_, due)| due)
             .collect();
-        assert_eq!(order, ["arrival [2]", "arrival [1]", "alarm 4", "alarm 9"]);
+        assert_eq!(order, ["arrival [2]", "arrival [1]", "timer 4", "timer 9"]);
     }
 
     #[test]
-    fn moved_alarm_does_not_fire_at_its_old_time() {
+    fn reset_timer_does_not_fire_at_old_deadline() {
         let addresses = addresses(&[1, 2, 3, 4]);
         let [one, two, three, four] =
-            [1, 2, 3, 4].map(|addr| addresses.find(&addr).expect("it is there"));
-        let mut schedule = Schedule::new();
-        schedule.set_alarm(&1, one, Some(at(1)));
-        schedule.set_alarm(&1, one, Some(at(7)));
-        schedule.set_alarm(&2, two, Some(at(2)));
-        schedule.set_alarm(&2, two, None);
-        add(&mut schedule, at(3), three, 0);
-        add(&mut schedule, at(4), four, 0);
-        assert_eq!(schedule.remove_arrivals(three), 1);
-        assert_eq!(schedule.arrivals(), 1);
+            [1, 2, 3, 4].map(|addr| addresses.find(&addr).expect("known address"));
+        let mut queue = EventQueue::new();
+        queue.set_timer(&1, one, Some(at(1)));
+        queue.set_timer(&1, one, Some(at(7)));
+        queue.set_timer(&2, two, Some(at(2)));
+        queue.set_timer(&2, two, None);
+        add(&mut queue, at(3), three, 0);
+        add(&mut queue, at(4), four, 0);
+        assert_eq!(queue.remove_arrivals(three), 1);
+        assert_eq!(queue.arrivals(), 1);
         assert_eq!(
-            drain(&mut schedule, &addresses, Instant::MAX),
-            [(4, "arrival [0]".to_owned()), (7, "alarm 1".to_owned())]
+            drain(&mut queue, &addresses, Instant::MAX),
+            [(4, "arrival [0]".to_owned()), (7, "timer 1".to_owned())]
         );
     }
 }

@@ -1,20 +1,21 @@
-//! Restarts the program with memory pages of 2 MiB, which large clusters need.
+//! Transparent huge pages (2 MiB) for large simulations.
 
-/// Restarts this program in the same process with an allocator that asks for huge pages.
+/// Re-executes the current process with the allocator configured to use huge pages.
 ///
-/// The members of a large cluster are in no cache. With pages of 4 KiB the page table is not either, so each access
-/// waits twice. Quiet clusters of 1,000 members run a tenth to a third faster with huge pages.
+/// A large cluster does not fit in the CPU caches, and with 4 KiB pages neither does its page
+/// table, so each access misses twice. Idle clusters of 1,000 members run a tenth to a third faster
+/// with huge pages.
 ///
-/// Call it first in `main`. It works with the allocator of the GNU C library on Linux, which reads
-/// `glibc.malloc.hugetlb=1` from the variable `GLIBC_TUNABLES` when a program starts. If that variable is set already,
-/// if the system is another one or if the restart fails, nothing happens.
+/// Call this first in `main`. It sets `GLIBC_TUNABLES=glibc.malloc.hugetlb=1`, which glibc reads
+/// only at startup. It does nothing if that variable is already set, if the target is not Linux
+/// with glibc, or if `exec` fails.
 pub fn use_huge_pages() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    begin_again();
+    reexec();
 }
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
-fn begin_again() {
+fn reexec() {
     use std::env;
     use std::os::unix::process::CommandExt as _;
     use std::process::Command;
@@ -23,15 +24,15 @@ fn begin_again() {
     if env::var_os(VARIABLE).is_some() {
         return;
     }
-    let Ok(program) = env::current_exe() else {
+    let Ok(executable) = env::current_exe() else {
         return;
     };
     let mut args = env::args_os();
-    let mut command = Command::new(program);
+    let mut command = Command::new(executable);
     if let Some(name) = args.next() {
         command.arg0(name);
     }
-    // It returns only on failure, and then the program continues as it is.
+    // `exec` returns only on failure, in which case we continue with normal pages.
     let _ = command
         .args(args)
         .env(VARIABLE, "glibc.malloc.hugetlb=1")

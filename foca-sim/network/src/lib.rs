@@ -1,33 +1,39 @@
-//! A deterministic network in virtual time. `foca-sim` exports all of it: depend on that crate.
+//! A deterministic, discrete-event network simulator that runs in virtual time.
+//!
+//! This is an internal part of `foca-sim`, which re-exports its API. Depend on that crate instead.
+//!
+//! Create a [`Network`], insert state machines that implement [`Machine`], inject faults, and
+//! advance the clock with [`Network::run_for`]. The documentation of `foca-sim` has examples.
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 mod access_link;
 mod address_table;
-mod timers;
 mod burst_loss;
 pub mod cluster;
-mod partition;
+mod event_queue;
 mod huge_pages;
+mod journal;
 #[cfg(feature = "runtime")]
 pub mod levels;
 mod link;
 mod machine;
 mod medium;
 mod network;
+mod partition;
 mod process;
 #[doc(hidden)]
 pub mod random;
-mod event_queue;
 mod stats;
+mod timers;
 mod trace_hash;
-mod journal;
 
 pub use access_link::Access;
 pub use burst_loss::Bursts;
 pub use huge_pages::use_huge_pages;
+pub use journal::{Entry, Journal, Watched};
 pub use link::Link;
 pub use machine::Machine;
 pub use network::{DATAGRAM_BYTES_MAX, Network, SOCKET_BUFFER_DATAGRAMS_MAX};
 pub use process::{TIMEOUTS_AT_ONCE_MAX, TRANSMITS_AT_ONCE_MAX};
 pub use stats::{NodeStats, Stats};
-pub use journal::{Entry, Journal, Watched};

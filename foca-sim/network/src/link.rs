@@ -1,4 +1,4 @@
-//! What a link does to a datagram between two machines.
+//! Link model: latency, jitter, loss, duplication and reordering.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -6,35 +6,38 @@ use std::time::Duration;
 use crate::burst_loss::Bursts;
 use crate::random::Dice;
 
-/// How the network treats each datagram.
+/// Latency and fault model of the path between two machines.
 ///
-/// More fields may follow: fill up with `..Link::default()`.
+/// Fields may be added, so construct it with `..Link::default()`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Link {
-    /// How long a datagram travels: uniformly distributed, in whole microseconds.
+    /// Range of the one-way latency, sampled uniformly in whole microseconds.
     ///
-    /// At least one microsecond, the resolution of time, so that no exchange of datagrams can stop the clock. With a
-    /// wide range datagrams overtake each other.
+    /// The latency is at least one microsecond, the clock's resolution, so that an exchange of
+    /// datagrams always advances time. A wide range reorders datagrams.
     pub latency: RangeInclusive<Duration>,
-    /// Mean of the jitter, an exponentially distributed time on top of the latency: a long tail, as over busy routers.
+    /// Mean of an exponentially distributed delay added to the latency. Models the long tail caused
+    /// by busy routers.
     pub jitter_mean: Duration,
-    /// Datagrams lost, in a million, independently of each other; from 1,000,000 on all are.
+    /// Rate of independent loss, in parts per million. At 1,000,000 or more every datagram is lost.
     pub loss_per_million: u32,
-    /// Bursts of loss on top.
+    /// Bursty loss, applied in addition to independent loss.
     pub bursts: Option<Bursts>,
-    /// Datagrams that arrive twice, in a million of those not lost, each copy with its own latency; from 1,000,000 on
-    /// all do.
+    /// Duplication rate of datagrams that are not lost, in parts per million. Each copy has its own
+    /// latency. At 1,000,000 or more every datagram is duplicated.
     pub duplicate_per_million: u32,
-    /// Copies that are delayed by `reordered_by`, in a million, so that later ones overtake them.
+    /// Rate at which datagrams (and duplicates) are delayed by `reordered_by`, in parts per
+    /// million, so that later datagrams overtake them.
     pub reordered_per_million: u32,
-    /// The delay of those copies.
+    /// Extra delay of a reordered datagram.
     pub reordered_by: Duration,
-    /// Routers on the way. A datagram passes if the [`Access::ttl`](crate::Access::ttl) of its sender is greater.
+    /// Number of routers on the path. A datagram passes only if its sender's
+    /// [`Access::ttl`](crate::Access::ttl) is greater.
     pub hops: u8,
 }
 
 impl Default for Link {
-    /// A quiet local network: 0.5 to 2 ms, nothing lost, nothing duplicated, no router between.
+    /// Returns an ideal LAN: 0.5 to 2 ms of latency, no loss, no duplication and no routers.
     fn default() -> Self {
         Self {
             latency: Duration::from_micros(500)..=Duration::from_millis(2),
@@ -49,35 +52,37 @@ impl Default for Link {
     }
 }
 
-/// The fate of one datagram.
+/// Whether a datagram is lost, delivered once or duplicated, with the latency of each copy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Fate {
+pub(crate) enum Delivery {
     Lost,
     Once(Duration),
     Twice(Duration, Duration),
 }
 
 impl Link {
-    /// Each property draws from a stream of its own, so a change of one setting leaves the others unchanged under the
-    /// same seed.
-    pub(crate) fn draw(&self, dice: Dice) -> Fate {
-        let mut fate = dice;
-        if fate.happens(self.loss_per_million) {
-            return Fate::Lost;
+    /// Samples the outcome for one datagram.
+    ///
+    /// Latencies use separate random streams, so changing the loss or duplication rate does not
+    /// change them for the same seed.
+    pub(crate) fn draw(&self, dice: Dice) -> Delivery {
+        let mut loss_dice = dice;
+        if loss_dice.happens(self.loss_per_million) {
+            return Delivery::Lost;
         }
-        let first = self.draw_latency(dice.aside(FIRST_COPY));
-        if fate.happens(self.duplicate_per_million) {
-            Fate::Twice(first, self.draw_latency(dice.aside(SECOND_COPY)))
+        let first = self.draw_latency(dice.aside(FIRST_COPY_STREAM));
+        if loss_dice.happens(self.duplicate_per_million) {
+            Delivery::Twice(first, self.draw_latency(dice.aside(SECOND_COPY_STREAM)))
         } else {
-            Fate::Once(first)
+            Delivery::Once(first)
         }
     }
 
-    /// Panics with a message for the caller of the public function if the link is invalid.
-    pub(crate) fn expect_valid(&self) {
+    /// Panics if the latency range is empty.
+    pub(crate) fn assert_valid(&self) {
         assert!(
             !self.latency.is_empty(),
-            "the range of latencies is empty: {:?}",
+            "latency range is empty: {:?}",
             self.latency
         );
     }
@@ -86,7 +91,7 @@ impl Link {
         let [min_us, max_us] = [self.latency.start(), self.latency.end()].map(as_micros);
         let span_us = max_us.saturating_sub(min_us).saturating_add(1);
         let plain = Duration::from_micros((min_us + dice.below(span_us)).max(1));
-        let held_up = match dice.happens(self.reordered_per_million) {
+        let reorder_delay = match dice.happens(self.reordered_per_million) {
             true => self.reordered_by,
             false => Duration::ZERO,
         };
@@ -94,7 +99,7 @@ impl Link {
             Duration::ZERO => Duration::ZERO,
             mean => dice.exponential(mean),
         };
-        plain.saturating_add(held_up).saturating_add(jitter)
+        plain.saturating_add(reorder_delay).saturating_add(jitter)
     }
 }
 
@@ -102,8 +107,8 @@ fn as_micros(duration: &Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-const FIRST_COPY: u64 = 1;
-const SECOND_COPY: u64 = 2;
+const FIRST_COPY_STREAM: u64 = 1;
+const SECOND_COPY_STREAM: u64 = 2;
 
 #[cfg(test)]
 mod tests {
@@ -138,12 +143,12 @@ mod tests {
             latency: Duration::ZERO..=Duration::ZERO,
             ..Link::default()
         };
-        assert_eq!(fastest.draw(random.dice()), Fate::Once(MICROSECOND));
+        assert_eq!(fastest.draw(random.dice()), Delivery::Once(MICROSECOND));
         let slowest = Link {
             latency: Duration::ZERO..=Duration::MAX,
             ..Link::default()
         };
-        assert!(matches!(slowest.draw(random.dice()), Fate::Once(_)));
+        assert!(matches!(slowest.draw(random.dice()), Delivery::Once(_)));
     }
 
     #[test]
@@ -154,14 +159,17 @@ mod tests {
             duplicate_per_million: 300_000,
             ..plain.clone()
         };
-        let (mut random_plain, mut random_rough) = (Random::new(9), Random::new(9));
+        let mut random_plain = Random::new(9);
+        let mut random_rough = Random::new(9);
         for _ in 0..100 {
-            let Fate::Once(expected) = plain.draw(random_plain.dice()) else {
-                panic!("a plain link loses and duplicates nothing");
+            let Delivery::Once(expected) = plain.draw(random_plain.dice()) else {
+                panic!("the default link must deliver exactly once");
             };
             match rough.draw(random_rough.dice()) {
-                Fate::Lost => {}
-                Fate::Once(latency) | Fate::Twice(latency, _) => assert_eq!(latency, expected),
+                Delivery::Lost => {}
+                Delivery::Once(latency) | Delivery::Twice(latency, _) => {
+                    assert_eq!(latency, expected)
+                }
             }
         }
     }

@@ -1,64 +1,74 @@
-//! The trait of everything that runs in the network.
+//! The [`Machine`] trait, implemented by everything that runs on the simulated network.
 
 use std::fmt::Debug;
 use std::hash::Hash;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Transmit};
 
-/// A state machine that takes datagrams and timeouts in and is polled for datagrams and a deadline.
+/// A sans-I/O state machine that receives datagrams and timeouts, and is polled for outbound
+/// datagrams and its next deadline.
 ///
-/// It reads no clock and no entropy of its own, or runs cannot be repeated. The trait is object-safe and implemented
-/// for boxes, so a network may hold `Box<dyn Machine<Addr = A>>`, or an enum for several kinds.
+/// For runs to be reproducible, it must not read a real clock or entropy source. The trait is
+/// object-safe and implemented for `Box`, so a network can mix machine types through
+/// `Box<dyn Machine<Addr = A>>` or an enum.
 pub trait Machine {
-    /// Names a machine in the network.
+    /// The type of network addresses.
     type Addr: Ord + Hash + Clone + Debug;
 
-    /// Takes in a datagram that arrived.
+    /// Handles a received datagram.
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]);
 
-    /// Learns that a host refused this datagram of its own: no process listens there
-    /// ([`Network::kill`](crate::Network::kill)).
+    /// Handles an ICMP port unreachable error for a datagram that this machine sent.
+    ///
+    /// This happens when the destination process was stopped by
+    /// [`Network::kill`](crate::Network::kill).
+    #[doc(alias("handle_port_unreachable", "icmp"))]
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
         let _ = (now, datagram);
     }
 
-    /// Does what is due at `now`; called when the clock reached [`poll_timeout`](Self::poll_timeout).
+    /// Handles expired timers. Called once the clock reaches [`poll_timeout`](Self::poll_timeout).
     fn handle_timeout(&mut self, now: Instant);
 
-    /// Writes the next datagram to the front of `out` and returns its destination and its length
-    /// in bytes; `None` when nothing is left to send.
+    /// Writes the next outbound datagram into `out` and returns its destination and length, or
+    /// `None` if there is nothing to send.
     ///
-    /// Polled until `None` after every other call that changes the machine.
+    /// The network calls this until it returns `None` after every call that may change the machine.
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(Self::Addr, usize)>;
 
-    /// When to call [`handle_timeout`](Self::handle_timeout) next; `None` for not at all.
+    /// Returns when [`handle_timeout`](Self::handle_timeout) should be called next, or `None` if no
+    /// timer is set.
     fn poll_timeout(&self) -> Option<Instant>;
 
-    /// Whether it reads the next waiting datagram before it looks at its deadline or sends.
+    /// Returns whether the machine reads the next buffered datagram before it handles timers or
+    /// sends.
     ///
-    /// It matters for machines that take time for each datagram ([`Network::slow`](crate::Network::slow)). By default
-    /// such a machine handles one datagram, then a passed deadline, then sends.
+    /// This only affects slow machines ([`Network::slow`](crate::Network::slow)). By default they
+    /// handle one datagram, then any expired timer, and then send.
+    #[doc(alias("drains_socket"))]
     fn reads_on(&self) -> bool {
         false
     }
 
-    /// Whether this datagram comes over a connection of its own, not to the datagram socket.
+    /// Returns whether this message arrives over a dedicated connection, such as TCP, instead of
+    /// the datagram socket.
     ///
-    /// It then waits behind no datagram and takes no time ([`Network::slow`](crate::Network::slow)), as if a task of
-    /// its own served it. A paused or blocked process serves it afterwards; until then it counts in the bound of the
-    /// socket buffer. By default everything comes to one socket.
+    /// Such a message bypasses buffered datagrams and takes no processing time
+    /// ([`Network::slow`](crate::Network::slow)), as if a separate task handled it. While the
+    /// process is paused or blocked, the message waits and counts towards the socket buffer limit.
+    /// Defaults to `false`.
     fn has_own_connection(&self, datagram: &[u8]) -> bool {
         let _ = datagram;
         false
     }
 }
 
-/// The member counts rejected datagrams in its own `stats()`.
+/// Rejected datagrams are counted in the node's own `stats()`.
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Machine for Foca<I, C, B> {
     type Addr = I::Addr;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
-        // A rejected datagram is no error of the network.
+        // The node counts rejected datagrams itself.
         let _ = Self::handle_datagram(self, now, datagram);
     }
 

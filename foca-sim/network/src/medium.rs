@@ -1,43 +1,43 @@
-//! The space between machines: decides the fate of each datagram and counts it.
+//! The transmission medium, which drops, delays or duplicates each datagram and keeps the counters.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
 use foca_core::Instant;
 
-use crate::access_link::Door;
-use crate::address_table::{Addresses, PerSlot, Slot};
-use crate::burst_loss::Ways;
+use crate::access_link::Interface;
+use crate::address_table::{AddressTable, PerSlot, Slot};
+use crate::burst_loss::PathStates;
+use crate::event_queue::{Datagram, EventQueue};
+use crate::link::{Delivery, Link};
 use crate::partition::Cuts;
-use crate::link::{Fate, Link};
 use crate::random::{Dice, Random};
-use crate::event_queue::{Datagram, Schedule};
 use crate::stats::Stats;
-use crate::trace_hash::Trace;
+use crate::trace_hash::TraceHash;
 
-type Blocks<A> = Box<dyn Fn(&A, &A) -> bool>;
+type PartitionFn<A> = Box<dyn Fn(&A, &A) -> bool>;
 type Tap<A> = Box<dyn FnMut(Instant, &A, &A, &[u8])>;
 
 pub(crate) struct Medium<A> {
-    pub(crate) addresses: Addresses<A>,
+    pub(crate) addresses: AddressTable<A>,
     pub(crate) link: Link,
     pub(crate) links: BTreeMap<(u16, u16), Link>,
     pub(crate) places: PerSlot<u16>,
-    pub(crate) doors: PerSlot<Door>,
-    /// Addresses without a machine whose host refuses datagrams.
-    pub(crate) refuses: PerSlot<bool>,
+    pub(crate) interfaces: PerSlot<Interface>,
+    /// Addresses of killed processes, whose hosts respond with ICMP port unreachable.
+    pub(crate) port_closed: PerSlot<bool>,
     pub(crate) cuts: Cuts,
-    pub(crate) partition: Option<Blocks<A>>,
+    pub(crate) partition: Option<PartitionFn<A>>,
     pub(crate) tap: Option<Tap<A>>,
-    pub(crate) schedule: Schedule<A>,
+    pub(crate) queue: EventQueue<A>,
     pub(crate) stats: Stats,
-    pub(crate) trace: Trace,
-    ways: Ways,
+    pub(crate) trace: TraceHash,
+    paths: PathStates,
     random: Random,
 }
 
-/// Why a datagram is not sent on.
-enum Stop {
+/// The reason why a datagram was dropped in transit.
+enum DropReason {
     Congested,
     Blocked,
     Expired,
@@ -47,24 +47,24 @@ enum Stop {
 impl<A: Ord + Clone + Hash> Medium<A> {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            addresses: Addresses::new(),
+            addresses: AddressTable::new(),
             link: Link::default(),
             links: BTreeMap::new(),
             places: PerSlot::new(),
-            doors: PerSlot::new(),
-            refuses: PerSlot::new(),
+            interfaces: PerSlot::new(),
+            port_closed: PerSlot::new(),
             cuts: Cuts::new(),
             partition: None,
             tap: None,
-            schedule: Schedule::new(),
+            queue: EventQueue::new(),
             stats: Stats::default(),
-            trace: Trace::new(),
-            ways: Ways::new(seed),
+            trace: TraceHash::new(),
+            paths: PathStates::new(seed),
             random: Random::new(seed),
         }
     }
 
-    /// Takes a datagram from a machine and schedules its arrival, if it is going to arrive.
+    /// Counts an outbound datagram and schedules its arrival unless it is dropped.
     pub(crate) fn send(&mut self, now: Instant, from: Slot, to: &A, bytes: &[u8]) {
         let to = self.addresses.slot(to);
         self.stats.datagrams_sent += 1;
@@ -78,82 +78,89 @@ impl<A: Ord + Clone + Hash> Medium<A> {
                 bytes,
             );
         }
-        // Drawn in any case: a partition must not change the latency of other datagrams.
+        // Always draw, so that a partition does not change the latency of other datagrams.
         let dice = self.random.dice();
-        match self.pass(now, from, to, bytes.len(), dice) {
-            Ok((leaves, Fate::Once(latency))) => {
-                self.travel(leaves + latency, from, to, bytes);
+        match self.route(now, from, to, bytes.len(), dice) {
+            Ok((departure, Delivery::Once(latency))) => {
+                self.schedule_arrival(departure + latency, from, to, bytes);
             }
-            Ok((leaves, Fate::Twice(first, second))) => {
+            Ok((departure, Delivery::Twice(first, second))) => {
                 self.stats.datagrams_duplicated += 1;
-                self.travel(leaves + first, from, to, bytes);
-                self.travel(leaves + second, from, to, bytes);
+                self.schedule_arrival(departure + first, from, to, bytes);
+                self.schedule_arrival(departure + second, from, to, bytes);
             }
-            Ok((_, Fate::Lost)) | Err(Stop::Lost) => self.stats.datagrams_lost += 1,
-            Err(Stop::Congested) => self.stats.datagrams_congested += 1,
-            Err(Stop::Blocked) => self.stats.datagrams_blocked += 1,
-            Err(Stop::Expired) => self.stats.datagrams_expired += 1,
+            Ok((_, Delivery::Lost)) | Err(DropReason::Lost) => self.stats.datagrams_lost += 1,
+            Err(DropReason::Congested) => self.stats.datagrams_congested += 1,
+            Err(DropReason::Blocked) => self.stats.datagrams_blocked += 1,
+            Err(DropReason::Expired) => self.stats.datagrams_expired += 1,
         }
     }
 
-    /// Records that a machine takes this datagram in.
+    /// Records the delivery of a datagram in the counters and the trace hash.
     pub(crate) fn delivered(&mut self, now: Instant, datagram: &Datagram) {
         self.stats.datagrams_delivered += 1;
         self.trace.delivered(now, datagram);
     }
 
-    /// Changes when a machine wakes; `None` for never.
-    pub(crate) fn set_alarm(&mut self, slot: Slot, at: Option<Instant>) {
+    /// Sets a machine's wake-up time, or cancels it if `at` is `None`.
+    pub(crate) fn set_timer(&mut self, slot: Slot, at: Option<Instant>) {
         let addr = self.addresses.addr(slot);
-        self.schedule.set_alarm(addr, slot, at);
+        self.queue.set_timer(addr, slot, at);
     }
 
-    /// Passes every obstacle on the way. Returns when the datagram leaves and what the link does to it.
-    fn pass(
+    /// Applies the send queue, partitions, TTL and loss to a datagram. Returns its departure time
+    /// and the outcome on the link.
+    fn route(
         &mut self,
         now: Instant,
         from: Slot,
         to: Slot,
         bytes: usize,
         dice: Dice,
-    ) -> Result<(Instant, Fate), Stop> {
-        // A datagram that is blocked further on has still used the send queue.
-        let (mut leaves, mut ttl) = (now, TTL);
-        let mut at_the_door = dice.aside(DOORS);
-        if let Some(door) = self.doors.get_mut(from) {
-            leaves = door.leave(now, bytes).ok_or(Stop::Congested)?;
-            ttl = door.access.ttl;
-            if at_the_door.happens(door.access.loss_out_per_million) {
-                return Err(Stop::Lost);
+    ) -> Result<(Instant, Delivery), DropReason> {
+        // The send queue comes first because a datagram dropped later has still used bandwidth.
+        let mut departure = now;
+        let mut ttl = DEFAULT_TTL;
+        let mut access_dice = dice.aside(ACCESS_STREAM);
+        if let Some(interface) = self.interfaces.get_mut(from) {
+            departure = interface.enqueue(now, bytes).ok_or(DropReason::Congested)?;
+            ttl = interface.access.ttl;
+            if access_dice.happens(interface.access.loss_out_per_million) {
+                return Err(DropReason::Lost);
             }
         }
         if self.is_blocked(from, to) {
-            return Err(Stop::Blocked);
+            return Err(DropReason::Blocked);
         }
         let link = self.link_between(from, to);
         if link.hops >= ttl {
-            return Err(Stop::Expired);
+            return Err(DropReason::Expired);
         }
-        let (fate, bursts) = (link.draw(dice), link.bursts);
+        let fate = link.draw(dice);
+        let bursts = link.bursts;
         if let Some(bursts) = bursts
-            && self.ways.is_bad(now, from, to, bursts)
-            && dice.aside(BURST).happens(bursts.loss_per_million)
+            && self.paths.is_bad(now, from, to, bursts)
+            && dice.aside(BURST_STREAM).happens(bursts.loss_per_million)
         {
-            return Err(Stop::Lost);
+            return Err(DropReason::Lost);
         }
-        if let Some(door) = self.doors.get(to)
-            && at_the_door.happens(door.access.loss_in_per_million)
+        if let Some(interface) = self.interfaces.get(to)
+            && access_dice.happens(interface.access.loss_in_per_million)
         {
-            return Err(Stop::Lost);
+            return Err(DropReason::Lost);
         }
-        Ok((leaves, fate))
+        Ok((departure, fate))
     }
 
-    /// Who learns that this datagram is refused, if anybody does.
-    pub(crate) fn refused(&self, datagram: &Datagram) -> Option<Slot> {
+    /// Returns the sender that receives an ICMP port unreachable error for this datagram, if any.
+    pub(crate) fn icmp_recipient(&self, datagram: &Datagram) -> Option<Slot> {
         let from = datagram.from?;
-        let refuses = self.refuses.get(datagram.to).copied().unwrap_or_default();
-        (refuses && !self.is_blocked(datagram.to, from)).then_some(from)
+        let port_closed = self
+            .port_closed
+            .get(datagram.to)
+            .copied()
+            .unwrap_or_default();
+        (port_closed && !self.is_blocked(datagram.to, from)).then_some(from)
     }
 
     fn is_blocked(&self, from: Slot, to: Slot) -> bool {
@@ -167,17 +174,18 @@ impl<A: Ord + Clone + Hash> Medium<A> {
             return &self.link;
         }
         let place = |slot| self.places.get(slot).copied().unwrap_or_default();
-        let between = self.links.get(&(place(from), place(to)));
-        between.unwrap_or(&self.link)
+        self.links
+            .get(&(place(from), place(to)))
+            .unwrap_or(&self.link)
     }
 
-    fn travel(&mut self, at: Instant, from: Slot, to: Slot, bytes: &[u8]) {
-        let datagram = self.schedule.datagram(Some(from), to, bytes);
-        self.schedule.add_arrival(at, datagram);
+    fn schedule_arrival(&mut self, at: Instant, from: Slot, to: Slot, bytes: &[u8]) {
+        let datagram = self.queue.datagram(Some(from), to, bytes);
+        self.queue.add_arrival(at, datagram);
     }
 }
 
-/// Time to live of datagrams of machines without an access of their own.
-const TTL: u8 = 64;
-const DOORS: u64 = 3;
-const BURST: u64 = 4;
+/// TTL used by machines without a configured access link.
+const DEFAULT_TTL: u8 = 64;
+const ACCESS_STREAM: u64 = 3;
+const BURST_STREAM: u64 = 4;

@@ -1,12 +1,13 @@
-//! The network: machines, a clock, and the loop that moves it.
+//! The [`Network`] type, which owns the machines and the virtual clock.
 
 mod counters;
+mod event_loop;
 mod faults;
 mod machines;
 mod topology;
-mod event_loop;
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use foca_core::Instant;
 
@@ -14,89 +15,92 @@ use crate::address_table::Slot;
 use crate::link::Link;
 use crate::machine::Machine;
 use crate::medium::Medium;
-use crate::process::{Node, Surroundings};
+use crate::process::{Context, Process};
 
-/// Machines that talk to each other in virtual time.
+/// A simulated datagram network whose machines run in virtual time.
 ///
-/// The clock starts at [`Instant::ZERO`] and moves only inside the `run_` functions, from event to
-/// event. A run is a function of the seed, of the machines and of the calls made: it reads no clock,
-/// no entropy, and iterates over nothing whose order is not defined.
+/// The clock starts at [`Instant::ZERO`] and advances from event to event, only within the `run_*`
+/// methods. A run depends only on the seed, the machines and the calls made: the network uses no
+/// real clock, no entropy and no unspecified iteration order.
 ///
-/// The contract with a machine:
+/// Machines can rely on the following:
 ///
-/// 1. After each call that may change it, its `poll_transmit` is called until `None`, then its `poll_timeout`.
-/// 2. A deadline is served exactly at its time, or at once if it has passed.
-/// 3. Datagrams that arrive at the instant of a deadline are delivered before it is served.
-/// 4. Datagrams of one instant are delivered in the order in which they were sent, deadlines of one instant
-///    are served in the order of addresses.
+/// 1. After each call that may change a machine, `poll_transmit` is called until it returns `None`,
+///    and then `poll_timeout` is called.
+/// 2. A timer fires exactly at its deadline, or immediately if the deadline has passed.
+/// 3. Datagrams are delivered before timers that expire at the same instant.
+/// 4. Simultaneous datagrams are delivered in sending order, and simultaneous timers fire in
+///    address order.
 pub struct Network<M: Machine> {
     now: Instant,
-    /// The machines in the order of their addresses.
+    /// The slots of the running machines, sorted by address.
     present: BTreeMap<M::Addr, Slot>,
-    nodes: Vec<Option<Node<M>>>,
+    processes: Vec<Option<Process<M>>>,
     medium: Medium<M::Addr>,
     socket_buffer_datagrams_max: usize,
-    /// The buffer that machines write datagrams to.
+    /// Scratch buffer for outbound datagrams.
     out: Box<[u8]>,
 }
 
-/// Longest datagram that a machine can send, in bytes: the largest UDP payload over IPv4.
+/// Maximum size of a datagram in bytes: the largest UDP payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;
 
-/// Default bound of the datagrams that wait for a paused, blocked or slow machine
-/// ([`with_socket_buffer`](Network::with_socket_buffer)): about as many small ones as the default receive buffer of
-/// Linux holds.
+/// Default capacity of a paused, blocked or slow machine's socket buffer, in datagrams.
+///
+/// This is about as many small datagrams as Linux's default receive buffer holds. Change it with
+/// [`Network::with_socket_buffer`].
 pub const SOCKET_BUFFER_DATAGRAMS_MAX: usize = 256;
 
-/// Construction.
+/// Construction and configuration.
 impl<M: Machine> Network<M> {
-    /// An empty network with the default [`Link`]; equal seeds give equal runs.
+    /// Creates an empty network with the default [`Link`]. The same seed gives the same run.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
             now: Instant::ZERO,
             present: BTreeMap::new(),
-            nodes: Vec::new(),
+            processes: Vec::new(),
             medium: Medium::new(seed),
             socket_buffer_datagrams_max: SOCKET_BUFFER_DATAGRAMS_MAX,
             out: vec![0; DATAGRAM_BYTES_MAX].into(),
         }
     }
 
-    /// The same network over this link.
+    /// Sets the default link between machines.
     #[must_use]
     pub fn with_link(mut self, link: Link) -> Self {
         self.set_link(link);
         self
     }
 
-    /// The same network with this bound for the socket buffer of each paused, blocked or slow machine. More datagrams
-    /// are dropped and counted in [`Stats::datagrams_overflowed`](crate::Stats::datagrams_overflowed).
+    /// Sets the capacity of each paused, blocked or slow machine's socket buffer. Excess datagrams
+    /// are dropped and counted in
+    /// [`Stats::datagrams_overflowed`](crate::Stats::datagrams_overflowed).
     #[must_use]
     pub const fn with_socket_buffer(mut self, datagrams_max: usize) -> Self {
         self.socket_buffer_datagrams_max = datagrams_max;
         self
     }
 
-    /// Calls `tap` for each datagram that a machine sends, with time, sender, receiver and bytes, even if it is lost
-    /// later. Replaces an earlier tap.
+    /// Installs a packet capture callback, replacing any earlier callback. It receives the time,
+    /// sender, receiver and payload of every datagram sent, including those that are later lost.
+    #[doc(alias("capture"))]
     pub fn tap(&mut self, tap: impl FnMut(Instant, &M::Addr, &M::Addr, &[u8]) + 'static) {
         self.medium.tap = Some(Box::new(tap));
     }
 }
 
-/// Access to nodes.
 impl<M: Machine> Network<M> {
-    fn find(&self, addr: &M::Addr) -> Option<&Node<M>> {
+    fn find(&self, addr: &M::Addr) -> Option<&Process<M>> {
         let slot = self.medium.addresses.find(addr)?;
-        self.nodes.get(slot.index())?.as_ref()
+        self.processes.get(slot.index())?.as_ref()
     }
 
-    /// Calls `act` with the node at this address and its surroundings.
-    fn try_node<R>(
+    /// Calls `act` on the process at `addr`, or returns `None` if there is none.
+    fn try_process<R>(
         &mut self,
         addr: &M::Addr,
-        act: impl FnOnce(&mut Node<M>, &mut Surroundings<'_, M::Addr>) -> R,
+        act: impl FnOnce(&mut Process<M>, &mut Context<'_, M::Addr>) -> R,
     ) -> Option<R> {
         let slot = self.medium.addresses.find(addr)?;
         self.try_slot(slot, act)
@@ -105,25 +109,35 @@ impl<M: Machine> Network<M> {
     fn try_slot<R>(
         &mut self,
         slot: Slot,
-        act: impl FnOnce(&mut Node<M>, &mut Surroundings<'_, M::Addr>) -> R,
+        act: impl FnOnce(&mut Process<M>, &mut Context<'_, M::Addr>) -> R,
     ) -> Option<R> {
-        let node = self.nodes.get_mut(slot.index())?.as_mut()?;
-        let mut around = Surroundings {
+        let process = self.processes.get_mut(slot.index())?.as_mut()?;
+        let mut cx = Context {
             now: self.now,
             medium: &mut self.medium,
             out: &mut self.out,
             socket_buffer_datagrams_max: self.socket_buffer_datagrams_max,
         };
-        Some(act(node, &mut around))
+        Some(act(process, &mut cx))
     }
 
-    /// The same for callers that promised that the machine exists.
-    fn expect_node<R>(
+    /// Calls `act` on the process at `addr`, and panics if there is none.
+    fn expect_process<R>(
         &mut self,
         addr: &M::Addr,
-        act: impl FnOnce(&mut Node<M>, &mut Surroundings<'_, M::Addr>) -> R,
+        act: impl FnOnce(&mut Process<M>, &mut Context<'_, M::Addr>) -> R,
     ) -> R {
-        self.try_node(addr, act)
-            .unwrap_or_else(|| panic!("there is no node at {addr:?}"))
+        self.try_process(addr, act)
+            .unwrap_or_else(|| panic!("no machine at {addr:?}"))
+    }
+}
+
+impl<M: Machine> fmt::Debug for Network<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Network")
+            .field("now", &self.now)
+            .field("machines", &self.present.len())
+            .field("stats", &self.medium.stats)
+            .finish_non_exhaustive()
     }
 }

@@ -1,8 +1,8 @@
-//! One-way cuts between groups of machines.
+//! One-way partitions between groups of machines.
 
 use crate::address_table::{PerSlot, Slot};
 
-/// One-way cuts between groups of machines.
+/// The active cuts, each of which blocks datagrams from one group of machines to another.
 pub(crate) struct Cuts(Vec<Cut>);
 
 struct Cut {

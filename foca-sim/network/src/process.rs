@@ -1,4 +1,4 @@
-//! One machine and the process around it: its timer, its socket buffer, its clock.
+//! The simulated process around a machine: its timer, socket buffer and clock.
 
 use std::collections::VecDeque;
 use std::hash::Hash;
@@ -7,53 +7,58 @@ use std::time::Duration;
 use foca_core::Instant;
 
 use crate::address_table::Slot;
+use crate::event_queue::Datagram;
 use crate::machine::Machine;
 use crate::medium::Medium;
-use crate::event_queue::Datagram;
 use crate::stats::NodeStats;
 
-/// Time-outs served at one instant before a machine counts as spinning: its deadline stays in the past.
+/// Maximum number of timeouts that a machine may handle at one instant. Exceeding it panics,
+/// because the machine's deadline is stuck in the past.
 pub const TIMEOUTS_AT_ONCE_MAX: u32 = 10_000;
 
-/// Datagrams polled in a row before a machine counts as spinning: `poll_transmit` never ends.
+/// Maximum number of consecutive datagrams that a machine may return from `poll_transmit`.
+/// Exceeding it panics instead of looping forever.
 pub const TRANSMITS_AT_ONCE_MAX: u32 = 100_000;
 
-/// Fields that every event reads are next to each other and aligned to a cache line, because among thousands of nodes
-/// the next one is in no cache.
+/// A machine with its socket buffer, clock offset and fault state.
+///
+/// The fields that every event reads are adjacent and cache-line aligned, because with thousands of
+/// processes each event starts with a cache miss.
 #[repr(C, align(64))]
-pub(crate) struct Node<M: Machine> {
+pub(crate) struct Process<M: Machine> {
     pub(crate) stats: NodeStats,
-    /// Datagrams that have arrived and are not processed.
+    /// Received datagrams that the machine has not handled yet.
     socket_buffer: VecDeque<Datagram>,
-    /// How many of them came over connections of their own. They are the first.
-    on_connections: usize,
+    /// Number of messages at the front of the socket buffer that arrived over dedicated
+    /// connections.
+    connection_messages: usize,
     slot: Slot,
-    /// The process is stopped.
+    /// Whether the process is suspended.
     paused: bool,
-    /// It runs but neither reads its socket nor writes to it.
+    /// Whether socket I/O is blocked while timers keep running.
     blocked: bool,
-    /// How long it takes to process a datagram.
+    /// Processing time per datagram.
     per_datagram: Duration,
-    /// When it finishes the first datagram of the socket buffer, if it processes one.
+    /// When processing of the first buffered datagram finishes, if it has started.
     done_at: Option<Instant>,
-    /// How far its clock is ahead, in microseconds.
+    /// Offset of the machine's clock from the network's, in microseconds.
     ahead_us: u64,
-    timeout_served: Instant,
+    last_timeout_at: Instant,
     timeouts_at_once: u32,
     pub(crate) machine: M,
 }
 
-/// The parts of the network that a node needs during one event.
-pub(crate) struct Surroundings<'a, A> {
+/// The network state that a process borrows while it handles an event.
+pub(crate) struct Context<'a, A> {
     pub(crate) now: Instant,
     pub(crate) medium: &'a mut Medium<A>,
-    /// The buffer that machines write datagrams to.
+    /// Scratch buffer for outbound datagrams.
     pub(crate) out: &'a mut [u8],
     pub(crate) socket_buffer_datagrams_max: usize,
 }
 
-/// Events and faults of the process.
-impl<M: Machine> Node<M>
+/// Event handlers and fault injection.
+impl<M: Machine> Process<M>
 where
     M::Addr: Hash,
 {
@@ -68,23 +73,23 @@ where
             done_at: None,
             ahead_us: 0,
             socket_buffer: VecDeque::new(),
-            on_connections: 0,
-            timeout_served: Instant::ZERO,
+            connection_messages: 0,
+            last_timeout_at: Instant::ZERO,
             timeouts_at_once: 0,
         }
     }
 
-    /// The time that the machine's clock shows.
+    /// Converts network time to the machine's local time.
     pub(crate) fn clock(&self, now: Instant) -> Instant {
         Instant::from_micros(now.as_micros().saturating_add(self.ahead_us))
     }
 
-    /// When the machine's clock shows this time, or now if it does already.
-    fn when_it_shows(&self, shown: Instant, now: Instant) -> Instant {
-        Instant::from_micros(shown.as_micros().saturating_sub(self.ahead_us)).max(now)
+    /// Converts the machine's local time to network time, clamped to `now` or later.
+    fn to_network_time(&self, local: Instant, now: Instant) -> Instant {
+        Instant::from_micros(local.as_micros().saturating_sub(self.ahead_us)).max(now)
     }
 
-    /// How far the machine's clock is ahead.
+    /// Returns the offset of the machine's clock from the network's.
     pub(crate) const fn ahead(&self) -> Duration {
         Duration::from_micros(self.ahead_us)
     }
@@ -93,157 +98,156 @@ where
         self.socket_buffer.len()
     }
 
-    /// Takes in a datagram, now or when the process reads it.
-    pub(crate) fn arrive(&mut self, datagram: Datagram, around: &mut Surroundings<'_, M::Addr>) {
-        let is_apart = self.machine.has_own_connection(&datagram.bytes);
-        let takes_time = !self.per_datagram.is_zero() && !is_apart;
+    /// Delivers a datagram, or buffers it if the process is paused, blocked or slow.
+    pub(crate) fn arrive(&mut self, datagram: Datagram, cx: &mut Context<'_, M::Addr>) {
+        let on_connection = self.machine.has_own_connection(&datagram.bytes);
+        let takes_time = !self.per_datagram.is_zero() && !on_connection;
         if self.paused || self.blocked || takes_time {
-            if self.buffered() < around.socket_buffer_datagrams_max {
-                if is_apart {
-                    self.socket_buffer.insert(self.on_connections, datagram);
-                    self.on_connections += 1;
+            if self.buffered() < cx.socket_buffer_datagrams_max {
+                if on_connection {
+                    self.socket_buffer
+                        .insert(self.connection_messages, datagram);
+                    self.connection_messages += 1;
                 } else {
                     self.socket_buffer.push_back(datagram);
                 }
-                self.read(around);
-                self.set_alarm(around);
+                self.read(cx);
+                self.set_timer(cx);
             } else {
                 self.stats.datagrams_overflowed += 1;
-                around.medium.stats.datagrams_overflowed += 1;
+                cx.medium.stats.datagrams_overflowed += 1;
             }
             return;
         }
-        self.handle_datagram(datagram, around);
-        self.settle(around);
+        self.handle_datagram(datagram, cx);
+        self.flush(cx);
     }
 
-    /// A datagram of this machine was refused. A process that does not run never learns it.
-    pub(crate) fn learn_refused(
-        &mut self,
-        datagram: &Datagram,
-        around: &mut Surroundings<'_, M::Addr>,
-    ) {
+    /// Delivers an ICMP port unreachable error. A paused or blocked process misses it.
+    pub(crate) fn handle_refused(&mut self, datagram: &Datagram, cx: &mut Context<'_, M::Addr>) {
         if !self.paused && !self.blocked {
-            let clock = self.clock(around.now);
+            let clock = self.clock(cx.now);
             self.machine.handle_refused(clock, &datagram.bytes);
-            self.settle(around);
+            self.flush(cx);
         }
     }
 
-    /// Does the work that the alarm was set for.
-    pub(crate) fn wake(&mut self, around: &mut Surroundings<'_, M::Addr>) {
-        if self.done_at.is_some_and(|at| at <= around.now) {
+    /// Handles the process's timer: finishes the datagram in progress or fires the machine's
+    /// timeout.
+    pub(crate) fn wake(&mut self, cx: &mut Context<'_, M::Addr>) {
+        if self.done_at.is_some_and(|at| at <= cx.now) {
             self.done_at = None;
             if let Some(datagram) = self.socket_buffer.pop_front() {
-                self.handle_datagram(datagram, around);
+                self.handle_datagram(datagram, cx);
             }
             if !self.socket_buffer.is_empty() && self.machine.reads_on() {
-                self.read(around);
-                self.set_alarm(around);
+                self.read(cx);
+                self.set_timer(cx);
                 return;
             }
         }
-        self.catch_up(around);
+        self.catch_up(cx);
     }
 
-    pub(crate) fn pause(&mut self, around: &mut Surroundings<'_, M::Addr>) {
+    pub(crate) fn pause(&mut self, cx: &mut Context<'_, M::Addr>) {
         self.paused = true;
         self.done_at = None;
-        self.set_alarm(around);
+        self.set_timer(cx);
     }
 
-    pub(crate) fn resume(&mut self, around: &mut Surroundings<'_, M::Addr>) {
+    pub(crate) fn resume(&mut self, cx: &mut Context<'_, M::Addr>) {
         if std::mem::take(&mut self.paused) {
-            self.catch_up(around);
+            self.catch_up(cx);
         }
     }
 
-    pub(crate) fn block(&mut self, around: &mut Surroundings<'_, M::Addr>) {
+    pub(crate) fn block(&mut self, cx: &mut Context<'_, M::Addr>) {
         self.blocked = true;
         self.done_at = None;
-        self.set_alarm(around);
+        self.set_timer(cx);
     }
 
-    pub(crate) fn unblock(&mut self, around: &mut Surroundings<'_, M::Addr>) {
+    pub(crate) fn unblock(&mut self, cx: &mut Context<'_, M::Addr>) {
         if std::mem::take(&mut self.blocked) {
-            self.catch_up(around);
+            self.catch_up(cx);
         }
     }
 
-    pub(crate) fn slow(&mut self, per_datagram: Duration, around: &mut Surroundings<'_, M::Addr>) {
+    pub(crate) fn slow(&mut self, per_datagram: Duration, cx: &mut Context<'_, M::Addr>) {
         self.per_datagram = per_datagram;
         if per_datagram.is_zero() {
             self.done_at = None;
-            self.catch_up(around);
+            self.catch_up(cx);
         }
     }
 
-    pub(crate) fn jump_clock(&mut self, by: Duration, around: &mut Surroundings<'_, M::Addr>) {
+    pub(crate) fn jump_clock(&mut self, by: Duration, cx: &mut Context<'_, M::Addr>) {
         let by_us = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
         self.ahead_us = self.ahead_us.saturating_add(by_us);
-        self.set_alarm(around);
+        self.set_timer(cx);
     }
 
-    /// Sends the machine's datagrams and sets its alarm, as after every call.
-    pub(crate) fn settle(&mut self, around: &mut Surroundings<'_, M::Addr>) {
+    /// Sends the machine's pending datagrams and resets its timer. Must follow every call to the
+    /// machine.
+    pub(crate) fn flush(&mut self, cx: &mut Context<'_, M::Addr>) {
         if !self.paused && !self.blocked {
-            self.transmit(around);
+            self.transmit(cx);
         }
-        self.set_alarm(around);
+        self.set_timer(cx);
     }
 }
 
-/// Steps of those events.
-impl<M: Machine> Node<M>
+impl<M: Machine> Process<M>
 where
     M::Addr: Hash,
 {
-    /// Reads the socket buffer, serves the deadline, sends.
-    fn catch_up(&mut self, around: &mut Surroundings<'_, M::Addr>) {
-        self.read(around);
+    /// Reads the socket buffer, handles an expired timer, and then sends.
+    fn catch_up(&mut self, cx: &mut Context<'_, M::Addr>) {
+        self.read(cx);
         if !self.paused {
-            self.handle_timeout_if_due(around);
+            self.handle_timeout_if_due(cx);
         }
-        self.settle(around);
+        self.flush(cx);
     }
 
-    /// Processes datagrams from connections, then the socket buffer. If a datagram takes time, it only starts on the
-    /// first.
-    fn read(&mut self, around: &mut Surroundings<'_, M::Addr>) {
+    /// Handles buffered connection messages and then datagrams. A slow process only starts
+    /// processing the first datagram.
+    fn read(&mut self, cx: &mut Context<'_, M::Addr>) {
         if self.paused || self.blocked || self.done_at.is_some() {
             return;
         }
-        for _ in 0..std::mem::take(&mut self.on_connections) {
+        for _ in 0..std::mem::take(&mut self.connection_messages) {
             if let Some(datagram) = self.socket_buffer.pop_front() {
-                self.handle_datagram(datagram, around);
+                self.handle_datagram(datagram, cx);
             }
         }
         if !self.per_datagram.is_zero() {
-            let begins = !self.socket_buffer.is_empty();
-            self.done_at = begins.then(|| around.now + self.per_datagram);
+            let has_pending = !self.socket_buffer.is_empty();
+            self.done_at = has_pending.then(|| cx.now + self.per_datagram);
             return;
         }
         while let Some(datagram) = self.socket_buffer.pop_front() {
-            self.handle_datagram(datagram, around);
+            self.handle_datagram(datagram, cx);
         }
     }
 
-    fn handle_datagram(&mut self, datagram: Datagram, around: &mut Surroundings<'_, M::Addr>) {
-        around.medium.delivered(around.now, &datagram);
+    fn handle_datagram(&mut self, datagram: Datagram, cx: &mut Context<'_, M::Addr>) {
+        cx.medium.delivered(cx.now, &datagram);
         self.stats.datagrams_delivered += 1;
-        let clock = self.clock(around.now);
+        let clock = self.clock(cx.now);
         self.machine.handle_datagram(clock, &datagram.bytes);
-        around.medium.schedule.recycle(datagram);
+        cx.medium.queue.recycle(datagram);
     }
 
-    /// Serves the machine's deadline if it has passed.
-    fn handle_timeout_if_due(&mut self, around: &Surroundings<'_, M::Addr>) {
-        let (now, clock) = (around.now, self.clock(around.now));
+    /// Calls the machine's `handle_timeout` if its deadline has passed.
+    fn handle_timeout_if_due(&mut self, cx: &Context<'_, M::Addr>) {
+        let now = cx.now;
+        let clock = self.clock(cx.now);
         if self.machine.poll_timeout().is_none_or(|at| at > clock) {
             return;
         }
-        if self.timeout_served != now {
-            self.timeout_served = now;
+        if self.last_timeout_at != now {
+            self.last_timeout_at = now;
             self.timeouts_at_once = 0;
         }
         self.timeouts_at_once += 1;
@@ -251,38 +255,39 @@ where
             self.timeouts_at_once <= TIMEOUTS_AT_ONCE_MAX,
             "node {:?} spins: after {TIMEOUTS_AT_ONCE_MAX} calls of handle_timeout at {now} \
              its poll_timeout is still {:?}",
-            around.medium.addresses.addr(self.slot),
+            cx.medium.addresses.addr(self.slot),
             self.machine.poll_timeout(),
         );
         self.machine.handle_timeout(clock);
     }
 
-    fn transmit(&mut self, around: &mut Surroundings<'_, M::Addr>) {
-        let (now, clock) = (around.now, self.clock(around.now));
+    fn transmit(&mut self, cx: &mut Context<'_, M::Addr>) {
+        let now = cx.now;
+        let clock = self.clock(cx.now);
         let mut transmits = 0;
-        while let Some((to, len)) = self.machine.poll_transmit(clock, around.out) {
+        while let Some((to, len)) = self.machine.poll_transmit(clock, cx.out) {
             transmits += 1;
             assert!(
                 transmits <= TRANSMITS_AT_ONCE_MAX,
                 "node {:?} spins: at {now} poll_transmit returned {transmits} datagrams in a row",
-                around.medium.addresses.addr(self.slot),
+                cx.medium.addresses.addr(self.slot),
             );
             self.stats.datagrams_sent += 1;
             self.stats.bytes_sent += len as u64;
-            around.medium.send(now, self.slot, &to, &around.out[..len]);
+            cx.medium.send(now, self.slot, &to, &cx.out[..len]);
         }
     }
 
-    /// Sets the alarm to the end of the current datagram, or to the machine's deadline.
-    fn set_alarm(&self, around: &mut Surroundings<'_, M::Addr>) {
+    /// Sets the timer to the end of the datagram in progress, or else to the machine's deadline.
+    fn set_timer(&self, cx: &mut Context<'_, M::Addr>) {
         let at = match (self.paused, self.done_at) {
             (true, _) => None,
             (false, Some(done_at)) => Some(done_at),
             (false, None) => {
                 let deadline = self.machine.poll_timeout();
-                deadline.map(|deadline| self.when_it_shows(deadline, around.now))
+                deadline.map(|deadline| self.to_network_time(deadline, cx.now))
             }
         };
-        around.medium.set_alarm(self.slot, at);
+        cx.medium.set_timer(self.slot, at);
     }
 }

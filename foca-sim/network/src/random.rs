@@ -1,15 +1,16 @@
-//! The only source of randomness of the network.
+//! Deterministic random number generators for the simulator.
 
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
-/// The `ChaCha8` stream whose key is the seed in little-endian, padded with zeros.
+/// A `ChaCha8` generator whose key is the little-endian seed, padded with zeros.
 ///
-/// Only the cipher decides what is drawn, so a seed means the same in every version of every random number library.
-/// Each datagram takes one number from the stream and derives the rest from it, so the draws for one datagram do not
-/// affect the next.
+/// The output depends only on the cipher, so seeds are stable across versions of random number
+/// libraries. Each datagram takes one number from this stream and derives all its other draws from
+/// it, so it cannot affect the next datagram.
+#[derive(Debug)]
 pub struct Random(ChaCha8Rng);
 
 impl Random {
@@ -19,13 +20,13 @@ impl Random {
         Self(ChaCha8Rng::from_seed(key))
     }
 
-    /// The dice of the next datagram.
+    /// Returns a new generator for the draws of one datagram.
     pub fn dice(&mut self) -> Dice {
         Dice::new(self.0.next_u64())
     }
 }
 
-/// `SplitMix64` (Steele, Lea, Flood 2014), seeded with one number of the stream.
+/// A `SplitMix64` generator (Steele, Lea and Flood, 2014).
 #[derive(Clone, Copy, Debug)]
 pub struct Dice(u64);
 
@@ -34,26 +35,27 @@ impl Dice {
         Self(seed)
     }
 
-    /// An independent stream of the same draw, for another purpose.
+    /// Derives an independent generator for the stream identified by `purpose`.
     pub const fn aside(self, purpose: u64) -> Self {
         Self(Self(self.0 ^ purpose.wrapping_mul(PURPOSE)).next().1)
     }
 
-    /// A number below `bound`, uniform but for a bias of less than `bound / 2^64`; 0 if `bound` is.
+    /// Returns a uniform number below `bound`, with a bias below `bound / 2^64`, or 0 if `bound`
+    /// is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         let (next, drawn) = self.next();
         *self = next;
         ((u128::from(drawn) * u128::from(bound)) >> 64) as u64
     }
 
-    /// Whether an event with this probability happens.
+    /// Returns `true` with the given probability, in parts per million.
     pub fn happens(&mut self, per_million: u32) -> bool {
         self.below(MILLION) < u64::from(per_million)
     }
 
-    /// A time from the exponential distribution with this mean, in whole microseconds.
+    /// Samples an exponential distribution with the given mean, in whole microseconds.
     pub fn exponential(&mut self, mean: Duration) -> Duration {
-        // -ln(u) = -log2(u) ln(2), in fixed point: floating point differs between platforms.
+        // -ln(u) = -log2(u) ln(2), in fixed point because floating point differs between platforms.
         let halvings = minus_log2(self.below(u64::MAX));
         let mean_us = u64::try_from(mean.as_micros()).unwrap_or(u64::MAX);
         let means = (u128::from(mean_us) * u128::from(halvings)) >> 32;
@@ -70,11 +72,11 @@ impl Dice {
     }
 }
 
-/// `-log2((drawn + 1) / 2^64)` in units of 2^-32.
+/// Returns `-log2((drawn + 1) / 2^64)` in units of 2^-32.
 fn minus_log2(drawn: u64) -> u64 {
     let drawn = drawn.saturating_add(1);
     let zeros = drawn.leading_zeros();
-    // The mantissa as a number between 1 and 2 in units of 2^-63; its logarithm bit by bit.
+    // Normalise the mantissa to [1, 2) in units of 2^-63 and compute its logarithm bit by bit.
     let mut mantissa = drawn << zeros;
     let mut fraction = 0_u64;
     for bit in (0..32).rev() {
@@ -114,7 +116,7 @@ mod tests {
 
     #[test]
     fn dice_are_the_published_splitmix64() {
-        // What the reference implementation of Vigna draws from the seed 1234567.
+        // Output of Vigna's reference implementation for the seed 1234567.
         let mut dice = Dice::new(1_234_567);
         let drawn: Vec<u64> = (0..3)
             .map(|_| {
@@ -171,7 +173,7 @@ mod tests {
         let mut dice = Dice::new(7);
         let mean = Duration::from_millis(20);
         let times: Vec<Duration> = (0..20_000).map(|_| dice.exponential(mean)).collect();
-        // The share beyond k means is e^-k; five standard deviations of a binomial distribution.
+        // The fraction above k times the mean is e^-k. Allow five binomial standard deviations.
         for k in 1..4_u32 {
             let share = (-f64::from(k)).exp();
             let beyond = times.iter().filter(|time| **time > mean * k).count() as f64;

@@ -1,38 +1,38 @@
-//! Counters of datagrams and their fate.
+//! Datagram counters of the network and of each machine.
 
-/// Counters of a whole network since its creation; none is ever reset.
+/// Cumulative counters of a whole network.
 ///
-/// Every datagram is accounted for: sent, duplicated and injected ones equal delivered, lost, blocked, congested,
-/// expired, overflowed and unreachable ones, plus those still on their way
-/// ([`Network::in_flight`](crate::Network::in_flight)).
+/// Every datagram is accounted for: sent + duplicated + injected = delivered + lost + blocked +
+/// congested + expired + overflowed + unreachable +
+/// [`Network::in_flight`](crate::Network::in_flight).
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Stats {
-    /// Events handled: arrivals of datagrams, and times at which a machine woke by itself.
+    /// Number of simulation events handled: datagram arrivals and timer expiries.
     pub events: u64,
-    /// Datagrams that machines sent.
+    /// Datagrams sent by all machines.
     pub datagrams_sent: u64,
-    /// Their bytes, without headers of lower layers.
+    /// Payload bytes sent by all machines, excluding UDP and IP headers.
     pub bytes_sent: u64,
-    /// Second copies of datagrams that the link made.
+    /// Duplicate datagrams created by links.
     pub datagrams_duplicated: u64,
-    /// Datagrams that came from outside, through [`Network::inject`](crate::Network::inject).
+    /// Datagrams passed to [`Network::inject`](crate::Network::inject).
     pub datagrams_injected: u64,
-    /// Datagrams handed to a machine.
+    /// Datagrams delivered to a machine.
     pub datagrams_delivered: u64,
-    /// Datagrams that the link lost, or the access of their sender or receiver.
+    /// Datagrams lost on a link, or on the sender's or receiver's access link.
     pub datagrams_lost: u64,
-    /// Datagrams sent into a partition or a cut.
+    /// Datagrams dropped by a partition or a cut.
     pub datagrams_blocked: u64,
-    /// Datagrams dropped because the queue of their sender was full
+    /// Datagrams dropped because the sender's queue was full
     /// ([`Access::queue_bytes_max`](crate::Access::queue_bytes_max)).
     pub datagrams_congested: u64,
-    /// Datagrams that had more routers on their way than their
-    /// [`Access::ttl`](crate::Access::ttl) allows.
+    /// Datagrams dropped because their TTL ([`Access::ttl`](crate::Access::ttl)) expired.
     pub datagrams_expired: u64,
     /// Datagrams dropped because the socket buffer of a paused, blocked or slow machine was full.
     pub datagrams_overflowed: u64,
-    /// Datagrams to an address without a machine, or to one that was removed meanwhile.
+    /// Datagrams dropped because their destination had no machine, or it was removed before reading
+    /// them.
     pub datagrams_unreachable: u64,
 }
 
@@ -40,12 +40,13 @@ pub struct Stats {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct NodeStats {
-    /// Datagrams that it sent.
+    /// Datagrams sent by this machine.
     pub datagrams_sent: u64,
-    /// Their bytes, without headers of lower layers.
+    /// Payload bytes sent by this machine, excluding UDP and IP headers.
     pub bytes_sent: u64,
-    /// Datagrams handed to it.
+    /// Datagrams delivered to this machine.
     pub datagrams_delivered: u64,
-    /// Datagrams dropped because its socket buffer was full while it was paused, blocked or slow.
+    /// Datagrams dropped because this machine's socket buffer was full while it was paused, blocked
+    /// or slow.
     pub datagrams_overflowed: u64,
 }

@@ -1,43 +1,43 @@
-//! A hash over everything that was sent and delivered.
+//! A running hash of all traffic, for checking that two runs are identical.
 
 use foca_core::Instant;
 
 use crate::address_table::Slot;
 use crate::event_queue::Datagram;
 
-/// Hashes a run, event by event, as [`Network::trace_hash`](crate::Network::trace_hash) documents.
-pub(crate) struct Trace(u64);
+/// Hash state. [`Network::trace_hash`](crate::Network::trace_hash) specifies the algorithm.
+pub(crate) struct TraceHash(u64);
 
-impl Trace {
+impl TraceHash {
     pub(crate) const fn new() -> Self {
         Self(0)
     }
 
     pub(crate) fn sent(&mut self, now: Instant, from: Slot, to: Slot, bytes: &[u8]) {
-        self.add_head(now, Some(from), to, bytes.len() as u64 * KINDS + SENT);
+        self.add_header(now, Some(from), to, bytes.len() as u64 * KINDS + SENT);
         self.add_bytes(bytes);
     }
 
     pub(crate) fn injected(&mut self, now: Instant, to: Slot, bytes: &[u8]) {
-        self.add_head(now, None, to, bytes.len() as u64 * KINDS + INJECTED);
+        self.add_header(now, None, to, bytes.len() as u64 * KINDS + INJECTED);
         self.add_bytes(bytes);
     }
 
-    /// The bytes were hashed when they were sent; `number` identifies the datagram.
+    /// Hashes a delivery by sequence number, because the payload was hashed when it was sent.
     pub(crate) fn delivered(&mut self, now: Instant, datagram: &Datagram) {
         let number = datagram.number.wrapping_mul(KINDS) + DELIVERED;
-        self.add_head(now, datagram.from, datagram.to, number);
+        self.add_header(now, datagram.from, datagram.to, number);
     }
 
     pub(crate) const fn hash(&self) -> u64 {
         self.0
     }
 
-    fn add_head(&mut self, now: Instant, from: Option<Slot>, to: Slot, what: u64) {
+    fn add_header(&mut self, now: Instant, from: Option<Slot>, to: Slot, tag: u64) {
         let from = from.map_or(u32::MAX, Slot::number);
         self.add(now.as_micros());
         self.add(u64::from(from) << 32 | u64::from(to.number()));
-        self.add(what);
+        self.add(tag);
     }
 
     fn add_bytes(&mut self, bytes: &[u8]) {
@@ -60,5 +60,5 @@ const SENT: u64 = 0;
 const DELIVERED: u64 = 1;
 const INJECTED: u64 = 2;
 const KINDS: u64 = 3;
-/// The golden ratio in units of 2^-64, odd.
+/// 2^64 divided by the golden ratio, rounded to an odd number.
 const MULTIPLIER: u128 = 0x9E37_79B9_7F4A_7C15;

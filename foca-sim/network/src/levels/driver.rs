@@ -1,4 +1,4 @@
-//! Runs the production driver on a socket and a clock of the network.
+//! Adapter that runs the production driver on a simulated socket and clock.
 
 use std::fmt;
 use std::io;
@@ -13,79 +13,83 @@ use foca_runtime::{
     start,
 };
 
-use super::virtual_io::Port;
-use super::waker::Flag;
+use super::virtual_io::VirtualIo;
+use super::waker::WakeFlag;
 use crate::Machine;
 
-/// Polls of a driver in a row before it counts as spinning: it wakes itself and never waits.
+/// Maximum number of consecutive polls of a driver that keeps waking itself. Exceeding it panics.
 pub const POLLS_AT_ONCE_MAX: u32 = 10_000;
 
-/// A [`Driver`] with its [`Handle`], polled by the network as an executor would.
+/// A [`Driver`] and its [`Handle`], with the simulated network acting as the executor.
 ///
-/// The driver sees the faults of the network as a real process would:
+/// The driver experiences faults as a real process would:
 ///
-/// - Datagrams wait in the socket until it runs, and it reads them before it looks at its timers, also
-///   where each takes its time ([`Network::slow`](crate::Network::slow)).
-/// - While the machine is blocked ([`Network::block`](crate::Network::block)) the socket takes nothing: the
-///   datagram at hand waits, and the protocol learns of it.
-/// - [`Io::now`](foca_runtime::Io::now) and the time of commands are the clock of the machine, with its jumps.
+/// - Datagrams wait in the socket until the driver runs. It reads them before it checks its timers,
+///   even on a slow machine ([`Network::slow`](crate::Network::slow)).
+/// - While the machine is blocked ([`Network::block`](crate::Network::block)), the socket is not
+///   writable: the current datagram waits, and the protocol is notified.
+/// - [`Io::now`](foca_runtime::Io::now) and commands use the machine's clock, including its jumps.
 ///
-/// Set [`NodeConfig::random_seed`]: the default is unpredictable, and no two runs would be equal.
+/// Set [`NodeConfig::random_seed`] to make runs reproducible. The default seed is random.
 pub struct DriverMachine<
     I: Peer = NodeId,
     C: Codec<I> = PostcardCodec,
     B: Broadcasts<I> = NoBroadcasts,
 > {
     handle: Handle<I, C, B>,
-    driver: Driver<Port, I, C, B>,
-    /// The result of the driver, once it has ended.
+    driver: Driver<VirtualIo, I, C, B>,
+    /// The driver's result, once it has exited.
     outcome: Option<io::Result<()>>,
-    port: Port,
-    woken: Arc<Flag>,
+    io: VirtualIo,
+    woken: Arc<WakeFlag>,
     now: Instant,
-    /// Its time to run has come, and the network has not asked for datagrams since.
+    /// Whether the driver's timer has fired since the driver was last polled.
     is_due: bool,
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> DriverMachine<I, C, B> {
-    /// Makes a member that starts at `now`, when it is inserted into a network.
+    /// Creates a node that starts at `now` and runs once it is inserted into a network.
     ///
     /// # Errors
     ///
-    /// If the configuration is invalid.
+    /// Fails if the configuration is invalid.
     pub fn start(config: NodeConfig<I, C, B>, now: Instant) -> Result<Self, StartError> {
-        let port = Port::new(now);
-        let (handle, driver) = start(config, port.clone())?;
+        let io = VirtualIo::new(now);
+        let (handle, driver) = start(config, io.clone())?;
         Ok(Self {
             handle,
             driver,
             outcome: None,
-            port,
-            woken: Flag::up(),
+            io,
+            woken: WakeFlag::new(),
             now,
             is_due: false,
         })
     }
 
-    /// The handle, for questions and events. Give commands with [`command`](Self::command): the network does not notice
-    /// a command through the handle, and the clock of the member shows its last run.
+    /// Returns the handle, for reading state and events.
+    ///
+    /// Issue commands through [`command`](Self::command) instead. The network does not notice a
+    /// command sent directly through the handle, and the node's clock would still show the time of
+    /// its last poll.
     #[must_use]
     pub const fn handle(&self) -> &Handle<I, C, B> {
         &self.handle
     }
 
-    /// Gives a command at `now`, from inside [`Network::with`](crate::Network::with), which runs the driver at once.
+    /// Issues a command at `now`. Call this inside [`Network::with`](crate::Network::with), which
+    /// then polls the driver immediately.
     pub fn command<R>(&mut self, now: Instant, command: impl FnOnce(&Handle<I, C, B>) -> R) -> R {
         self.set_now(now);
         command(&self.handle)
     }
 
-    /// Makes every send of the driver fail with this error, until it is `None` again.
+    /// Makes every send of the driver fail with `error`. Pass `None` to let sends succeed again.
     pub fn fail_sends(&mut self, error: Option<io::ErrorKind>) {
-        self.port.fail_sends(error);
+        self.io.fail_sends(error);
     }
 
-    /// The result of the driver, once it has ended: it was stopped, or its socket failed.
+    /// Returns the driver's result once it has exited, after a stop or a socket error.
     #[must_use]
     pub const fn outcome(&self) -> Option<&io::Result<()>> {
         self.outcome.as_ref()
@@ -93,18 +97,18 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> DriverMachine<I, C, B> {
 
     fn set_now(&mut self, now: Instant) {
         self.now = now;
-        self.port.set_now(now);
+        self.io.set_now(now);
     }
 
-    /// Whether an executor would poll the driver.
+    /// Returns whether an executor would poll the driver now.
     fn is_ready(&self) -> bool {
-        self.outcome.is_none() && (self.is_due || self.woken.is_up())
+        self.outcome.is_none() && (self.is_due || self.woken.is_set())
     }
 
-    /// Polls the driver while it is woken and no datagram is ready to be sent.
+    /// Polls the driver until it is idle or has a datagram to send.
     fn run(&mut self) {
         let mut polls = 0;
-        while self.is_ready() && !self.port.has_sent() {
+        while self.is_ready() && !self.io.has_outbound() {
             polls += 1;
             assert!(
                 polls <= POLLS_AT_ONCE_MAX,
@@ -118,8 +122,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> DriverMachine<I, C, B> {
 
     fn poll(&mut self) {
         self.is_due = false;
-        self.woken.lower();
-        self.port.reset_timer();
+        self.woken.clear();
+        self.io.reset_timer();
         let waker = self.woken.waker();
         let polled = Pin::new(&mut self.driver).poll(&mut Context::from_waker(&waker));
         if let Poll::Ready(outcome) = polled {
@@ -134,34 +138,34 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for DriverMachine<I, C, B> 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         self.set_now(now);
         if self.outcome.is_none() {
-            self.port.deliver(datagram);
+            self.io.deliver(datagram);
         }
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
         self.set_now(now);
         if self.outcome.is_none() {
-            self.port.refuse(datagram);
+            self.io.report_unreachable(datagram);
         }
     }
 
-    /// The driver runs when the network asks for datagrams: only then is it known whether the socket takes any. It runs
-    /// here only if the network has not asked since the last call.
+    /// Defers the poll to `poll_transmit`, because only that call shows that the socket is
+    /// writable. The driver is polled here only if there was no such call since the last timeout.
     fn handle_timeout(&mut self, now: Instant) {
         self.set_now(now);
         if std::mem::replace(&mut self.is_due, true) {
-            self.port.set_open(false);
+            self.io.set_writable(false);
             self.run();
         }
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         self.set_now(now);
-        self.port.set_open(true);
+        self.io.set_writable(true);
         self.run();
-        let taken = self.port.take(out);
+        let taken = self.io.take(out);
         if taken.is_none() {
-            self.port.set_open(false);
+            self.io.set_writable(false);
         }
         taken
     }
@@ -170,13 +174,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for DriverMachine<I, C, B> 
         match (&self.outcome, self.is_ready()) {
             (Some(_), _) => None,
             (None, true) => Some(self.now),
-            (None, false) => self.port.wakes_at(),
+            (None, false) => self.io.wakes_at(),
         }
     }
 
-    /// As the driver does, within its bound.
+    /// Mirrors the driver, which reads a limited batch of datagrams before it checks its timers.
     fn reads_on(&self) -> bool {
-        self.port.arrived() < RECEIVES_PER_ROUND_MAX
+        self.io.inbound() < RECEIVES_PER_ROUND_MAX
     }
 }
 

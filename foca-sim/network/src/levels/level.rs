@@ -1,5 +1,6 @@
-//! A member on any of the three levels, for networks that mix them.
+//! A common type for nodes of all three abstraction levels.
 
+use std::fmt;
 use std::net::SocketAddr;
 
 use foca_core::{
@@ -10,26 +11,26 @@ use foca_runtime::{Node, Peer};
 use super::DriverMachine;
 use crate::Machine;
 
-/// A member on one of the three levels, with the questions and commands that they share.
+/// A simulated node at any abstraction level, with the accessors and commands common to all levels.
 #[allow(
     clippy::large_enum_variant,
     reason = "there is one for each simulated member"
 )]
 pub enum Level<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
-    /// The protocol alone.
+    /// The bare protocol state machine.
     Foca(Foca<I, C, B>),
-    /// The protocol with its seeds.
+    /// The protocol plus seed retries.
     Node(Node<I, C, B>),
-    /// The production loop around it.
+    /// The production I/O loop around a node.
     Driver(DriverMachine<I, C, B>),
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
-    /// Announces this member to an address, once.
+    /// Sends a single join request to `addr`.
     ///
     /// # Errors
     ///
-    /// If the announce cannot be sent.
+    /// Fails if the request cannot be sent.
     pub fn join(&mut self, now: Instant, addr: &I::Addr) -> Result<(), AnnounceError> {
         match self {
             Self::Foca(foca) => foca.announce(now, addr),
@@ -38,7 +39,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         }
     }
 
-    /// Starts to leave; `Event::Left` reports that the goodbye is sent.
+    /// Starts a graceful leave. `Event::Left` follows once the leave notice has been sent.
     pub fn leave(&mut self, now: Instant) {
         match self {
             Self::Foca(foca) => foca.leave(now),
@@ -47,7 +48,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         }
     }
 
-    /// The next event.
+    /// Returns the next membership event, if any.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<Event<I>> {
         match self {
@@ -57,7 +58,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         }
     }
 
-    /// The current identity.
+    /// Returns this node's current identity.
     #[must_use]
     pub fn identity(&self) -> I {
         match self {
@@ -67,7 +68,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         }
     }
 
-    /// The status of this member in its cluster.
+    /// Returns this node's membership status.
     #[must_use]
     pub fn status(&self) -> Status {
         match self {
@@ -77,7 +78,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         }
     }
 
-    /// Active members, without this one, in no particular order.
+    /// Returns the active peers, in no particular order.
     #[must_use]
     pub fn members(&self) -> Vec<Member<I>> {
         match self {
@@ -87,7 +88,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Level<I, C, B> {
         }
     }
 
-    /// Number of active members, without this one.
+    /// Returns the number of active peers, excluding this node.
     #[must_use]
     pub fn members_count(&self) -> usize {
         match self {
@@ -150,5 +151,18 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for Level<I, C, B> {
             Self::Node(node) => node.reads_on(),
             Self::Driver(driver) => driver.reads_on(),
         }
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Level<I, C, B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = match self {
+            Self::Foca(_) => "Foca",
+            Self::Node(_) => "Node",
+            Self::Driver(_) => "Driver",
+        };
+        f.debug_struct(name)
+            .field("identity", &self.identity())
+            .finish_non_exhaustive()
     }
 }

@@ -1,12 +1,12 @@
-//! Members as they are deployed, on the same network as the protocol's state machine.
+//! Adapters that run the layers of `foca-runtime` on the simulated network.
 //!
-//! | level | machine | adds |
+//! | Level | Machine | Adds |
 //! |---|---|---|
-//! | protocol | `foca_core::Foca` | nothing: it is a [`Machine`](crate::Machine) itself |
-//! | node | [`foca_runtime::Node`] | seeds that are tried again |
-//! | driver | [`DriverMachine`] | the loop around a socket, commands of handles, the queue of events |
+//! | protocol | `foca_core::Foca` | nothing; it implements [`Machine`](crate::Machine) directly |
+//! | node | [`foca_runtime::Node`] | seed retries |
+//! | driver | [`DriverMachine`] | the I/O loop, handle commands and the event queue |
 //!
-//! [`Level`] holds any of them, for networks that mix them.
+//! Use [`Level`] to mix levels in one network.
 
 mod driver;
 mod level;

@@ -1,4 +1,4 @@
-//! Lets the network run nodes: the protocol with its seeds.
+//! [`Machine`] implementation for the runtime's [`Node`].
 
 use std::net::SocketAddr;
 
@@ -7,12 +7,12 @@ use foca_runtime::{Node, Peer};
 
 use crate::Machine;
 
-/// The member counts rejected datagrams in its own `stats()`.
+/// Rejected datagrams are counted in the node's own `stats()`.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for Node<I, C, B> {
     type Addr = SocketAddr;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
-        // A rejected datagram is no error of the network.
+        // The node counts rejected datagrams itself.
         let _ = Self::handle_datagram(self, now, datagram);
     }
 

@@ -1,4 +1,4 @@
-//! The socket, timer and clock that the network gives to a driver.
+//! Simulated socket, timer and clock for a driver.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -12,38 +12,38 @@ use std::task::{Context, Poll, Waker};
 use foca_core::Instant;
 use foca_runtime::{Clock, Io};
 
-/// The connection between a driver and the network. Clones are the same port: the driver owns one, the machine around
-/// it another.
+/// The [`Io`] implementation of a simulated driver. Clones share state: the driver owns one and its
+/// machine another.
 #[derive(Clone)]
-pub(super) struct Port {
+pub(super) struct VirtualIo {
     socket: Rc<RefCell<Socket>>,
-    /// In microseconds. Handles read it from other threads.
+    /// The current time in microseconds. Atomic because handles may read it from other threads.
     now: Arc<AtomicU64>,
 }
 
 #[derive(Default)]
 struct Socket {
-    arrived: VecDeque<Vec<u8>>,
-    /// Sent by the driver, and refused by the host at its destination.
+    inbound: VecDeque<Vec<u8>>,
+    /// Sent datagrams that triggered an ICMP port unreachable error.
     refused: VecDeque<Vec<u8>>,
-    leaving: VecDeque<(SocketAddr, Vec<u8>)>,
-    /// Whether the network takes datagrams at this moment.
-    is_open: bool,
+    outbound: VecDeque<(SocketAddr, Vec<u8>)>,
+    /// Whether the network currently accepts outbound datagrams.
+    is_writable: bool,
     send_error: Option<io::ErrorKind>,
     wakes_at: Option<Instant>,
     receiver: Option<Waker>,
     sender: Option<Waker>,
 }
 
-/// Copies a datagram to the front of `out`. A longer one is cut off, as sockets do.
+/// Copies a datagram into `out` and returns its length, truncating it as a socket would.
 fn copy(datagram: &[u8], out: &mut [u8]) -> usize {
     let len = datagram.len().min(out.len());
     out[..len].copy_from_slice(&datagram[..len]);
     len
 }
 
-/// Called by the network.
-impl Port {
+/// Methods called by the network.
+impl VirtualIo {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             socket: Rc::default(),
@@ -55,30 +55,30 @@ impl Port {
         self.now.store(now.as_micros(), Ordering::Relaxed);
     }
 
-    /// Puts a datagram into the socket of the driver.
+    /// Queues an inbound datagram and wakes the driver.
     pub(super) fn deliver(&self, datagram: &[u8]) {
         let mut socket = self.socket.borrow_mut();
-        socket.arrived.push_back(datagram.to_vec());
+        socket.inbound.push_back(datagram.to_vec());
         wake(&mut socket.receiver);
     }
 
-    /// Tells the driver that this datagram of its own was refused.
-    pub(super) fn refuse(&self, datagram: &[u8]) {
+    /// Reports an ICMP port unreachable error for a datagram that the driver sent.
+    pub(super) fn report_unreachable(&self, datagram: &[u8]) {
         let mut socket = self.socket.borrow_mut();
         socket.refused.push_back(datagram.to_vec());
         wake(&mut socket.receiver);
     }
 
-    /// Datagrams that the driver has not received yet.
-    pub(super) fn arrived(&self) -> usize {
-        self.socket.borrow().arrived.len()
+    /// Returns the number of inbound datagrams that the driver has not read yet.
+    pub(super) fn inbound(&self) -> usize {
+        self.socket.borrow().inbound.len()
     }
 
-    /// Opens or closes the way for datagrams of the driver.
-    pub(super) fn set_open(&self, is_open: bool) {
+    /// Sets whether the socket is writable, waking the driver if it is.
+    pub(super) fn set_writable(&self, is_writable: bool) {
         let mut socket = self.socket.borrow_mut();
-        socket.is_open = is_open;
-        if is_open {
+        socket.is_writable = is_writable;
+        if is_writable {
             wake(&mut socket.sender);
         }
     }
@@ -87,17 +87,17 @@ impl Port {
         self.socket.borrow_mut().send_error = error;
     }
 
-    /// The next datagram that the driver sent, copied to the front of `out`.
+    /// Copies the next outbound datagram into `out` and returns its destination and length.
     pub(super) fn take(&self, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
-        let (to, datagram) = self.socket.borrow_mut().leaving.pop_front()?;
+        let (to, datagram) = self.socket.borrow_mut().outbound.pop_front()?;
         Some((to, copy(&datagram, out)))
     }
 
-    pub(super) fn has_sent(&self) -> bool {
-        !self.socket.borrow().leaving.is_empty()
+    pub(super) fn has_outbound(&self) -> bool {
+        !self.socket.borrow().outbound.is_empty()
     }
 
-    /// Forgets the deadline. A polled driver names it again if it still has it.
+    /// Clears the deadline. The driver registers it again on the next poll if it still applies.
     pub(super) fn reset_timer(&self) {
         self.socket.borrow_mut().wakes_at = None;
     }
@@ -107,8 +107,8 @@ impl Port {
     }
 }
 
-/// Called by the driver.
-impl Io for Port {
+/// Methods called by the driver.
+impl Io for VirtualIo {
     fn now(&self) -> Instant {
         Instant::from_micros(self.now.load(Ordering::Relaxed))
     }
@@ -119,7 +119,7 @@ impl Io for Port {
         buf: &mut [u8],
     ) -> Poll<io::Result<(usize, SocketAddr)>> {
         let mut socket = self.socket.borrow_mut();
-        let Some(datagram) = socket.arrived.pop_front() else {
+        let Some(datagram) = socket.inbound.pop_front() else {
             socket.receiver = Some(cx.waker().clone());
             return Poll::Pending;
         };
@@ -127,7 +127,7 @@ impl Io for Port {
     }
 
     fn poll_refused(&mut self, _: &mut Context<'_>, out: &mut [u8]) -> Poll<(usize, SocketAddr)> {
-        // The waker of `poll_recv` will do: the driver asks for both.
+        // The driver also calls `poll_recv`, which registers the waker.
         match self.socket.borrow_mut().refused.pop_front() {
             Some(datagram) => Poll::Ready((copy(&datagram, out), SOURCE)),
             None => Poll::Pending,
@@ -144,19 +144,19 @@ impl Io for Port {
         if let Some(kind) = socket.send_error {
             return Poll::Ready(Err(kind.into()));
         }
-        if !socket.is_open {
+        if !socket.is_writable {
             socket.sender = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        socket.leaving.push_back((to, datagram.to_vec()));
+        socket.outbound.push_back((to, datagram.to_vec()));
         Poll::Ready(Ok(()))
     }
 
     fn poll_sleep(&mut self, _: &mut Context<'_>, deadline: Instant) -> Poll<()> {
-        // No waker is needed: the network asks the machine for its deadline.
-        let is_over = deadline <= self.now();
-        self.socket.borrow_mut().wakes_at = (!is_over).then_some(deadline);
-        if is_over {
+        // No waker is needed because the network polls the machine for its deadline.
+        let expired = deadline <= self.now();
+        self.socket.borrow_mut().wakes_at = (!expired).then_some(deadline);
+        if expired {
             Poll::Ready(())
         } else {
             Poll::Pending
@@ -171,7 +171,8 @@ impl Io for Port {
     }
 }
 
-/// Machines do not learn the source address: members believe the datagram itself.
+/// Placeholder source address. The network does not report one, and nodes take the sender from the
+/// datagram's header.
 const SOURCE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 fn wake(waker: &mut Option<Waker>) {

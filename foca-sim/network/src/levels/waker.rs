@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Wake, Waker};
 
-/// Whether the task was woken.
-pub(super) struct Flag(AtomicBool);
+/// A flag that records whether a task has been woken.
+pub(super) struct WakeFlag(AtomicBool);
 
-impl Flag {
-    /// A raised flag: a new task has to be polled.
-    pub(super) fn up() -> Arc<Self> {
+impl WakeFlag {
+    /// Creates the flag already set, because a new task must be polled once.
+    pub(super) fn new() -> Arc<Self> {
         Arc::new(Self(AtomicBool::new(true)))
     }
 
-    pub(super) fn is_up(&self) -> bool {
+    pub(super) fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
-    pub(super) fn lower(&self) {
+    pub(super) fn clear(&self) {
         self.0.store(false, Ordering::Relaxed);
     }
 
@@ -26,7 +26,7 @@ impl Flag {
     }
 }
 
-impl Wake for Flag {
+impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }

@@ -1,35 +1,36 @@
-//! Moves the clock from event to event.
+//! The event loop that advances virtual time.
 
 use std::time::Duration;
 
 use foca_core::Instant;
 
 use super::Network;
-use crate::machine::Machine;
-use crate::process::Node;
 use crate::event_queue::{Datagram, Due};
+use crate::machine::Machine;
+use crate::process::Process;
 
 impl<M: Machine> Network<M> {
-    /// The virtual time.
+    /// Returns the current virtual time.
     #[must_use]
     pub const fn now(&self) -> Instant {
         self.now
     }
 
-    /// Lets this much time pass.
+    /// Runs the simulation for `duration`.
     pub fn run_for(&mut self, duration: Duration) {
         self.run_until(self.now + duration);
     }
 
-    /// Lets time pass until `deadline`, including all events of that instant. Does nothing if it is in the past.
+    /// Runs the simulation up to and including `deadline`. Does nothing if that is in the past.
     pub fn run_until(&mut self, deadline: Instant) {
         let _never = self.run_until_condition(deadline, |_| false);
     }
 
-    /// Lets time pass until `condition` holds, at most until `deadline`. Returns whether it holds.
+    /// Runs the simulation until `condition` holds or `deadline` is reached, and returns whether
+    /// the condition holds.
     ///
-    /// The condition is checked once at the start and then after each event. The clock stops at the event that made it
-    /// true.
+    /// The condition is checked at the start and after each event. The clock stops at the event
+    /// that made it true.
     #[must_use]
     pub fn run_until_condition(
         &mut self,
@@ -47,20 +48,20 @@ impl<M: Machine> Network<M> {
         }
     }
 
-    /// Handles the next event, unless it is later than `until`.
+    /// Handles the next event. Returns `false` if there is none up to `until`.
     fn step(&mut self, until: Instant) -> bool {
         let medium = &mut self.medium;
-        let Some((at, due)) = medium.schedule.pop(until) else {
+        let Some((at, due)) = medium.queue.pop(until) else {
             return false;
         };
-        debug_assert!(at >= self.now, "the clock would run backwards");
+        debug_assert!(at >= self.now, "event is in the past");
         self.now = at;
         self.medium.stats.events += 1;
         match due {
             Due::Arrival(datagram) => self.arrive(datagram),
-            Due::Wake(slot) => {
-                let woken = self.try_slot(slot, Node::wake);
-                debug_assert!(woken.is_some(), "an alarm outlived its machine");
+            Due::Timer(slot) => {
+                let woken = self.try_slot(slot, Process::wake);
+                debug_assert!(woken.is_some(), "timer fired for a removed machine");
             }
         }
         true
@@ -68,14 +69,14 @@ impl<M: Machine> Network<M> {
 
     pub(super) fn arrive(&mut self, datagram: Datagram) {
         let to = datagram.to;
-        if self.nodes.get(to.index()).is_some_and(Option::is_some) {
-            self.try_slot(to, |node, around| node.arrive(datagram, around));
+        if self.processes.get(to.index()).is_some_and(Option::is_some) {
+            self.try_slot(to, |process, cx| process.arrive(datagram, cx));
         } else {
             self.medium.stats.datagrams_unreachable += 1;
-            if let Some(from) = self.medium.refused(&datagram) {
-                self.try_slot(from, |node, around| node.learn_refused(&datagram, around));
+            if let Some(from) = self.medium.icmp_recipient(&datagram) {
+                self.try_slot(from, |process, cx| process.handle_refused(&datagram, cx));
             }
-            self.medium.schedule.recycle(datagram);
+            self.medium.queue.recycle(datagram);
         }
     }
 }

@@ -1,81 +1,84 @@
-//! Faults in the process of a machine.
+//! Process faults: pauses, blocked I/O, slow processing and clock jumps.
 
 use std::time::Duration;
 
 use super::Network;
 use crate::machine::Machine;
-use crate::process::Node;
+use crate::process::Process;
 
 impl<M: Machine> Network<M> {
-    /// Stops the process of a machine: its timers are not served, and datagrams that arrive wait in
-    /// a bounded socket buffer. Does nothing if it is paused already.
+    /// Suspends a machine's process, like `SIGSTOP`. Its timers do not fire, and inbound datagrams
+    /// wait in a bounded socket buffer. Does nothing if it is already paused.
     ///
     /// # Panics
     ///
-    /// If there is no machine at this address.
+    /// Panics if there is no machine at `addr`.
     pub fn pause(&mut self, addr: &M::Addr) {
-        self.expect_node(addr, Node::pause);
+        self.expect_process(addr, Process::pause);
     }
 
-    /// Continues a paused machine as a driver that wakes late: it reads its socket buffer, then serves a passed
-    /// deadline, then sends. Does nothing if it is not paused.
+    /// Resumes a paused machine, which reads its socket buffer, handles any expired timer, and then
+    /// sends. Does nothing if it is not paused.
     ///
     /// # Panics
     ///
-    /// If there is no machine at this address.
+    /// Panics if there is no machine at `addr`.
     pub fn resume(&mut self, addr: &M::Addr) {
-        self.expect_node(addr, Node::resume);
+        self.expect_process(addr, Process::resume);
     }
 
-    /// Blocks the input and output of a machine, as the experiments of the Lifeguard paper (section V) do. Its timers
-    /// are served on time, arriving datagrams wait in the socket buffer, and nothing is sent. Does nothing if it is
-    /// blocked already.
+    /// Blocks a machine's I/O, as in section V of the Lifeguard paper. Its timers still fire on
+    /// time, but inbound datagrams wait in the socket buffer and nothing is sent. Does nothing if
+    /// it is already blocked.
     ///
     /// # Panics
     ///
-    /// If there is no machine at this address.
+    /// Panics if there is no machine at `addr`.
     pub fn block(&mut self, addr: &M::Addr) {
-        self.expect_node(addr, Node::block);
+        self.expect_process(addr, Process::block);
     }
 
-    /// Ends the block: the machine reads its socket buffer, then serves a passed deadline, then sends. Does nothing if
-    /// it is not blocked.
+    /// Unblocks a machine, which reads its socket buffer, handles any expired timer, and then
+    /// sends. Does nothing if it is not blocked.
     ///
     /// # Panics
     ///
-    /// If there is no machine at this address.
+    /// Panics if there is no machine at `addr`.
     pub fn unblock(&mut self, addr: &M::Addr) {
-        self.expect_node(addr, Node::unblock);
+        self.expect_process(addr, Process::unblock);
     }
 
-    /// Sets the time that the machine needs for each datagram from now on; zero ends it.
+    /// Sets how long a machine takes to process each datagram. Zero restores full speed.
     ///
-    /// The machine sees a datagram at the end of that time. Until then other datagrams wait in the socket buffer, and
-    /// deadlines wait as well, as in a process with one thread. Between two datagrams a passed deadline is served,
-    /// unless the machine [reads on](Machine::reads_on).
+    /// The machine receives a datagram at the end of its processing time. Meanwhile other datagrams
+    /// and timers wait, as in a single-threaded process. Expired timers fire between two datagrams,
+    /// unless [`Machine::reads_on`] returns `true`.
     ///
     /// # Panics
     ///
-    /// If there is no machine at this address.
+    /// Panics if there is no machine at `addr`.
     pub fn slow(&mut self, addr: &M::Addr, per_datagram: Duration) {
-        self.expect_node(addr, |node, around| node.slow(per_datagram, around));
+        self.expect_process(addr, |process, cx| process.slow(per_datagram, cx));
     }
 
-    /// Moves the clock of a machine ahead, on top of earlier jumps, as a correction of the time or the sleep of its
-    /// host does. Deadlines that passed are served at once.
+    /// Moves a machine's clock forward, as a clock correction or a host suspend would. Jumps
+    /// accumulate, and timers that expire as a result fire immediately.
     ///
-    /// Every call to the machine uses its own clock from then on; [`clock_ahead`](Self::clock_ahead) is the difference.
+    /// All later calls to the machine use its own clock. [`clock_ahead`](Self::clock_ahead) returns
+    /// the offset.
     ///
     /// # Panics
     ///
-    /// If there is no machine at this address.
+    /// Panics if there is no machine at `addr`.
     pub fn jump_clock(&mut self, addr: &M::Addr, by: Duration) {
-        self.expect_node(addr, |node, around| node.jump_clock(by, around));
+        self.expect_process(addr, |process, cx| process.jump_clock(by, cx));
     }
 
-    /// How far the clock of a machine is ahead of the network's; zero if there is no machine.
+    /// Returns how far a machine's clock is ahead of the network's, or zero if there is no machine
+    /// at `addr`.
     #[must_use]
+    #[doc(alias("clock_offset"))]
     pub fn clock_ahead(&self, addr: &M::Addr) -> Duration {
-        self.find(addr).map_or(Duration::ZERO, Node::ahead)
+        self.find(addr).map_or(Duration::ZERO, Process::ahead)
     }
 }

@@ -1,82 +1,86 @@
-//! Inserting, removing and calling machines.
+//! Insertion, removal and inspection of machines.
 
 use foca_core::Instant;
 
 use super::Network;
 use crate::machine::Machine;
-use crate::process::Node;
+use crate::process::Process;
 
 impl<M: Machine> Network<M> {
-    /// Starts a machine at this address and sends its first datagrams.
+    /// Starts a machine at `addr` and sends its initial datagrams.
     ///
     /// # Panics
     ///
-    /// If there is a machine at this address already.
+    /// Panics if there is already a machine at `addr`.
     pub fn insert(&mut self, addr: M::Addr, machine: M) {
         let slot = self.medium.addresses.slot(&addr);
-        if self.nodes.len() <= slot.index() {
-            self.nodes.resize_with(slot.index() + 1, || None);
+        if self.processes.len() <= slot.index() {
+            self.processes.resize_with(slot.index() + 1, || None);
         }
-        let place = &mut self.nodes[slot.index()];
-        assert!(place.is_none(), "there is a node at {addr:?} already");
-        *place = Some(Node::new(machine, slot));
-        if self.medium.refuses.get(slot).is_some() {
-            self.medium.refuses.set(slot, false);
+        let entry = &mut self.processes[slot.index()];
+        assert!(entry.is_none(), "address {addr:?} is already in use");
+        *entry = Some(Process::new(machine, slot));
+        if self.medium.port_closed.get(slot).is_some() {
+            self.medium.port_closed.set(slot, false);
         }
         self.present.insert(addr, slot);
-        self.try_slot(slot, Node::settle);
+        self.try_slot(slot, Process::flush);
     }
 
-    /// Crashes a machine and returns it as it was; `None` if there is none. Its host is gone as well, or says nothing.
+    /// Simulates a host crash and returns the machine, or `None` if there is none at `addr`.
     ///
-    /// Datagrams on their way to it or in its socket buffer are lost. Those that it sent still arrive. Faults of its
-    /// process end, those of the network around it stay.
+    /// Datagrams in transit to it or in its socket buffer are lost, without ICMP errors. Datagrams
+    /// that it has sent still arrive. Its process faults are cleared, while network faults at its
+    /// address remain.
     pub fn remove(&mut self, addr: &M::Addr) -> Option<M> {
         let slot = self.present.remove(addr)?;
-        let node = self.nodes[slot.index()].take()?;
-        self.medium.set_alarm(slot, None);
-        let gone = node.buffered() + self.medium.schedule.remove_arrivals(slot);
-        self.medium.stats.datagrams_unreachable += gone as u64;
-        Some(node.machine)
+        let process = self.processes[slot.index()].take()?;
+        self.medium.set_timer(slot, None);
+        let dropped = process.buffered() + self.medium.queue.remove_arrivals(slot);
+        self.medium.stats.datagrams_unreachable += dropped as u64;
+        Some(process.machine)
     }
 
-    /// As [`remove`](Self::remove), but only the process ends. Its host refuses each datagram that arrives later, and the
-    /// sender learns that at once ([`Machine::handle_refused`]).
+    /// Simulates a process crash on a host that stays up.
+    ///
+    /// Unlike after [`remove`](Self::remove), each datagram that arrives later immediately causes
+    /// an ICMP port unreachable error at its sender ([`Machine::handle_refused`]).
     pub fn kill(&mut self, addr: &M::Addr) -> Option<M> {
         let machine = self.remove(addr)?;
         let slot = self.medium.addresses.slot(addr);
-        self.medium.refuses.set(slot, true);
+        self.medium.port_closed.set(slot, true);
         Some(machine)
     }
 
-    /// Applies a command to a machine, then sends its datagrams; `None` if there is none.
+    /// Runs `command` on the machine at `addr`, then sends its datagrams. Returns `None` if there
+    /// is no such machine.
     ///
-    /// The command gets the time of the machine's clock. A paused or blocked machine takes the command, but sends
-    /// nothing before that ends.
+    /// The command receives the time of the machine's own clock. A paused or blocked machine runs
+    /// the command too, but sends nothing until the fault ends.
     pub fn with<R>(
         &mut self,
         addr: &M::Addr,
         command: impl FnOnce(&mut M, Instant) -> R,
     ) -> Option<R> {
-        self.try_node(addr, |node, around| {
-            let clock = node.clock(around.now);
-            let result = command(&mut node.machine, clock);
-            node.settle(around);
+        self.try_process(addr, |process, cx| {
+            let clock = process.clock(cx.now);
+            let result = command(&mut process.machine, clock);
+            process.flush(cx);
             result
         })
     }
 
-    /// The machine at this address.
+    /// Returns the machine at `addr`, if any.
     #[must_use]
     pub fn machine(&self, addr: &M::Addr) -> Option<&M> {
-        self.find(addr).map(|node| &node.machine)
+        self.find(addr).map(|process| &process.machine)
     }
 
-    /// All machines in the order of their addresses, paused ones included.
+    /// Iterates over all machines in address order, including paused machines.
     pub fn machines(&self) -> impl ExactSizeIterator<Item = (&M::Addr, &M)> {
         self.present.iter().map(|(addr, slot)| {
-            let node = self.nodes[slot.index()].as_ref();
-            (addr, &node.expect("a machine is present").machine)
+            let process = self.processes[slot.index()].as_ref();
+            (addr, &process.expect("slot is occupied").machine)
         })
     }
 }

@@ -1,59 +1,64 @@
-//! The space between machines: links, places, cuts.
+//! Network topology: links, locations and partitions.
 
 use super::Network;
-use crate::access_link::{Access, Door};
+use crate::access_link::{Access, Interface};
 use crate::link::Link;
 use crate::machine::Machine;
 
 impl<M: Machine> Network<M> {
-    /// Changes the link for everything sent from here on, where no other is set for a pair of
-    /// places.
+    /// Sets the default link for datagrams sent from now on. Links set with
+    /// [`set_link_between`](Self::set_link_between) take precedence.
     ///
     /// # Panics
     ///
-    /// If the range of latencies is empty.
+    /// Panics if the latency range is empty.
     pub fn set_link(&mut self, link: Link) {
-        link.expect_valid();
+        link.assert_valid();
         self.medium.link = link;
     }
 
-    /// Changes the link for everything sent from here on from machines in one place to those in
-    /// another, or the same. The way back is another pair.
+    /// Sets the link for datagrams sent from now on from location `from` to location `to`, which
+    /// may be the same. The reverse direction is set separately.
     ///
     /// # Panics
     ///
-    /// If the range of latencies is empty.
+    /// Panics if the latency range is empty.
     pub fn set_link_between(&mut self, from: u16, to: u16, link: Link) {
-        link.expect_valid();
+        link.assert_valid();
         self.medium.links.insert((from, to), link);
     }
 
-    /// Sets the place of an address, such as a data centre. All addresses start in place 0. A machine is not needed,
-    /// and the place outlives it.
+    /// Assigns an address to a location, such as a data centre. The default location is 0.
+    ///
+    /// The setting belongs to the address, whether or not a machine is running there.
+    #[doc(alias("set_location", "set_zone"))]
     pub fn set_place(&mut self, addr: &M::Addr, place: u16) {
         let slot = self.medium.addresses.slot(addr);
         self.medium.places.set(slot, place);
     }
 
-    /// Changes the access of an address. A machine is not needed, and the access outlives it. Datagrams in the send
-    /// queue leave as planned.
+    /// Sets the access link of an address. Queued datagrams keep their departure times.
+    ///
+    /// The setting belongs to the address, whether or not a machine is running there.
     pub fn set_access(&mut self, addr: &M::Addr, access: Access) {
         let slot = self.medium.addresses.slot(addr);
-        let doors = &mut self.medium.doors;
-        match doors.get_mut(slot) {
-            Some(door) => door.set(access),
-            None => doors.set(slot, Door::new(access)),
+        let interfaces = &mut self.medium.interfaces;
+        match interfaces.get_mut(slot) {
+            Some(interface) => interface.set(access),
+            None => interfaces.set(slot, Interface::new(access)),
         }
     }
 
-    /// Blocks datagrams sent from now on wherever `blocks(from, to)` holds, which may differ by direction. Those on
-    /// their way still arrive. Replaces an earlier partition.
+    /// Drops datagrams sent from now on for which `blocks(from, to)` returns `true`, replacing any
+    /// earlier partition. The predicate may be asymmetric. Datagrams in transit still arrive.
     pub fn partition(&mut self, blocks: impl Fn(&M::Addr, &M::Addr) -> bool + 'static) {
         self.medium.partition = Some(Box::new(blocks));
     }
 
-    /// Blocks datagrams sent from now on from any of the first addresses to any of the second; the other direction
-    /// needs another cut. Those on their way still arrive. Adds to earlier cuts and to the partition.
+    /// Adds a one-way partition that drops datagrams sent from now on from any address in `from` to
+    /// any in `to`. Earlier cuts and the partition stay in effect. Datagrams in transit still
+    /// arrive.
+    #[doc(alias("partition_one_way"))]
     pub fn cut(&mut self, from: &[M::Addr], to: &[M::Addr]) {
         let addresses = &mut self.medium.addresses;
         let [from, to] = [from, to]
@@ -61,21 +66,21 @@ impl<M: Machine> Network<M> {
         self.medium.cuts.add(from, to);
     }
 
-    /// Ends the partition and all cuts.
+    /// Removes the partition and all cuts.
     pub fn heal(&mut self) {
         self.medium.partition = None;
         self.medium.cuts.heal();
     }
 
-    /// Hands a datagram from outside to a machine at once, without a link.
+    /// Delivers a datagram to the machine at `to` immediately, bypassing all links.
     ///
-    /// It waits in the socket buffer of a machine that is paused, blocked or slow. Without a machine it counts as
-    /// unreachable.
+    /// If the machine is paused, blocked or slow, the datagram waits in its socket buffer. If there
+    /// is no machine, it is counted as unreachable.
     pub fn inject(&mut self, to: &M::Addr, datagram: &[u8]) {
         let slot = self.medium.addresses.slot(to);
         self.medium.stats.datagrams_injected += 1;
         self.medium.trace.injected(self.now, slot, datagram);
-        let datagram = self.medium.schedule.datagram(None, slot, datagram);
+        let datagram = self.medium.queue.datagram(None, slot, datagram);
         self.arrive(datagram);
     }
 }

@@ -1,35 +1,37 @@
-//! Members of both implementations crash and are detected by both.
+//! Crash detection across both implementations.
 
 use foca_core::State;
 
-use crate::support::suspicion_log::{Accusation, Accusations};
 use crate::support::cluster::{
-    Cluster, Configs, MIXED, all_believe, assert_no_complaints, complete, describe, news,
+    Cluster, Configs, MIXED, all_list_as, assert_no_errors, converged, describe, take_events,
 };
 use crate::support::identity::{addr, id};
-use crate::support::peer::{Make, News};
+use crate::support::peer::{Implementation, MemberEvent};
 use crate::support::seconds;
+use crate::support::suspicion_log::{Accusation, SuspicionLog};
 
 const SEEDS: u64 = 12;
 
-/// Crashes a member, waits until all list it as down, and returns the first suspicion.
-fn kill(network: &mut Cluster, accusations: &Accusations, victim: u8) -> Accusation {
+/// Crashes a node, waits until all peers list it as down, and returns the first suspicion.
+fn kill(network: &mut Cluster, accusations: &SuspicionLog, victim: u8) -> Accusation {
     let killed = network.now();
     network.remove(&addr(victim)).expect("a member");
     assert_eq!(accusations.first(addr(victim)), None);
-    let down = |network: &Cluster| all_believe(network, addr(victim), State::Down);
+    let down = |network: &Cluster| all_list_as(network, addr(victim), State::Down);
     let noticed = network.run_until_condition(killed + seconds(40), down);
     assert!(noticed, "{}", describe(network));
-    accusations.first(addr(victim)).expect("somebody said so")
+    accusations
+        .first(addr(victim))
+        .expect("a captured accusation")
 }
 
 #[test]
-fn crash_is_detected_by_either_make() {
+fn crash_is_detected_by_either_implementation() {
     let mut accusers = [Vec::new(), Vec::new()];
     for seed in 0..SEEDS {
         let mut network = Configs::lan().formed(&MIXED, seed);
-        let accusations = Accusations::in_network(&mut network);
-        // A different pair each time, so that not only the seed crashes.
+        let accusations = SuspicionLog::capture(&mut network);
+        // Vary the victims so that the seed node is not the only one to crash.
         let pair = (seed % 4) as u8 * 2;
         for (victim, accusers) in [pair, pair + 1].into_iter().zip(&mut accusers) {
             let first = kill(&mut network, &accusations, victim);
@@ -38,25 +40,30 @@ fn crash_is_detected_by_either_make() {
                 (id(victim), foca::State::Suspect)
             );
             let accuser = network.machine(&first.accuser).expect("alive");
-            accusers.push(accuser.make());
+            accusers.push(accuser.implementation());
         }
-        assert!(complete(&network), "seed {seed}: {}", describe(&network));
-        let told = news(&mut network);
+        assert!(converged(&network), "seed {seed}: {}", describe(&network));
+        let events = take_events(&mut network);
         for victim in [pair, pair + 1] {
-            let downs = told.iter().filter(|(_, it)| *it == News::Down(id(victim)));
-            assert_eq!(downs.count(), 6, "{told:?}");
+            let downs = events
+                .iter()
+                .filter(|(_, event)| *event == MemberEvent::Down(id(victim)));
+            assert_eq!(downs.count(), 6, "{events:?}");
         }
-        assert_eq!(told.len(), 12, "nobody else was declared down: {told:?}");
-        assert_no_complaints(&network);
+        assert_eq!(events.len(), 12, "unexpected Down declarations: {events:?}");
+        assert_no_errors(&network);
     }
-    for (victim, accusers) in [Make::Ours, Make::Theirs].into_iter().zip(accusers) {
+    for (victim, accusers) in [Implementation::Ours, Implementation::Published]
+        .into_iter()
+        .zip(accusers)
+    {
         let other = accusers
             .iter()
-            .filter(|make| **make == victim.other())
+            .filter(|implementation| **implementation == victim.other())
             .count();
         assert!(
             other > 0,
-            "{victim:?} is never first accused by the other make"
+            "{victim:?} is never first accused by the other implementation"
         );
     }
 }

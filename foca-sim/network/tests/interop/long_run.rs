@@ -1,25 +1,25 @@
-//! Minutes on a network that loses datagrams or is partitioned.
+//! Long runs of mixed clusters under packet loss and partitions.
 
 use std::net::SocketAddr;
 
 use foca_sim_network::Link;
 
 use crate::support::cluster::{
-    Cluster, Configs, MIXED, announce_all, assert_no_complaints, complete, describe, news,
+    Cluster, Configs, MIXED, announce_all, assert_no_errors, converged, describe, take_events,
 };
 use crate::support::identity::{addr, id};
-use crate::support::peer::{Make, News};
+use crate::support::peer::{Implementation, MemberEvent};
 use crate::support::seconds;
 
 #[test]
-fn mixed_cluster_stays_whole_under_loss() {
+fn mixed_cluster_converges_under_loss() {
     for seed in 0..4 {
-        let mut network = Configs::lan().strangers(&MIXED, seed, id);
+        let mut network = Configs::lan().unjoined(&MIXED, seed, id);
         network.set_link(Link {
             loss_per_million: 20_000,
             ..Link::default()
         });
-        // As any driver does, it announces again, because an `Announce` may be lost.
+        // Retry the join as a driver would, because an `Announce` may be lost.
         for _ in 0..5 {
             announce_all(&mut network, (seed % 2) as u8);
             network.run_for(seconds(1));
@@ -28,20 +28,22 @@ fn mixed_cluster_stays_whole_under_loss() {
         assert!(network.stats().datagrams_lost > 200);
         let deadline = network.now() + seconds(90);
         assert!(
-            network.run_until_condition(deadline, complete),
+            network.run_until_condition(deadline, converged),
             "seed {seed}: {}",
             describe(&network)
         );
-        let told = news(&mut network);
+        let events = take_events(&mut network);
         assert!(
-            !told.iter().any(|(_, news)| *news == News::Defunct),
-            "{told:?}"
+            !events
+                .iter()
+                .any(|(_, event)| *event == MemberEvent::Defunct),
+            "{events:?}"
         );
-        assert_no_complaints(&network);
+        assert_no_errors(&network);
     }
 }
 
-/// Partitions a cluster for a minute. Returns whether all views are exact ten minutes later.
+/// Partitions a cluster for a minute and returns whether it converges within ten minutes.
 fn heals(network: &mut Cluster, cut: fn(&SocketAddr, &SocketAddr) -> bool) -> bool {
     network.partition(cut);
     network.run_for(seconds(60));
@@ -54,7 +56,7 @@ fn heals(network: &mut Cluster, cut: fn(&SocketAddr, &SocketAddr) -> bool) -> bo
     }
     network.heal();
     let deadline = network.now() + seconds(600);
-    network.run_until_condition(deadline, complete)
+    network.run_until_condition(deadline, converged)
 }
 
 #[test]
@@ -68,8 +70,8 @@ fn mixed_partition_heals() {
             describe(&network)
         );
         network.run_for(seconds(120));
-        assert!(complete(&network), "seed {seed}: {}", describe(&network));
-        assert_no_complaints(&network);
+        assert!(converged(&network), "seed {seed}: {}", describe(&network));
+        assert_no_errors(&network);
     }
 }
 
@@ -82,9 +84,9 @@ fn total_isolation_heals_through_our_members() {
             "seed {seed}: {}",
             describe(&network)
         );
-        assert_no_complaints(&network);
+        assert_no_errors(&network);
     }
-    // A cluster of published members alone stays silent forever.
-    let mut network = Configs::lan().formed(&[Make::Theirs; 8], 0);
+    // A cluster of only published nodes never recovers.
+    let mut network = Configs::lan().formed(&[Implementation::Published; 8], 0);
     assert!(!heals(&mut network, |_, _| true));
 }

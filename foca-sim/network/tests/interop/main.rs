@@ -1,4 +1,4 @@
-//! Members of ours and of the published `foca` in one cluster, in virtual time.
+//! Interoperability tests that run `foca-core` and the published `foca` in one simulated cluster.
 
 mod support;
 

@@ -1,5 +1,5 @@
-//! A cluster migrates from the wire format of the published `foca` to our own in three rolling steps, without losing a
-//! view.
+//! Rolling migration from the published wire format to the native format, with no loss of
+//! membership.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -11,36 +11,37 @@ use foca_core::{Accept, Config, Instant, MAGIC, Rules, State, Wire};
 use foca_sim_network::Machine as _;
 
 use crate::support::cluster::{
-    Cluster, Configs, MIXED, all_believe, assert_no_complaints, complete, describe, news, others,
+    Cluster, Configs, MIXED, all_list_as, assert_no_errors, converged, describe, others,
+    take_events,
 };
 use crate::support::identity::{Id, addr, id};
 use crate::support::ours::ours;
-use crate::support::peer::Make;
+use crate::support::peer::Implementation;
 use crate::support::{millis, seconds};
 
 const MEMBERS: u8 = 8;
-const OURS: [Make; MEMBERS as usize] = [Make::Ours; MEMBERS as usize];
+const OURS: [Implementation; MEMBERS as usize] = [Implementation::Ours; MEMBERS as usize];
 
-/// A migrating cluster and its current step.
+/// A cluster under migration, with the configuration of the current step.
 struct Migration {
     network: Cluster,
     config: Config,
-    /// Datagrams sent since the last look, in the format of the published crate and in our own.
+    /// Datagram counts since the last check, as `[foca2, native]`.
     sent: Rc<Cell<[u64; 2]>>,
 }
 
-/// The change of one step.
+/// The settings change made by one migration step.
 type Step = fn(&mut foca_core::Settings);
 
 const ACCEPT_BOTH: Step = |settings| settings.accept = Accept::Both;
-const SPEAK_NATIVE: Step = |settings| settings.wire = Wire::Native;
+const SEND_NATIVE: Step = |settings| settings.wire = Wire::Native;
 const NATIVE_RULES: Step = |settings| settings.rules = Rules::Native;
 const ACCEPT_OWN: Step = |settings| settings.accept = Accept::Own;
 
 impl Migration {
-    fn of(makes: &[Make], seed: u64) -> Self {
+    fn new(implementations: &[Implementation], seed: u64) -> Self {
         let configs = Configs::steady();
-        let mut network = configs.formed(makes, seed);
+        let mut network = configs.formed(implementations, seed);
         let sent = Rc::new(Cell::new([0; 2]));
         let count = Rc::clone(&sent);
         network.tap(move |_, _, _, datagram| {
@@ -58,7 +59,7 @@ impl Migration {
         }
     }
 
-    /// Number of datagrams in each format since the last look.
+    /// Returns and resets the datagram counts, as `[foca2, native]`.
     fn sent(&self) -> [u64; 2] {
         self.sent.take()
     }
@@ -67,16 +68,16 @@ impl Migration {
         self.config = self.config.with(step).expect("a valid configuration");
     }
 
-    /// Lets time pass and checks ten times a second that all members list all others as active.
-    fn watch(&mut self, duration: Duration) {
+    /// Runs for `duration`, asserting every 100 ms that all nodes list each other as alive.
+    fn run_checked(&mut self, duration: Duration) {
         let end = self.network.now() + duration;
         while self.network.now() < end {
             self.network.run_for(millis(100));
             let network = &self.network;
-            assert!(complete(network), "{}", describe(network));
+            assert!(converged(network), "{}", describe(network));
             for n in 0..MEMBERS {
                 assert!(
-                    all_believe(network, addr(n), State::Alive),
+                    all_list_as(network, addr(n), State::Alive),
                     "{n} at {}",
                     network.now()
                 );
@@ -84,49 +85,53 @@ impl Migration {
         }
     }
 
-    /// Changes the settings at runtime, one member after the other.
+    /// Applies a step to the running nodes, one at a time.
     fn roll(&mut self, step: Step, pause: Duration) {
         self.take(step);
         for n in 0..MEMBERS {
             let config = self.config.clone();
             self.network.with(&addr(n), |peer, now| {
-                if peer.make() == Make::Ours {
+                if peer.implementation() == Implementation::Ours {
                     peer.set_config(now, &config);
                 }
             });
-            self.watch(pause);
+            self.run_checked(pause);
         }
     }
 
-    /// Restarts all members of this implementation one by one, each as one of ours with its next generation.
-    fn restart(&mut self, make: Make, absence: Duration, seed: u64) {
+    /// Replaces each node of the given implementation with the next generation running `foca-core`,
+    /// one at a time.
+    fn restart(&mut self, implementation: Implementation, absence: Duration, seed: u64) {
         for n in 0..MEMBERS {
             let before = self.network.machine(&addr(n)).expect("a member");
-            if before.make() == make {
+            if before.implementation() == implementation {
                 self.restart_one(n, absence, seed);
             }
         }
     }
 
-    /// Restarts a member and waits until all list it again.
+    /// Restarts a node and waits until all peers list it again.
     fn restart_one(&mut self, n: u8, absence: Duration, seed: u64) {
         let before = self.network.remove(&addr(n)).expect("a member");
-        assert_eq!(before.complaints(), [""; 0], "{n}");
-        self.watch_without(n, absence, |_| false);
-        let next = before.identity().next().expect("few lives");
-        let seed = seed * 1_000_000 + u64::from(n) * 1_000 + u64::from(next.bump);
+        assert_eq!(before.errors(), [""; 0], "{n}");
+        self.run_checked_except(n, absence, |_| false);
+        let next = before
+            .identity()
+            .next()
+            .expect("generation does not overflow");
+        let seed = seed * 1_000_000 + u64::from(n) * 1_000 + u64::from(next.generation);
         let peer = Box::new(ours(next, self.config.clone(), PostcardCodec, seed));
         self.network.insert(addr(n), peer);
         let neighbour = addr((n + 1) % MEMBERS);
         self.network
             .with(&addr(n), |peer, now| peer.announce(now, neighbour));
-        self.watch_without(n, seconds(20), complete);
-        assert!(complete(&self.network), "{}", describe(&self.network));
+        self.run_checked_except(n, seconds(20), converged);
+        assert!(converged(&self.network), "{}", describe(&self.network));
     }
 
-    /// Lets time pass until `done`, and checks ten times a second that all members except `n` list each other as active
-    /// and no other member, except any generation of `n`.
-    fn watch_without(&mut self, n: u8, at_most: Duration, done: fn(&Cluster) -> bool) {
+    /// Runs until `done`, asserting every 100 ms that the nodes other than `n` list exactly each
+    /// other as alive. Records of `n` are ignored.
+    fn run_checked_except(&mut self, n: u8, at_most: Duration, done: fn(&Cluster) -> bool) {
         let end = self.network.now() + at_most;
         while self.network.now() < end && !done(&self.network) {
             self.network.run_for(millis(100));
@@ -152,44 +157,44 @@ impl Migration {
     }
 }
 
-/// The end of every migration: only our own format and rules remain, crashes are still detected, and leaving differs
-/// from crashing.
+/// Asserts that the migration is complete: only the native format is used, crashes are still
+/// detected, and a graceful leave is distinguished from a crash.
 fn assert_native(migration: &mut Migration) {
     migration.sent();
-    migration.watch(seconds(30));
+    migration.run_checked(seconds(30));
     let [foca2, native] = migration.sent();
     assert_eq!(foca2, 0);
     assert!(native > 0);
     let network = &mut migration.network;
-    news(network);
-    assert_no_complaints(network);
+    take_events(network);
+    assert_no_errors(network);
     network.with(&addr(1), |peer, now| peer.leave(now));
     network.run_for(seconds(5));
     network.remove(&addr(1));
     network.remove(&addr(6));
     network.run_for(seconds(30));
     assert!(
-        all_believe(network, addr(1), State::Left),
+        all_list_as(network, addr(1), State::Left),
         "{}",
         describe(network)
     );
     assert!(
-        all_believe(network, addr(6), State::Down),
+        all_list_as(network, addr(6), State::Down),
         "{}",
         describe(network)
     );
-    assert!(complete(network), "{}", describe(network));
+    assert!(converged(network), "{}", describe(network));
 
     let late = announcement(id(MEMBERS), addr(0));
     network.inject(&addr(0), &late);
-    let deaf = network.machine(&addr(0)).expect("a member");
-    assert_eq!(deaf.complaints(), ["WrongWire"]);
-    assert_eq!(deaf.member(addr(MEMBERS)), None);
+    let native_only = network.machine(&addr(0)).expect("a member");
+    assert_eq!(native_only.errors(), ["WrongWire"]);
+    assert_eq!(native_only.member(addr(MEMBERS)), None);
 }
 
-/// The datagram with which a member of the published crate joins.
+/// Returns the join request that a node of the published crate sends.
 fn announcement(from: Id, to: SocketAddr) -> Vec<u8> {
-    let mut peer = Configs::lan().peer(Make::Theirs, from, 1);
+    let mut peer = Configs::lan().peer(Implementation::Published, from, 1);
     peer.announce(Instant::ZERO, to);
     let mut out = [0; 100];
     let (_, len) = peer
@@ -200,50 +205,53 @@ fn announcement(from: Id, to: SocketAddr) -> Vec<u8> {
 
 /// Rule: 4
 #[test]
-fn settings_changed_at_runtime_lose_no_view() {
+fn runtime_migration_keeps_all_members_listed() {
     for seed in 0..6 {
-        // From almost at once to one in three seconds.
+        // The pause between nodes ranges from 100 ms to 3 s.
         let pause = millis(100 + 580 * seed);
-        let mut migration = Migration::of(&OURS, seed);
+        let mut migration = Migration::new(&OURS, seed);
         migration.roll(ACCEPT_BOTH, pause);
-        migration.watch(seconds(10));
+        migration.run_checked(seconds(10));
         let [foca2, native] = migration.sent();
         assert!(foca2 > 0 && native == 0);
 
-        migration.roll(SPEAK_NATIVE, pause);
+        migration.roll(SEND_NATIVE, pause);
         let [foca2, native] = migration.sent();
-        assert!(foca2 > 0 && native > 0, "both were spoken side by side");
-        migration.watch(seconds(10));
+        assert!(foca2 > 0 && native > 0, "both formats must be in use");
+        migration.run_checked(seconds(10));
         assert_eq!(migration.sent()[0], 0);
 
         migration.roll(NATIVE_RULES, pause);
-        migration.watch(seconds(10));
+        migration.run_checked(seconds(10));
         migration.roll(ACCEPT_OWN, pause);
-        migration.watch(seconds(10));
-        assert_eq!(news(&mut migration.network), [], "seed {seed}");
+        migration.run_checked(seconds(10));
+        assert_eq!(take_events(&mut migration.network), [], "seed {seed}");
         assert_native(&mut migration);
     }
 }
 
 /// Rule: 4
 #[test]
-fn restarts_one_by_one_lose_no_view_of_those_that_run() {
+fn rolling_restart_keeps_running_members_listed() {
     for seed in 0..4 {
-        let mut migration = Migration::of(&OURS, seed);
-        // At once, as a service manager restarts, and later than suspicion and Down declaration.
+        let mut migration = Migration::new(&OURS, seed);
+        // From an immediate restart to one that comes after the node was declared down.
         let absence = seconds([0, 1, 3, 15][seed as usize]);
-        for step in [ACCEPT_BOTH, SPEAK_NATIVE, NATIVE_RULES, ACCEPT_OWN] {
+        for step in [ACCEPT_BOTH, SEND_NATIVE, NATIVE_RULES, ACCEPT_OWN] {
             migration.take(step);
-            migration.restart(Make::Ours, absence, seed);
+            migration.restart(Implementation::Ours, absence, seed);
         }
         for n in 0..MEMBERS {
-            let life = migration
+            let identity = migration
                 .network
                 .machine(&addr(n))
                 .map(|peer| peer.identity());
             assert_eq!(
-                life,
-                Some(Id { bump: 4, ..id(n) }),
+                identity,
+                Some(Id {
+                    generation: 4,
+                    ..id(n)
+                }),
                 "restarted four times, never renewed"
             );
         }
@@ -253,27 +261,31 @@ fn restarts_one_by_one_lose_no_view_of_those_that_run() {
 
 /// Rule: 4
 #[test]
-fn a_cluster_with_published_members_migrates_as_well() {
+fn mixed_cluster_migrates() {
     for seed in 0..4 {
-        let mut migration = Migration::of(&MIXED, seed);
+        let mut migration = Migration::new(&MIXED, seed);
         migration.roll(ACCEPT_BOTH, seconds(1));
-        migration.watch(seconds(60));
+        migration.run_checked(seconds(60));
         let [foca2, native] = migration.sent();
         assert!(
             foca2 > 0 && native == 0,
-            "published members would not understand"
+            "published nodes cannot decode the native format"
         );
-        assert_eq!(news(&mut migration.network), []);
-        assert_no_complaints(&migration.network);
+        assert_eq!(take_events(&mut migration.network), []);
+        assert_no_errors(&migration.network);
 
-        migration.restart(Make::Theirs, seconds(1), seed);
-        assert_eq!(migration.sent()[1], 0, "some were still published members");
-        assert_no_complaints(&migration.network);
-        news(&mut migration.network);
-        for step in [SPEAK_NATIVE, NATIVE_RULES, ACCEPT_OWN] {
+        migration.restart(Implementation::Published, seconds(1), seed);
+        assert_eq!(
+            migration.sent()[1],
+            0,
+            "native format sent before the last restart"
+        );
+        assert_no_errors(&migration.network);
+        take_events(&mut migration.network);
+        for step in [SEND_NATIVE, NATIVE_RULES, ACCEPT_OWN] {
             migration.roll(step, seconds(1));
         }
-        assert_eq!(news(&mut migration.network), []);
+        assert_eq!(take_events(&mut migration.network), []);
         assert_native(&mut migration);
     }
 }

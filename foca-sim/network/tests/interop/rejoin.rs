@@ -1,44 +1,44 @@
-//! Members of either implementation leave, restart and return.
+//! Leaves, restarts and rejoins in a mixed cluster.
 
 use foca_core::State;
 
 use crate::support::cluster::{
-    Cluster, Configs, MIXED, all_believe, assert_no_complaints, complete, describe, news,
+    Cluster, Configs, MIXED, all_list_as, assert_no_errors, converged, describe, take_events,
 };
 use crate::support::identity::{Id, addr, id};
-use crate::support::peer::News;
+use crate::support::peer::MemberEvent;
 use crate::support::seconds;
 
-/// One of ours and one of theirs.
+/// The indices of one node of each implementation.
 const BOTH: [u8; 2] = [2, 5];
 
-/// Waits until all members list all others, `back` with its new generation, and checks the events.
-fn comes_back(network: &mut Cluster, n: u8, back: Id, active_before: bool) {
+/// Waits until the cluster has converged on the new identity `back`, and checks the events.
+fn assert_rejoins(network: &mut Cluster, n: u8, back: Id, active_before: bool) {
     let since = network.now();
-    let returned = network.run_until_condition(since + seconds(60), complete);
+    let returned = network.run_until_condition(since + seconds(60), converged);
     assert!(returned, "{}", describe(network));
     network.run_for(seconds(60));
-    assert!(complete(network), "{}", describe(network));
-    let told = news(network);
+    assert!(converged(network), "{}", describe(network));
+    let events = take_events(network);
     for (observer, _) in network.machines().filter(|(at, _)| **at != addr(n)) {
-        let heard: Vec<_> = told
+        let observed: Vec<_> = events
             .iter()
             .filter(|(at, _)| at == observer)
-            .map(|(_, news)| news)
+            .map(|(_, event)| event)
             .collect();
-        let renamed = News::Renamed {
+        let renamed = MemberEvent::Renamed {
             from: id(n),
             to: back,
         };
-        let up = News::Up(back);
+        let up = MemberEvent::Up(back);
         let expected = if active_before {
             vec![&renamed]
         } else {
             vec![&renamed, &up]
         };
-        assert_eq!(heard, expected, "{observer}");
+        assert_eq!(observed, expected, "{observer}");
     }
-    assert_no_complaints(network);
+    assert_no_errors(network);
 }
 
 #[test]
@@ -47,26 +47,31 @@ fn left_member_returns_as_a_later_generation() {
         for n in BOTH {
             let mut network = Configs::steady().formed(&MIXED, seed);
             network.with(&addr(n), |peer, now| peer.leave(now));
-            // Too early for a suspicion to end in a Down declaration.
+            // Shorter than the suspicion timeout, so only the leave notice can mark it down.
             let deadline = network.now() + seconds(3);
-            let down = |network: &Cluster| all_believe(network, addr(n), State::Down);
+            let down = |network: &Cluster| all_list_as(network, addr(n), State::Down);
             assert!(
                 network.run_until_condition(deadline, down),
                 "{}",
                 describe(&network)
             );
             network.run_for(seconds(10));
-            let mut told = news(&mut network);
-            told.retain(|(observer, _)| *observer != addr(n));
-            assert_eq!(told.len(), 7, "{told:?}");
+            let mut events = take_events(&mut network);
+            events.retain(|(observer, _)| *observer != addr(n));
+            assert_eq!(events.len(), 7, "{events:?}");
             assert!(
-                told.iter().all(|(_, news)| *news == News::Down(id(n))),
-                "{told:?}"
+                events
+                    .iter()
+                    .all(|(_, event)| *event == MemberEvent::Down(id(n))),
+                "{events:?}"
             );
 
-            let back = Id { bump: 1, ..id(n) };
+            let back = Id {
+                generation: 1,
+                ..id(n)
+            };
             network.with(&addr(n), |peer, now| peer.rejoin(now, back));
-            comes_back(&mut network, n, back, false);
+            assert_rejoins(&mut network, n, back, false);
         }
     }
 }
@@ -78,16 +83,23 @@ fn restart_replaces_the_earlier_generation() {
             for neighbour in [0, 1] {
                 for (absent, held_active) in [(seconds(0), true), (seconds(30), false)] {
                     let mut network = Configs::steady().formed(&MIXED, seed);
-                    let make = network.remove(&addr(n)).expect("a member").make();
+                    let implementation =
+                        network.remove(&addr(n)).expect("a member").implementation();
                     network.run_for(absent);
                     if !held_active {
-                        assert!(all_believe(&network, addr(n), State::Down));
-                        news(&mut network);
+                        assert!(all_list_as(&network, addr(n), State::Down));
+                        take_events(&mut network);
                     }
-                    let back = Id { bump: 7, ..id(n) };
-                    network.insert(addr(n), Configs::steady().peer(make, back, seed + 500));
+                    let back = Id {
+                        generation: 7,
+                        ..id(n)
+                    };
+                    network.insert(
+                        addr(n),
+                        Configs::steady().peer(implementation, back, seed + 500),
+                    );
                     network.with(&addr(n), |peer, now| peer.announce(now, addr(neighbour)));
-                    comes_back(&mut network, n, back, held_active);
+                    assert_rejoins(&mut network, n, back, held_active);
                 }
             }
         }

@@ -1,17 +1,17 @@
-//! A machine sends no faster than its access allows and drops what its queue cannot hold.
+//! Bandwidth limits and send queue overflow.
 
 use std::num::NonZeroU32;
 
 use foca_core::Instant;
 use foca_sim_network::{Access, Network};
 
-use crate::pinger::{Toy, at_ms, exactly, ms, send};
+use crate::pinger::{Pinger, at_ms, fixed_latency, ms, send};
 
-/// 1 and 2 with 1 ms of latency; 1 can send a thousand bytes a second.
-fn pair(queue_bytes_max: usize) -> Network<Toy> {
-    let mut network = Network::new(1).with_link(exactly(ms(1)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+/// Creates machines 1 and 2 with 1 ms of latency, and limits 1 to 1,000 bytes per second.
+fn pair(queue_bytes_max: usize) -> Network<Pinger> {
+    let mut network = Network::new(1).with_link(fixed_latency(ms(1)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     network.set_access(
         &1,
         Access {
@@ -23,9 +23,9 @@ fn pair(queue_bytes_max: usize) -> Network<Toy> {
     network
 }
 
-fn arrivals(network: &Network<Toy>, addr: u8) -> Vec<Instant> {
-    let toy = network.machine(&addr).expect("it is there");
-    toy.datagrams().map(|(at, _)| at).collect()
+fn arrivals(network: &Network<Pinger>, addr: u8) -> Vec<Instant> {
+    let pinger = network.machine(&addr).expect("machine exists");
+    pinger.datagrams().map(|(at, _)| at).collect()
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn bandwidth_delays_queued_datagrams() {
     network.run_until(at_ms(450));
     send(&mut network, 1, 2, &[0; 10]);
     network.run_until(at_ms(1_000));
-    // A hundred bytes take 100 ms each; the last, 10 ms, found an empty queue.
+    // Each 100-byte datagram takes 100 ms. The last takes 10 ms and finds the queue empty.
     let expected = [101, 201, 301, 461].map(at_ms);
     assert_eq!(arrivals(&network, 2), expected);
 }
@@ -45,7 +45,7 @@ fn bandwidth_delays_queued_datagrams() {
 #[test]
 fn bandwidth_limit_delays_no_other_machine() {
     let mut network = pair(1_000);
-    network.insert(3, Toy::passive(3));
+    network.insert(3, Pinger::passive(3));
     send(&mut network, 1, 2, &[0; 500]);
     send(&mut network, 3, 2, &[0; 500]);
     send(&mut network, 2, 1, &[0; 500]);
@@ -82,7 +82,7 @@ fn empty_send_queue_takes_any_datagram() {
 #[test]
 fn blocked_datagrams_still_use_the_send_queue() {
     let mut network = pair(1_000);
-    network.insert(3, Toy::passive(3));
+    network.insert(3, Pinger::passive(3));
     network.cut(&[1], &[3]);
     send(&mut network, 1, 3, &[0; 100]);
     send(&mut network, 1, 2, &[0; 100]);

@@ -1,4 +1,4 @@
-//! The input and output of a machine are blocked while its timers run.
+//! Machines whose I/O is blocked while their timers keep running.
 
 use crate::pinger::{Seen, at_ms, datagram, number, pair, ping, seen, send};
 
@@ -21,8 +21,8 @@ fn unblocked_machine_reads_then_times_out_then_sends() {
     network.block(&2);
     send(&mut network, 1, 2, &ping(1, 77));
     network.run_until(at_ms(35));
-    // Its deadline of 40 ms passes at the moment of unblocking.
-    network.with(&2, |toy, now| toy.next = Some(now));
+    // Move its next deadline from 40 ms to the moment of unblocking.
+    network.with(&2, |pinger, now| pinger.next = Some(now));
     network.unblock(&2);
     network.run_until(at_ms(36));
     assert_eq!(
@@ -32,10 +32,10 @@ fn unblocked_machine_reads_then_times_out_then_sends() {
             (at_ms(35), Seen::Timeout)
         ]
     );
-    // The pings of the blocked time, the pong to the datagram read, the ping of the late deadline.
+    // The pings queued while blocked, the pong for the buffered ping, then the new ping.
     let got: Vec<(u8, u32)> = network
         .machine(&1)
-        .expect("it is there")
+        .expect("machine exists")
         .datagrams()
         .map(|(_, bytes)| (bytes[0], number(bytes)))
         .collect();
@@ -46,7 +46,7 @@ fn unblocked_machine_reads_then_times_out_then_sends() {
 }
 
 #[test]
-fn block_is_idempotent_and_apart_from_pause() {
+fn block_is_idempotent_and_independent_of_pause() {
     let mut network = pair();
     network.unblock(&2);
     network.block(&2);
@@ -71,13 +71,13 @@ fn socket_buffer_is_bounded() {
     network.unblock(&1);
     assert_eq!(
         seen(&network, 1),
-        [b"first", b"other"].map(|it| (at_ms(0), datagram(it)))
+        [b"first", b"other"].map(|bytes| (at_ms(0), datagram(bytes)))
     );
     assert_eq!(network.stats().datagrams_overflowed, 1);
 }
 
 #[test]
-#[should_panic(expected = "there is no node at 9")]
+#[should_panic(expected = "no machine at 9")]
 fn missing_machine_cannot_be_blocked() {
     pair().block(&9);
 }

@@ -1,12 +1,12 @@
-//! Bursts of loss.
+//! Bursty packet loss.
 
 use std::time::Duration;
 
 use foca_sim_network::{Bursts, Link, Network};
 
-use crate::pinger::{Toy, exactly, ms, number, send};
+use crate::pinger::{Pinger, fixed_latency, ms, number, send};
 
-/// Bad for a tenth of the time, 100 ms on average.
+/// Bursts that last 100 ms on average and cover a tenth of the time.
 const BURSTS: Bursts = Bursts {
     good_mean: Duration::from_millis(900),
     bad_mean: Duration::from_millis(100),
@@ -15,14 +15,15 @@ const BURSTS: Bursts = Bursts {
 
 const SENT: usize = 200_000;
 
-/// Which of the datagrams that 1 sends to 2, one each millisecond, arrive; and to 3, if asked.
+/// Sends one datagram per millisecond from 1 to 2, optionally also to 3, and returns which
+/// reached 2.
 fn arrived(bursts: Bursts, also_to_3: bool) -> Vec<bool> {
     let mut network = Network::new(4).with_link(Link {
         bursts: Some(bursts),
-        ..exactly(ms(1))
+        ..fixed_latency(ms(1))
     });
     for addr in [1, 2, 3] {
-        network.insert(addr, Toy::passive(addr));
+        network.insert(addr, Pinger::passive(addr));
     }
     for sent in 0..SENT as u32 {
         let bytes = [&b"."[..], &sent.to_le_bytes()].concat();
@@ -34,7 +35,7 @@ fn arrived(bursts: Bursts, also_to_3: bool) -> Vec<bool> {
     }
     network.run_for(ms(1));
     let mut arrived = vec![false; SENT];
-    for (_, bytes) in network.machine(&2).expect("it is there").datagrams() {
+    for (_, bytes) in network.machine(&2).expect("machine exists").datagrams() {
         arrived[number(bytes) as usize] = true;
     }
     arrived
@@ -44,12 +45,12 @@ fn arrived(bursts: Bursts, also_to_3: bool) -> Vec<bool> {
 fn bursts_lose_at_their_rate() {
     let arrived = arrived(BURSTS, false);
     let lost = arrived.iter().filter(|arrived| !**arrived).count();
-    // 200 s hold about 200 bursts. The time lost has a mean of 20 s and, as turns are exponential,
-    // a standard deviation of about sqrt(200 * 2) * 0.9 * 0.1 s = 1.8 s; five of them.
+    // Expect about 200 bursts in 200 s, totalling 20 s. Their lengths are exponential, so the
+    // standard deviation is about sqrt(200 * 2) * 0.9 * 0.1 s = 1.8 s. Allow five.
     assert!(lost.abs_diff(20_000) < 9_000, "{lost}");
     let bursts = arrived.windows(2).filter(|two| two[0] && !two[1]).count();
     let length = lost as f64 / bursts as f64;
-    // About 200 exponential lengths of 100 ms each: five standard deviations of their mean are 36.
+    // For about 200 exponential lengths with a mean of 100 ms, five standard errors are 36 ms.
     assert!((64.0..136.0).contains(&length), "{length}");
 }
 
@@ -75,10 +76,10 @@ fn bursts_are_independent_per_direction() {
 fn bursts_continue_without_traffic() {
     let mut network = Network::new(4).with_link(Link {
         bursts: Some(BURSTS),
-        ..exactly(ms(1))
+        ..fixed_latency(ms(1))
     });
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     for _ in 0..2_000 {
         send(&mut network, 1, 2, b"still there?");
         network.run_for(Duration::from_secs(1_000));

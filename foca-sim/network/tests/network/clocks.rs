@@ -1,20 +1,20 @@
-//! A clock jumps ahead.
+//! Forward jumps of a machine's clock.
 
 use foca_core::Instant;
 
 use crate::pinger::{Seen, at_ms, datagram, ms, pair, seen, send};
 
 #[test]
-fn clock_jump_serves_passed_deadlines_at_once() {
+fn clock_jump_fires_expired_timers_immediately() {
     let mut network = pair();
     network.run_until(at_ms(5));
     network.jump_clock(&2, ms(100));
     network.run_until(at_ms(16));
-    // The machine notes its own clock; the pings say when it was by that of the network.
+    // The machine logs its local time. Its pings show the network time.
     assert_eq!(seen(&network, 2)[..1], [(at_ms(105), Seen::Timeout)]);
     let pings: Vec<Instant> = network
         .machine(&1)
-        .expect("it is there")
+        .expect("machine exists")
         .datagrams()
         .map(|(at, _)| at)
         .collect();

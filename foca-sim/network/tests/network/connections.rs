@@ -1,14 +1,14 @@
-//! A datagram over a connection of its own waits behind no other.
+//! Messages on dedicated connections, which bypass buffered datagrams.
 
 use foca_sim_network::Network;
 
-use crate::pinger::{Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Pinger, at_ms, datagram, fixed_latency, ms, seen, send};
 
-/// Everything takes 1 ms to arrive, and machine 2 takes 10 ms for each datagram.
-fn pair() -> Network<Toy> {
-    let mut network = Network::new(1).with_link(exactly(ms(1)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+/// Creates two machines with 1 ms of latency. Machine 2 takes 10 ms per datagram.
+fn pair() -> Network<Pinger> {
+    let mut network = Network::new(1).with_link(fixed_latency(ms(1)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     network.slow(&2, ms(10));
     network
 }

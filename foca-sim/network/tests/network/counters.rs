@@ -1,4 +1,4 @@
-//! Every datagram is accounted for.
+//! Datagram counters and packet capture.
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use foca_sim_network::{Access, Link, Network};
 
-use crate::pinger::{Toy, at_ms, exactly, ms, send};
+use crate::pinger::{Pinger, at_ms, fixed_latency, ms, send};
 
 #[test]
 fn counters_account_for_every_datagram() {
@@ -19,7 +19,7 @@ fn counters_account_for_every_datagram() {
     let mut network = Network::new(5).with_link(link).with_socket_buffer(3);
     for addr in 0..6 {
         let peers: Vec<u8> = (0..7).filter(|peer| *peer != addr).collect();
-        network.insert(addr, Toy::pinging(addr, peers, ms(10)));
+        network.insert(addr, Pinger::pinging(addr, peers, ms(10)));
     }
     network.partition(|from, to| from % 2 == 0 && to % 3 == 0);
     network.set_place(&1, 1);
@@ -56,11 +56,11 @@ fn counters_account_for_every_datagram() {
     assert_eq!(sources, ends.iter().sum::<u64>());
     assert!(ends.iter().all(|count| *count > 0), "{ends:?}");
     assert_eq!(stats.datagrams_injected, 3);
-    let paused = network.node_stats(&1).expect("it is there");
+    let paused = network.node_stats(&1).expect("machine exists");
     assert_eq!(paused.datagrams_overflowed, stats.datagrams_overflowed);
 }
 
-/// An access of 500 bytes a second with room for one or two datagrams.
+/// Returns a lossy access link of 500 bytes per second whose queue holds one or two datagrams.
 fn limited(ttl: u8) -> Access {
     Access {
         loss_in_per_million: 100_000,
@@ -73,14 +73,14 @@ fn limited(ttl: u8) -> Access {
 
 #[test]
 fn node_counters_add_up_to_the_network() {
-    let mut network = Network::new(5).with_link(exactly(ms(1)));
-    network.insert(1, Toy::pinging(1, [2], ms(10)));
-    network.insert(2, Toy::passive(2));
+    let mut network = Network::new(5).with_link(fixed_latency(ms(1)));
+    network.insert(1, Pinger::pinging(1, [2], ms(10)));
+    network.insert(2, Pinger::passive(2));
     network.run_for(ms(95));
     send(&mut network, 2, 1, b"and one more");
 
     // Nine pings of six bytes; nine pongs of five and one message of twelve.
-    let [one, two] = [1, 2].map(|addr| network.node_stats(&addr).expect("it is there"));
+    let [one, two] = [1, 2].map(|addr| network.node_stats(&addr).expect("machine exists"));
     assert_eq!((one.datagrams_sent, one.bytes_sent), (9, 54));
     assert_eq!((two.datagrams_sent, two.bytes_sent), (10, 57));
     assert_eq!((one.datagrams_delivered, two.datagrams_delivered), (9, 9));
@@ -92,11 +92,11 @@ fn node_counters_add_up_to_the_network() {
 
 #[test]
 fn events_are_arrivals_and_wake_ups() {
-    let mut network = Network::new(5).with_link(exactly(ms(1)));
-    network.insert(1, Toy::pinging(1, [2, 3], ms(10)));
-    network.insert(2, Toy::passive(2));
+    let mut network = Network::new(5).with_link(fixed_latency(ms(1)));
+    network.insert(1, Pinger::pinging(1, [2, 3], ms(10)));
+    network.insert(2, Pinger::passive(2));
     network.run_for(ms(95));
-    // Nine time-outs, eighteen pings of which nine reach no machine, nine pongs.
+    // Nine timeouts, eighteen pings (nine to an unused address) and nine pongs.
     assert_eq!(network.stats().events, 36);
 }
 
@@ -108,7 +108,7 @@ fn tap_sees_every_datagram_sent() {
     network.tap(move |at, from, to, bytes| {
         log.borrow_mut().push((at, *from, *to, bytes.to_vec()));
     });
-    network.insert(1, Toy::passive(1));
+    network.insert(1, Pinger::passive(1));
     network.run_until(at_ms(7));
     send(&mut network, 1, 9, b"to nobody");
     network.partition(|_, _| true);

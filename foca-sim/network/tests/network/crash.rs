@@ -1,13 +1,13 @@
-//! A machine crashes, and all datagrams on their way to it are lost.
+//! Host and process crashes.
 
 use foca_sim_network::Network;
 
-use crate::pinger::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Pinger, Seen, at_ms, datagram, fixed_latency, ms, seen, send};
 
-fn pair() -> Network<Toy> {
-    let mut network = Network::new(1).with_link(exactly(ms(5)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+fn pair() -> Network<Pinger> {
+    let mut network = Network::new(1).with_link(fixed_latency(ms(5)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     network
 }
 
@@ -17,12 +17,12 @@ fn crash_drops_datagrams_in_flight() {
     send(&mut network, 1, 2, b"to the dead");
     send(&mut network, 2, 1, b"from the dead");
     network.run_for(ms(1));
-    let dead = network.remove(&2).expect("it was there");
+    let dead = network.remove(&2).expect("machine exists");
     assert!(dead.seen.is_empty());
     assert!(network.machine(&2).is_none());
     assert!(network.remove(&2).is_none());
 
-    network.insert(2, Toy::passive(2));
+    network.insert(2, Pinger::passive(2));
     network.run_for(ms(100));
     assert_eq!(seen(&network, 2), []);
     assert_eq!(seen(&network, 1), [(at_ms(5), datagram(b"from the dead"))]);
@@ -39,12 +39,12 @@ fn crash_drops_datagrams_in_flight() {
 #[test]
 fn crash_ends_timers() {
     let mut network = pair();
-    network.insert(3, Toy::pinging(3, [1], ms(10)));
+    network.insert(3, Pinger::pinging(3, [1], ms(10)));
     network.run_until(at_ms(12));
     network.remove(&3);
-    network.insert(3, Toy::passive(3));
+    network.insert(3, Pinger::passive(3));
     network.run_until(at_ms(100));
-    // The ping of the first process arrives, and its pong, sent later, reaches the second process.
+    // The old process's ping still arrives, and the pong reaches the new process.
     assert_eq!(seen(&network, 3), [(at_ms(20), datagram(b"!\0\0\0\0"))]);
     assert_eq!(network.stats().datagrams_sent, 2);
 }
@@ -62,7 +62,7 @@ fn crash_drops_the_socket_buffer() {
 }
 
 #[test]
-fn host_of_a_killed_process_refuses_until_the_next_one() {
+fn killed_process_causes_icmp_errors_until_restart() {
     let mut network = pair();
     network.kill(&2);
     send(&mut network, 1, 2, b"refused");
@@ -71,7 +71,7 @@ fn host_of_a_killed_process_refuses_until_the_next_one() {
         seen(&network, 1),
         [(at_ms(5), Seen::Refused(b"refused".to_vec()))]
     );
-    network.insert(2, Toy::passive(2));
+    network.insert(2, Pinger::passive(2));
     send(&mut network, 1, 2, b"taken");
     network.run_for(ms(10));
     network.remove(&2);
@@ -82,7 +82,7 @@ fn host_of_a_killed_process_refuses_until_the_next_one() {
 }
 
 #[test]
-#[should_panic(expected = "there is a node at 2 already")]
-fn address_is_taken_once() {
-    pair().insert(2, Toy::passive(2));
+#[should_panic(expected = "address 2 is already in use")]
+fn duplicate_address_panics() {
+    pair().insert(2, Pinger::passive(2));
 }

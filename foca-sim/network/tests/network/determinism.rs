@@ -1,13 +1,13 @@
-//! A run is a function of its seed.
+//! Reproducibility of runs from their seed.
 
 use foca_core::Instant;
 use foca_sim_network::{Link, Network};
 
-use crate::pinger::{Seen, Toy, ms, send};
+use crate::pinger::{Pinger, Seen, ms, send};
 
 type Run = (u64, Vec<Vec<(Instant, Seen)>>);
 
-fn run(seed: u64, last_words: &[u8]) -> Run {
+fn run(seed: u64, last_payload: &[u8]) -> Run {
     let link = Link {
         loss_per_million: 50_000,
         duplicate_per_million: 50_000,
@@ -16,7 +16,7 @@ fn run(seed: u64, last_words: &[u8]) -> Run {
     let mut network = Network::new(seed).with_link(link);
     for addr in 0..5 {
         let peers: Vec<u8> = (0..5).filter(|peer| *peer != addr).collect();
-        network.insert(addr, Toy::pinging(addr, peers, ms(7)));
+        network.insert(addr, Pinger::pinging(addr, peers, ms(7)));
     }
     network.run_for(ms(300));
     network.partition(|from, to| from < to);
@@ -27,13 +27,13 @@ fn run(seed: u64, last_words: &[u8]) -> Run {
     network.resume(&3);
     network.remove(&4);
     network.run_for(ms(300));
-    send(&mut network, 1, 2, last_words);
+    send(&mut network, 1, 2, last_payload);
     network.run_for(ms(10));
     let hash = network.trace_hash();
     (
         hash,
         (0..4)
-            .map(|addr| network.remove(&addr).expect("it is there").seen)
+            .map(|addr| network.remove(&addr).expect("machine exists").seen)
             .collect(),
     )
 }
@@ -59,7 +59,7 @@ fn trace_hash_covers_every_byte() {
 fn trace_hash_covers_deliveries() {
     let [once, never] = [true, false].map(|delivered| {
         let mut network = Network::new(1);
-        network.insert(1, Toy::passive(1));
+        network.insert(1, Pinger::passive(1));
         if delivered {
             network.inject(&1, b"x");
         }

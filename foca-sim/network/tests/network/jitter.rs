@@ -1,18 +1,18 @@
-//! Latencies with a long tail.
+//! Long-tailed latency jitter.
 
 use std::time::Duration;
 
 use foca_sim_network::{Link, Network};
 
-use crate::pinger::{Toy, exactly, ms, number, send};
+use crate::pinger::{Pinger, fixed_latency, ms, number, send};
 
 const SENT: u32 = 10_000;
 
-/// The travel time of each datagram over this link.
-fn travel(link: Link) -> Vec<Duration> {
+/// Returns the latency of each datagram sent over `link`.
+fn measure_latencies(link: Link) -> Vec<Duration> {
     let mut network = Network::new(2).with_link(link);
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     for sent in 0..SENT {
         send(
             &mut network,
@@ -22,32 +22,32 @@ fn travel(link: Link) -> Vec<Duration> {
         );
     }
     network.run_for(Duration::from_secs(3_600));
-    let toy = network.machine(&2).expect("it is there");
-    let mut travelled = vec![Duration::ZERO; SENT as usize];
-    for (at, bytes) in toy.datagrams() {
-        travelled[number(bytes) as usize] = at.duration_since(foca_core::Instant::ZERO);
+    let pinger = network.machine(&2).expect("machine exists");
+    let mut latencies = vec![Duration::ZERO; SENT as usize];
+    for (at, bytes) in pinger.datagrams() {
+        latencies[number(bytes) as usize] = at.duration_since(foca_core::Instant::ZERO);
     }
-    travelled
+    latencies
 }
 
 #[test]
 fn jitter_adds_an_exponential_tail() {
-    let travelled = travel(Link {
+    let latencies = measure_latencies(Link {
         jitter_mean: ms(20),
-        ..exactly(ms(10))
+        ..fixed_latency(ms(10))
     });
-    assert!(travelled.iter().all(|time| *time >= ms(10)));
-    // Of an exponential distribution e^-1 lies beyond the mean and e^-3 beyond three of them; five
+    assert!(latencies.iter().all(|time| *time >= ms(10)));
+    // A fraction of e^-1 exceeds the mean, and e^-3 exceeds three times the mean. Allow five
     // standard deviations: 5 * sqrt(10000 * p * (1 - p)).
-    let beyond = |limit| travelled.iter().filter(|time| **time > limit).count();
+    let beyond = |limit| latencies.iter().filter(|time| **time > limit).count();
     assert!(beyond(ms(30)).abs_diff(3_679) < 241, "{}", beyond(ms(30)));
     assert!(beyond(ms(70)).abs_diff(498) < 109, "{}", beyond(ms(70)));
 }
 
 #[test]
 fn jitter_keeps_the_drawn_latencies() {
-    let plain = travel(Link::default());
-    let jittery = travel(Link {
+    let plain = measure_latencies(Link::default());
+    let jittery = measure_latencies(Link {
         jitter_mean: ms(20),
         ..Link::default()
     });

@@ -1,25 +1,25 @@
-//! The network through its public interface, with a toy machine: one topic per file.
+//! Tests of the network's public API, using a minimal ping-pong machine.
 
 mod access;
 mod bandwidth;
 mod block;
+mod boxed;
 mod bursts;
 mod clocks;
-mod run_until;
 mod connections;
 mod counters;
 mod crash;
 mod cuts;
 mod determinism;
-mod ttl;
 mod jitter;
-mod boxed;
 mod links;
 mod partition;
 mod pause;
+mod pinger;
 mod places;
 mod reordering;
+mod run_until;
 mod slow;
 mod spin;
 mod timers;
-mod pinger;
+mod ttl;

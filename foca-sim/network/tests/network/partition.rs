@@ -1,10 +1,10 @@
-//! Partitions can differ by direction.
+//! Symmetric and asymmetric partitions.
 
 use foca_sim_network::Network;
 
-use crate::pinger::{Toy, at_ms, exactly, ms, seen, send};
+use crate::pinger::{Pinger, at_ms, fixed_latency, ms, seen, send};
 
-fn both_ways(network: &mut Network<Toy>) -> (usize, usize) {
+fn both_ways(network: &mut Network<Pinger>) -> (usize, usize) {
     let before = [1, 2].map(|addr| seen(network, addr).len());
     send(network, 1, 2, b"there");
     send(network, 2, 1, b"back");
@@ -17,9 +17,9 @@ fn both_ways(network: &mut Network<Toy>) -> (usize, usize) {
 
 #[test]
 fn partition_can_block_one_direction() {
-    let mut network = Network::new(1).with_link(exactly(ms(5)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+    let mut network = Network::new(1).with_link(fixed_latency(ms(5)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     assert_eq!(both_ways(&mut network), (1, 1));
     network.partition(|from, to| (*from, *to) == (1, 2));
     assert_eq!(both_ways(&mut network), (0, 1));
@@ -32,16 +32,16 @@ fn partition_can_block_one_direction() {
 
 #[test]
 fn partition_spares_datagrams_in_flight() {
-    let mut network = Network::new(1).with_link(exactly(ms(5)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+    let mut network = Network::new(1).with_link(fixed_latency(ms(5)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     send(&mut network, 1, 2, b"before");
     network.partition(|_, _| true);
     send(&mut network, 1, 2, b"after");
     network.run_for(ms(10));
     let arrived: Vec<_> = network
         .machine(&2)
-        .expect("it is there")
+        .expect("machine exists")
         .datagrams()
         .collect();
     assert_eq!(arrived, [(at_ms(5), &b"before"[..])]);
@@ -51,19 +51,19 @@ fn partition_spares_datagrams_in_flight() {
 fn partition_keeps_the_drawn_latencies() {
     let run = |partitioned: bool| {
         let mut network = Network::new(1);
-        network.insert(1, Toy::pinging(1, [2, 3], ms(10)));
-        network.insert(2, Toy::passive(2));
-        network.insert(3, Toy::passive(3));
+        network.insert(1, Pinger::pinging(1, [2, 3], ms(10)));
+        network.insert(2, Pinger::passive(2));
+        network.insert(3, Pinger::passive(3));
         if partitioned {
             network.partition(|_, to| *to == 2);
         }
-        // Only the first round, before any ping arrives: pongs would draw in between.
+        // Stop after the first round of pings, because pongs would consume random numbers.
         network.run_until(at_ms(10));
         network.remove(&1);
         network.run_for(ms(10));
         network
             .machine(&3)
-            .expect("it is there")
+            .expect("machine exists")
             .datagrams()
             .map(|(at, _)| at)
             .collect::<Vec<_>>()

@@ -1,8 +1,8 @@
-//! A process is paused and resumed.
+//! Pausing and resuming a process.
 
 use foca_sim_network::{Network, SOCKET_BUFFER_DATAGRAMS_MAX};
 
-use crate::pinger::{Seen, Toy, at_ms, datagram, ms, pair, seen, send};
+use crate::pinger::{Pinger, Seen, at_ms, datagram, ms, pair, seen, send};
 
 #[test]
 fn resumed_machine_reads_before_its_late_timer() {
@@ -23,16 +23,16 @@ fn resumed_machine_reads_before_its_late_timer() {
     ];
     assert_eq!(seen(&network, 2), expected);
 
-    // One late time-out, not one for each missed period. Then the period continues from there.
+    // Missed periods cause a single late timeout, from which the period restarts.
     network.run_until(at_ms(80));
     assert_eq!(
-        network.machine(&2).expect("it is there").timeouts(),
+        network.machine(&2).expect("machine exists").timeouts(),
         [at_ms(65), at_ms(75)]
     );
 }
 
 #[test]
-fn resume_serves_no_deadline_early() {
+fn resume_fires_no_timer_early() {
     let mut network = pair();
     network.pause(&2);
     network.run_until(at_ms(5));
@@ -73,15 +73,18 @@ fn socket_buffer_keeps_the_oldest() {
     assert_eq!(overflow(pair().with_socket_buffer(2)), 2);
 }
 
-/// Sends more than fits to a paused machine, and returns how many datagrams it gets when it is resumed.
-fn overflow(mut network: Network<Toy>) -> usize {
+/// Floods a paused machine and returns how many datagrams it receives after resuming.
+fn overflow(mut network: Network<Pinger>) -> usize {
     network.pause(&1);
     for number in 0..1_000_u32 {
         network.inject(&1, &number.to_le_bytes());
     }
     network.resume(&1);
-    let toy = network.machine(&1).expect("it is there");
-    let kept: Vec<Vec<u8>> = toy.datagrams().map(|(_, bytes)| bytes.to_vec()).collect();
+    let pinger = network.machine(&1).expect("machine exists");
+    let kept: Vec<Vec<u8>> = pinger
+        .datagrams()
+        .map(|(_, bytes)| bytes.to_vec())
+        .collect();
     let oldest: Vec<Vec<u8>> = (0..kept.len() as u32)
         .map(|number| number.to_le_bytes().to_vec())
         .collect();
@@ -94,7 +97,7 @@ fn overflow(mut network: Network<Toy>) -> usize {
 }
 
 #[test]
-#[should_panic(expected = "there is no node at 9")]
+#[should_panic(expected = "no machine at 9")]
 fn missing_machine_cannot_be_paused() {
     pair().pause(&9);
 }

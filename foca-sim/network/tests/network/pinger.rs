@@ -1,4 +1,4 @@
-//! A machine that pings its peers every period, answers pings with pongs, and logs its calls.
+//! A test machine that pings its peers periodically, responds with pongs, and logs its inputs.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,21 +13,21 @@ pub(crate) enum Seen {
     Timeout,
 }
 
-pub(crate) struct Toy {
+pub(crate) struct Pinger {
     addr: u8,
     peers: Vec<u8>,
     period: Duration,
-    /// The time of its next ping.
+    /// Deadline of the next round of pings.
     pub(crate) next: Option<Instant>,
-    /// Number of pings so far; each carries its number.
+    /// Sequence number of the next ping.
     pub(crate) pings: u32,
-    /// Datagrams to send.
+    /// Queued datagrams with their destinations.
     pub(crate) outbox: VecDeque<(u8, Vec<u8>)>,
     pub(crate) seen: Vec<(Instant, Seen)>,
 }
 
-impl Toy {
-    /// Sends nothing unless asked.
+impl Pinger {
+    /// Creates a machine that responds to pings but sends none.
     pub(crate) fn passive(addr: u8) -> Self {
         Self {
             addr,
@@ -40,7 +40,7 @@ impl Toy {
         }
     }
 
-    /// Pings `peers` every `period`, for the first time one period after the origin.
+    /// Creates a machine that pings `peers` every `period`, starting one period after time zero.
     pub(crate) fn pinging(addr: u8, peers: impl Into<Vec<u8>>, period: Duration) -> Self {
         let next = Some(Instant::ZERO + period);
         Self {
@@ -67,7 +67,7 @@ impl Toy {
     }
 }
 
-impl Machine for Toy {
+impl Machine for Pinger {
     type Addr = u8;
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
@@ -105,11 +105,11 @@ impl Machine for Toy {
     }
 }
 
-/// 2 pings 1 every 10 ms.
-pub(crate) fn pair() -> Network<Toy> {
-    let mut network = Network::new(1).with_link(exactly(ms(1)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::pinging(2, [1], ms(10)));
+/// Creates a network in which machine 2 pings machine 1 every 10 ms.
+pub(crate) fn pair() -> Network<Pinger> {
+    let mut network = Network::new(1).with_link(fixed_latency(ms(1)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::pinging(2, [1], ms(10)));
     network
 }
 
@@ -117,7 +117,7 @@ pub(crate) fn ping(from: u8, number: u32) -> Vec<u8> {
     [&[b'?', from][..], &number.to_le_bytes()].concat()
 }
 
-/// The number in a ping or a pong.
+/// Returns the sequence number of a ping or pong.
 pub(crate) fn number(datagram: &[u8]) -> u32 {
     let (_, number) = datagram
         .split_last_chunk()
@@ -125,23 +125,25 @@ pub(crate) fn number(datagram: &[u8]) -> u32 {
     u32::from_le_bytes(*number)
 }
 
-/// A link on which every datagram takes exactly this long.
-pub(crate) fn exactly(latency: Duration) -> Link {
+/// Returns a link with a constant latency.
+pub(crate) fn fixed_latency(latency: Duration) -> Link {
     Link {
         latency: latency..=latency,
         ..Link::default()
     }
 }
 
-/// Makes `from` send these bytes.
-pub(crate) fn send(network: &mut Network<Toy>, from: u8, to: u8, bytes: &[u8]) {
+/// Sends `bytes` from machine `from` to machine `to`.
+pub(crate) fn send(network: &mut Network<Pinger>, from: u8, to: u8, bytes: &[u8]) {
     network
-        .with(&from, |toy, _| toy.outbox.push_back((to, bytes.to_vec())))
-        .expect("it is there");
+        .with(&from, |pinger, _| {
+            pinger.outbox.push_back((to, bytes.to_vec()))
+        })
+        .expect("machine exists");
 }
 
-pub(crate) fn seen(network: &Network<Toy>, addr: u8) -> &[(Instant, Seen)] {
-    &network.machine(&addr).expect("it is there").seen
+pub(crate) fn seen(network: &Network<Pinger>, addr: u8) -> &[(Instant, Seen)] {
+    &network.machine(&addr).expect("machine exists").seen
 }
 
 pub(crate) const fn ms(ms: u64) -> Duration {

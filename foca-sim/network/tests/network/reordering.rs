@@ -1,8 +1,8 @@
-//! Some datagrams are delayed and overtaken.
+//! Datagram reordering.
 
 use foca_sim_network::{Link, Network};
 
-use crate::pinger::{Toy, at_ms, exactly, ms, number, seen, send};
+use crate::pinger::{Pinger, at_ms, fixed_latency, ms, number, seen, send};
 
 const SENT: u32 = 10_000;
 
@@ -11,10 +11,10 @@ fn reordered_share_is_overtaken() {
     let mut network = Network::new(2).with_link(Link {
         reordered_per_million: 100_000,
         reordered_by: ms(25),
-        ..exactly(ms(10))
+        ..fixed_latency(ms(10))
     });
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     for sent in 0..SENT {
         send(
             &mut network,
@@ -32,8 +32,8 @@ fn reordered_share_is_overtaken() {
     network.run_until(at_ms(35));
     assert_eq!(seen(&network, 2).len(), SENT as usize);
 
-    let toy = network.machine(&2).expect("it is there");
-    let mut numbers: Vec<u32> = toy.datagrams().map(|(_, bytes)| number(bytes)).collect();
+    let pinger = network.machine(&2).expect("machine exists");
+    let mut numbers: Vec<u32> = pinger.datagrams().map(|(_, bytes)| number(bytes)).collect();
     assert!(!numbers.is_sorted());
     numbers.sort_unstable();
     assert!(numbers.into_iter().eq(0..SENT));

@@ -1,14 +1,14 @@
-//! Runs that end when a condition holds.
+//! Stop conditions of `run_until` and `run_until_condition`.
 
 use foca_core::Instant;
 use foca_sim_network::Network;
 
-use crate::pinger::{Toy, at_ms, exactly, ms, seen};
+use crate::pinger::{Pinger, at_ms, fixed_latency, ms, seen};
 
-fn pair() -> Network<Toy> {
-    let mut network = Network::new(1).with_link(exactly(ms(2)));
-    network.insert(1, Toy::pinging(1, [2], ms(10)));
-    network.insert(2, Toy::passive(2));
+fn pair() -> Network<Pinger> {
+    let mut network = Network::new(1).with_link(fixed_latency(ms(2)));
+    network.insert(1, Pinger::pinging(1, [2], ms(10)));
+    network.insert(2, Pinger::passive(2));
     network
 }
 
@@ -26,14 +26,14 @@ fn condition_is_checked_after_every_event() {
     assert!(network.run_until_condition(at_ms(1_000), |_| true));
     assert_eq!(network.now(), Instant::ZERO);
 
-    let mut asked_at_ms = Vec::new();
+    let mut checked_at_ms = Vec::new();
     let never = network.run_until_condition(at_ms(25), |network| {
-        asked_at_ms.push(network.now().as_micros() / 1_000);
+        checked_at_ms.push(network.now().as_micros() / 1_000);
         false
     });
     assert!(!never);
     // Timeout, ping, pong; timeout, ping, pong.
-    assert_eq!(asked_at_ms, [0, 10, 12, 14, 20, 22, 24]);
+    assert_eq!(checked_at_ms, [0, 10, 12, 14, 20, 22, 24]);
     assert_eq!(network.now(), at_ms(25));
 }
 
@@ -50,7 +50,7 @@ fn run_until_includes_its_deadline() {
 
 #[test]
 fn empty_network_lets_time_pass() {
-    let mut network = Network::<Toy>::new(1);
+    let mut network = Network::<Pinger>::new(1);
     network.run_until(Instant::MAX);
     assert_eq!(network.now(), Instant::MAX);
 }

@@ -1,14 +1,14 @@
-//! A machine takes time for each datagram.
+//! Slow machines that take time to process each datagram.
 
 use foca_sim_network::Network;
 
-use crate::pinger::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Pinger, Seen, at_ms, datagram, fixed_latency, ms, seen, send};
 
-/// Everything takes 1 ms to arrive, and machine 2 takes 10 ms for each datagram.
-fn pair() -> Network<Toy> {
-    let mut network = Network::new(1).with_link(exactly(ms(1)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::pinging(2, [], ms(1_000)));
+/// Creates two machines with 1 ms of latency. Machine 2 takes 10 ms per datagram.
+fn pair() -> Network<Pinger> {
+    let mut network = Network::new(1).with_link(fixed_latency(ms(1)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::pinging(2, [], ms(1_000)));
     network.slow(&2, ms(10));
     network
 }
@@ -32,11 +32,11 @@ fn slow_machine_processes_one_at_a_time() {
 #[test]
 fn deadline_waits_for_one_datagram_only() {
     let mut network = pair();
-    network.with(&2, |toy, _| toy.next = Some(at_ms(5)));
+    network.with(&2, |pinger, _| pinger.next = Some(at_ms(5)));
     send(&mut network, 1, 2, b"first");
     send(&mut network, 1, 2, b"other");
     network.run_until(at_ms(15));
-    network.with(&2, |toy, _| toy.next = None);
+    network.with(&2, |pinger, _| pinger.next = None);
     network.run_until(at_ms(100));
     let expected = [
         (at_ms(11), datagram(b"first")),
@@ -49,7 +49,7 @@ fn deadline_waits_for_one_datagram_only() {
 #[test]
 fn idle_slow_machine_is_on_time() {
     let mut network = pair();
-    network.with(&2, |toy, _| toy.next = Some(at_ms(5)));
+    network.with(&2, |pinger, _| pinger.next = Some(at_ms(5)));
     network.run_until(at_ms(5));
     assert_eq!(seen(&network, 2), [(at_ms(5), Seen::Timeout)]);
 }

@@ -1,14 +1,15 @@
-//! A machine that never ends panics with its address instead of hanging the test.
+//! Detection of machines that would loop forever.
 
 use foca_core::Instant;
 use foca_sim_network::{Machine, Network, TIMEOUTS_AT_ONCE_MAX};
 
 use crate::pinger::ms;
 
-/// Its deadline stays in the past for a number of time-outs. If it babbles, it never stops sending.
+/// A machine whose deadline stays in the past for `timeouts_left` timeouts, and which optionally
+/// sends forever.
 struct Spinner {
     timeouts_left: u32,
-    babbles: bool,
+    sends_forever: bool,
 }
 
 impl Machine for Spinner {
@@ -21,7 +22,7 @@ impl Machine for Spinner {
     }
 
     fn poll_transmit(&mut self, _: Instant, _: &mut [u8]) -> Option<(&'static str, usize)> {
-        self.babbles.then_some(("nobody", 0))
+        self.sends_forever.then_some(("nobody", 0))
     }
 
     fn poll_timeout(&self) -> Option<Instant> {
@@ -46,7 +47,7 @@ fn run(spinner: Spinner) {
 fn deadline_stuck_in_the_past_panics() {
     run(Spinner {
         timeouts_left: u32::MAX,
-        babbles: false,
+        sends_forever: false,
     });
 }
 
@@ -55,14 +56,14 @@ fn deadline_stuck_in_the_past_panics() {
 fn endless_output_panics() {
     run(Spinner {
         timeouts_left: 0,
-        babbles: true,
+        sends_forever: true,
     });
 }
 
 #[test]
-fn deadline_that_moves_on_does_not_panic() {
+fn timeouts_up_to_the_limit_do_not_panic() {
     run(Spinner {
         timeouts_left: TIMEOUTS_AT_ONCE_MAX,
-        babbles: false,
+        sends_forever: false,
     });
 }

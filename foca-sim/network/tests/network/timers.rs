@@ -1,17 +1,17 @@
-//! Deadlines are served on time, after the datagrams that have arrived.
+//! Timer accuracy and the order of simultaneous events.
 
 use foca_core::Instant;
 use foca_sim_network::Network;
 
-use crate::pinger::{Seen, Toy, at_ms, datagram, exactly, ms, seen, send};
+use crate::pinger::{Pinger, Seen, at_ms, datagram, fixed_latency, ms, seen, send};
 
 #[test]
-fn deadline_is_served_exactly_on_time() {
+fn timer_fires_exactly_on_time() {
     let mut network = Network::new(1);
-    network.insert(1, Toy::pinging(1, [2], ms(7)));
-    network.insert(2, Toy::pinging(2, [1], ms(10)));
+    network.insert(1, Pinger::pinging(1, [2], ms(7)));
+    network.insert(2, Pinger::pinging(2, [1], ms(10)));
     network.run_until(at_ms(70));
-    let timeouts = |addr| network.machine(&addr).expect("it is there").timeouts();
+    let timeouts = |addr| network.machine(&addr).expect("machine exists").timeouts();
     assert_eq!(
         timeouts(1),
         (1..=10).map(|round| at_ms(7 * round)).collect::<Vec<_>>()
@@ -24,9 +24,9 @@ fn deadline_is_served_exactly_on_time() {
 
 #[test]
 fn datagram_precedes_a_deadline_of_the_same_instant() {
-    let mut network = Network::new(1).with_link(exactly(ms(3)));
-    network.insert(1, Toy::pinging(1, [9], ms(10)));
-    network.insert(2, Toy::passive(2));
+    let mut network = Network::new(1).with_link(fixed_latency(ms(3)));
+    network.insert(1, Pinger::pinging(1, [9], ms(10)));
+    network.insert(2, Pinger::passive(2));
     network.run_until(at_ms(7));
     send(&mut network, 2, 1, b"just in time");
     network.run_until(at_ms(10));
@@ -41,17 +41,17 @@ fn datagram_precedes_a_deadline_of_the_same_instant() {
 
 #[test]
 fn datagrams_of_one_instant_keep_their_order() {
-    let mut network = Network::new(1).with_link(exactly(ms(3)));
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
-    network.insert(3, Toy::passive(3));
+    let mut network = Network::new(1).with_link(fixed_latency(ms(3)));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
+    network.insert(3, Pinger::passive(3));
     for from in [3, 2, 3] {
         send(&mut network, from, 1, &[from]);
     }
     network.run_for(ms(3));
     let order: Vec<u8> = network
         .machine(&1)
-        .expect("it is there")
+        .expect("machine exists")
         .datagrams()
         .map(|(_, bytes)| bytes[0])
         .collect();
@@ -61,28 +61,28 @@ fn datagrams_of_one_instant_keep_their_order() {
 #[test]
 fn command_moves_the_deadline() {
     let mut network = Network::new(1);
-    network.insert(1, Toy::pinging(1, [9], ms(10)));
+    network.insert(1, Pinger::pinging(1, [9], ms(10)));
     network.run_until(at_ms(2));
-    let now = network.with(&1, |toy, now| {
-        toy.next = Some(at_ms(4));
+    let now = network.with(&1, |pinger, now| {
+        pinger.next = Some(at_ms(4));
         now
     });
     assert_eq!(now, Some(at_ms(2)));
     network.run_until(at_ms(5));
     assert_eq!(seen(&network, 1), [(at_ms(4), Seen::Timeout)]);
 
-    network.with(&1, |toy, _| toy.next = None);
+    network.with(&1, |pinger, _| pinger.next = None);
     network.run_until(at_ms(100));
     assert_eq!(seen(&network, 1).len(), 1);
     assert_eq!(network.with(&9, |_, _| ()), None);
 }
 
 #[test]
-fn past_deadline_is_served_at_once() {
+fn expired_timer_fires_immediately() {
     let mut network = Network::new(1);
     network.run_until(at_ms(50));
-    // Its first deadline, at 10 ms, has passed long before.
-    network.insert(1, Toy::pinging(1, [9], ms(10)));
+    // Its first deadline, at 10 ms, is already in the past.
+    network.insert(1, Pinger::pinging(1, [9], ms(10)));
     network.run_for(ms(0));
     assert_eq!(seen(&network, 1), [(at_ms(50), Seen::Timeout)]);
     assert_eq!(network.now(), at_ms(50));
@@ -90,9 +90,9 @@ fn past_deadline_is_served_at_once() {
 
 #[test]
 fn inserted_machine_sends_at_once() {
-    let mut network = Network::new(1).with_link(exactly(ms(3)));
-    network.insert(1, Toy::passive(1));
-    let mut eager = Toy::passive(2);
+    let mut network = Network::new(1).with_link(fixed_latency(ms(3)));
+    network.insert(1, Pinger::passive(1));
+    let mut eager = Pinger::passive(2);
     eager.outbox.push_back((1, b"hello".to_vec()));
     network.insert(2, eager);
     assert_eq!(network.stats().datagrams_sent, 1);

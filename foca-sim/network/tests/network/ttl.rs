@@ -1,17 +1,17 @@
-//! The time to live of a datagram and the routers on its way.
+//! TTL expiry on links with routers.
 
 use foca_sim_network::{Access, Link, Network};
 
-use crate::pinger::{Toy, exactly, ms, seen, send};
+use crate::pinger::{Pinger, fixed_latency, ms, seen, send};
 
-/// Whether a datagram with this time to live passes this many routers.
+/// Returns whether a datagram with the given TTL is delivered across `hops` routers.
 fn arrives(ttl: u8, hops: u8) -> bool {
     let mut network = Network::new(1).with_link(Link {
         hops,
-        ..exactly(ms(1))
+        ..fixed_latency(ms(1))
     });
-    network.insert(1, Toy::passive(1));
-    network.insert(2, Toy::passive(2));
+    network.insert(1, Pinger::passive(1));
+    network.insert(2, Pinger::passive(2));
     network.set_access(
         &1,
         Access {
@@ -29,7 +29,7 @@ fn arrives(ttl: u8, hops: u8) -> bool {
 
 #[test]
 fn ttl_must_exceed_the_hops() {
-    // With one it stays in its own network, as multicast does by default.
+    // A TTL of 1 stays within the local network, as multicast does by default.
     assert!(arrives(1, 0));
     assert!(!arrives(1, 1));
     assert!(arrives(3, 2));
@@ -42,10 +42,10 @@ fn default_ttl_passes_63_hops() {
     for (hops, arrives) in [(63, 1), (64, 0)] {
         let mut network = Network::new(1).with_link(Link {
             hops,
-            ..exactly(ms(1))
+            ..fixed_latency(ms(1))
         });
-        network.insert(1, Toy::passive(1));
-        network.insert(2, Toy::passive(2));
+        network.insert(1, Pinger::passive(1));
+        network.insert(2, Pinger::passive(2));
         send(&mut network, 1, 2, b"far away");
         network.run_for(ms(10));
         assert_eq!(seen(&network, 2).len(), arrives);

@@ -1,4 +1,4 @@
-//! Members share a minute, however wrong their clocks are.
+//! Agreement on the current minute of sealed envelopes despite clock skew.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -9,7 +9,8 @@ use foca_core_support::Id;
 use foca_sim_network::Network;
 
 use crate::cluster::{
-    BEGIN, Host, Hosts, addr, events, formed, join, member, record, sealed, sealed_under, seconds,
+    Host, Hosts, START_MINUTE, addr, events, formed, join, member, record, sealed,
+    sealed_with_keys, seconds,
 };
 
 const YEAR: u32 = 365 * 24 * 60;
@@ -18,7 +19,7 @@ fn is_failure(event: &Event<Id>) -> bool {
     matches!(event, Event::MemberSuspect(_) | Event::MemberDown(_))
 }
 
-/// The latest minute that was sent.
+/// Starts tracking the highest minute in any sent envelope.
 fn latest_minute(network: &mut Hosts) -> Rc<Cell<u32>> {
     let latest = Rc::new(Cell::new(0));
     let seen = Rc::clone(&latest);
@@ -31,18 +32,25 @@ fn latest_minute(network: &mut Hosts) -> Rc<Cell<u32>> {
 
 /// Rule: SEAL-3
 #[test]
-fn members_with_wrong_clocks_suspect_nobody_and_the_minute_does_not_run_away() {
+fn clock_skew_causes_no_suspicion_or_drift() {
     let mut network = Network::new(1);
     for n in 0..50 {
         // Up to an hour behind or ahead.
-        let minute = BEGIN - 60 + u32::from(n) * 120 / 50;
+        let minute = START_MINUTE - 60 + u32::from(n) * 120 / 50;
         let host = Host::new(n, 1, sealed(n, 1, Instant::ZERO, minute), Instant::ZERO);
         join(&mut network, host, 0);
     }
     network.run_for(seconds(600));
-    let hosts = network.machines();
-    assert!({ hosts }.all(|(_, host)| host.foca.members().len() == 49));
-    assert!(!events(&mut network).iter().any(|(_, it)| is_failure(it)));
+    assert!(
+        network
+            .machines()
+            .all(|(_, host)| host.foca.members().len() == 49)
+    );
+    assert!(
+        !events(&mut network)
+            .iter()
+            .any(|(_, event)| is_failure(event))
+    );
 
     let latest = latest_minute(&mut network);
     network.run_for(seconds(60));
@@ -51,18 +59,25 @@ fn members_with_wrong_clocks_suspect_nobody_and_the_minute_does_not_run_away() {
     assert!((60..=61).contains(&(latest.get() - before)));
 
     let now = network.now();
-    let ahead = Host::new(99, 1, sealed(99, 1, now, BEGIN + YEAR), now);
+    let ahead = Host::new(99, 1, sealed(99, 1, now, START_MINUTE + YEAR), now);
     join(&mut network, ahead, 0);
     network.run_for(seconds(60));
-    assert!(latest.get() >= BEGIN + YEAR);
-    let hosts = network.machines();
-    assert!({ hosts }.all(|(_, host)| host.foca.members().len() == 50));
-    assert!(!events(&mut network).iter().any(|(_, it)| is_failure(it)));
+    assert!(latest.get() >= START_MINUTE + YEAR);
+    assert!(
+        network
+            .machines()
+            .all(|(_, host)| host.foca.members().len() == 50)
+    );
+    assert!(
+        !events(&mut network)
+            .iter()
+            .any(|(_, event)| is_failure(event))
+    );
 }
 
 /// Rule: SEAL-1
 #[test]
-fn newcomer_without_a_clock_needs_no_more_datagrams() {
+fn joining_without_a_clock_needs_no_extra_datagrams() {
     let until_joined = |minute: u32| {
         let mut network = formed(4, true, &Config::lan(), 2);
         let sent = record(&mut network);
@@ -79,11 +94,11 @@ fn newcomer_without_a_clock_needs_no_more_datagrams() {
         assert!(network.run_until_condition(now + seconds(1), joined));
         sent.take().len()
     };
-    assert_eq!(until_joined(0), until_joined(BEGIN));
+    assert_eq!(until_joined(0), until_joined(START_MINUTE));
 }
 
 #[test]
-fn machine_that_slept_for_hours_returns() {
+fn node_rejoins_after_long_suspend() {
     let mut network = formed(5, true, &Config::lan(), 4);
     network.pause(&addr(1));
     network.run_for(seconds(3 * 3_600));
@@ -91,68 +106,78 @@ fn machine_that_slept_for_hours_returns() {
     assert!(
         others
             .iter()
-            .any(|(_, it)| matches!(it, Event::MemberDown(_)))
+            .any(|(_, event)| matches!(event, Event::MemberDown(_)))
     );
-    // Its clock stood still, too. What waits in its socket is gone.
+    // Its clock stopped during the suspend, and its socket buffer is lost.
     let mut asleep = network.remove(&addr(1)).expect("a member");
     asleep.slept = seconds(3 * 3_600);
     network.insert(addr(1), asleep);
     network.run_for(seconds(30));
-    let mut hosts = network.machines();
-    assert!(hosts.all(|(_, host)| host.foca.members().len() == 4));
-    drop(hosts);
-    let happened = events(&mut network);
+    assert!(
+        network
+            .machines()
+            .all(|(_, host)| host.foca.members().len() == 4)
+    );
+
+    let observed = events(&mut network);
     let of_sleeper = |event: &Event<Id>| {
         let id = member(1, 1);
         *event == Event::MemberSuspect(id) || *event == Event::MemberDown(id)
     };
     let innocent = |event: &Event<Id>| is_failure(event) && !of_sleeper(event);
-    assert!(!happened.iter().any(|(_, it)| innocent(it)), "{happened:?}");
+    assert!(
+        !observed.iter().any(|(_, event)| innocent(event)),
+        "{observed:?}"
+    );
 }
 
-/// Restarts the members of a cluster one after the other, with clocks that are up to an hour wrong, and checks that none
-/// of them is suspected.
+/// Performs a rolling restart with clock skews of up to an hour, and asserts that no member is
+/// suspected.
 fn restart_all(network: &mut Hosts, generation: u64, envelope: impl Fn(u8, u32) -> SealedEnvelope) {
     for n in 0..8 {
         network.remove(&addr(n)).expect("a member");
-        let minute = BEGIN - 60 + u32::from(n * 5 % 8) * 15;
+        let minute = START_MINUTE - 60 + u32::from(n * 5 % 8) * 15;
         let envelope = Box::new(envelope(n, minute));
         let host = Host::new(n, generation, envelope, network.now());
         join(network, host, (n + 1) % 8);
         network.run_for(seconds(20));
-        let mut hosts = network.machines();
-        assert!(hosts.all(|(_, host)| host.foca.members().len() == 7), "{n}");
-        drop(hosts);
-        let happened = events(network);
         assert!(
-            !happened.iter().any(|(_, it)| is_failure(it)),
-            "{n}: {happened:?}"
+            network
+                .machines()
+                .all(|(_, host)| host.foca.members().len() == 7),
+            "{n}"
+        );
+
+        let observed = events(network);
+        assert!(
+            !observed.iter().any(|(_, event)| is_failure(event)),
+            "{n}: {observed:?}"
         );
     }
 }
 
 #[test]
-fn wrong_clocks_do_no_harm_while_the_secret_changes() {
+fn key_rotation_tolerates_clock_skew() {
     let mut network = formed(8, true, &Config::lan(), 6);
     let now = Instant::ZERO;
     restart_all(&mut network, 2, |n, minute| {
-        sealed_under([7, 8], n, 2, now, minute)
+        sealed_with_keys([7, 8], n, 2, now, minute)
     });
     restart_all(&mut network, 3, |n, minute| {
-        sealed_under([8, 7], n, 3, now, minute)
+        sealed_with_keys([8, 7], n, 3, now, minute)
     });
     restart_all(&mut network, 4, |n, minute| {
-        sealed_under([8], n, 4, now, minute)
+        sealed_with_keys([8], n, 4, now, minute)
     });
 }
 
 #[test]
-fn wrong_clocks_do_no_harm_while_a_cluster_begins_to_use_a_secret() {
+fn encryption_rollout_tolerates_clock_skew() {
     let mut network = formed(8, false, &Config::lan(), 7);
     let steps = [Plaintext::Send, Plaintext::Accept, Plaintext::Refuse];
     for (generation, plaintext) in (2..).zip(steps) {
         restart_all(&mut network, generation, |n, minute| {
-            let envelope = sealed_under([7], n, generation, Instant::ZERO, minute);
+            let envelope = sealed_with_keys([7], n, generation, Instant::ZERO, minute);
             envelope.with_plaintext(plaintext, ClusterTag::DEFAULT)
         });
     }

@@ -1,4 +1,4 @@
-//! Members with a secret whose clocks can be wrong, and a recorder on their network.
+//! Helpers for encrypted clusters with skewed clocks and packet capture.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -10,8 +10,8 @@ use foca_core::{Config, Envelope, Event, Foca, Identity as _, Instant, Member, S
 use foca_core_support::{Id, Node, Policy};
 use foca_sim_network::{Machine, Network};
 
-/// Minutes since 1970 when the clock of the network begins.
-pub(crate) const BEGIN: u32 = 29_000_000;
+/// Wall-clock time at the start of the simulation, in minutes since the Unix epoch.
+pub(crate) const START_MINUTE: u32 = 29_000_000;
 
 pub(crate) fn addr(n: u8) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, n], 7_000))
@@ -28,7 +28,7 @@ pub(crate) fn member(n: u8, generation: u64) -> Id {
     }
 }
 
-/// A member whose clock stands still while its machine sleeps.
+/// A node whose clock stops while its host is suspended.
 pub(crate) struct Host {
     pub(crate) foca: Node,
     pub(crate) slept: Duration,
@@ -90,13 +90,13 @@ impl Machine for Host {
     }
 }
 
-/// An envelope as members have it whose clock shows this minute.
+/// Creates a sealed envelope for a node whose wall clock shows `minute`.
 pub(crate) fn sealed(n: u8, generation: u64, now: Instant, minute: u32) -> Box<dyn Envelope> {
-    Box::new(sealed_under([7], n, generation, now, minute))
+    Box::new(sealed_with_keys([7], n, generation, now, minute))
 }
 
-/// The same with several keys.
-pub(crate) fn sealed_under<const KEYS: usize>(
+/// Creates a sealed envelope with several keys for a node whose wall clock shows `minute`.
+pub(crate) fn sealed_with_keys<const KEYS: usize>(
     keys: [u8; KEYS],
     n: u8,
     generation: u64,
@@ -109,12 +109,12 @@ pub(crate) fn sealed_under<const KEYS: usize>(
     SealedEnvelope::new(keys, now, minute, random).expect("keys")
 }
 
-/// The minute since 1970 by a right clock.
+/// Returns the correct wall-clock time in minutes since the Unix epoch.
 pub(crate) fn minute(now: Instant) -> u32 {
-    BEGIN + (now.as_micros() / 60_000_000) as u32
+    START_MINUTE + (now.as_micros() / 60_000_000) as u32
 }
 
-/// An envelope with a right clock, or one without a secret.
+/// Creates a sealed envelope with a correct clock, or a plaintext envelope.
 pub(crate) fn envelope(is_sealed: bool, n: u8, generation: u64, now: Instant) -> Box<dyn Envelope> {
     match is_sealed {
         true => sealed(n, generation, now, minute(now)),
@@ -134,7 +134,7 @@ pub(crate) fn join(network: &mut Hosts, host: Host, seed: u8) {
     }
 }
 
-/// A cluster of so many members that know each other, without the events of that.
+/// Creates a converged cluster and discards its join events.
 pub(crate) fn formed(members: u8, is_sealed: bool, config: &Config, seed: u64) -> Hosts {
     let mut network = Network::new(seed);
     for n in 0..members {
@@ -144,14 +144,17 @@ pub(crate) fn formed(members: u8, is_sealed: bool, config: &Config, seed: u64) -
     }
     network.run_for(seconds(30));
     let others = usize::from(members) - 1;
-    let mut hosts = network.machines();
-    assert!(hosts.all(|(_, host)| host.foca.members().len() == others));
-    drop(hosts);
+    assert!(
+        network
+            .machines()
+            .all(|(_, host)| host.foca.members().len() == others)
+    );
+
     events(&mut network);
     network
 }
 
-/// The unread events of all members.
+/// Drains the events of all nodes.
 pub(crate) fn events(network: &mut Hosts) -> Vec<(SocketAddr, Event<Id>)> {
     let addrs: Vec<SocketAddr> = network.machines().map(|(addr, _)| *addr).collect();
     let mut all = Vec::new();
@@ -165,7 +168,7 @@ pub(crate) fn events(network: &mut Hosts) -> Vec<(SocketAddr, Event<Id>)> {
     all
 }
 
-/// What each member knows, in the order of addresses.
+/// Returns each node's identity, incarnation and member table, in address order.
 pub(crate) fn tables(network: &Hosts) -> Vec<(Id, u32, Vec<Member<Id>>)> {
     let table = |host: &Host| {
         let mut known: Vec<_> = host.foca.all_members().cloned().collect();
@@ -175,13 +178,13 @@ pub(crate) fn tables(network: &Hosts) -> Vec<(Id, u32, Vec<Member<Id>>)> {
     network.machines().map(|(_, host)| table(host)).collect()
 }
 
-/// A datagram with its receiver, as an attacker on the path sees it.
+/// A captured datagram and its destination, as an on-path attacker sees them.
 pub(crate) type Recording = (SocketAddr, Vec<u8>);
 
-/// Records everything that is sent from now on.
+/// Captures all datagrams sent from now on.
 pub(crate) fn record(network: &mut Hosts) -> Rc<RefCell<Vec<Recording>>> {
     let recorded = Rc::new(RefCell::new(Vec::new()));
-    let tape = Rc::clone(&recorded);
-    network.tap(move |_, _, to, datagram| tape.borrow_mut().push((*to, datagram.to_vec())));
+    let capture = Rc::clone(&recorded);
+    network.tap(move |_, _, to, datagram| capture.borrow_mut().push((*to, datagram.to_vec())));
     recorded
 }

@@ -1,5 +1,4 @@
-//! Clusters with a secret: an attacker that records datagrams and plays them back, and wrong
-//! clocks.
+//! Tests of encrypted clusters under replay attacks and clock skew.
 
 mod clock_skew;
 mod cluster;

@@ -1,4 +1,4 @@
-//! An attacker records datagrams and plays them back.
+//! Replay of captured datagrams.
 
 use std::net::SocketAddr;
 
@@ -9,8 +9,9 @@ use crate::cluster::{
     Host, Hosts, Recording, addr, envelope, events, formed, join, member, record, seconds, tables,
 };
 
-/// A cluster in which members crash, leave, restart, and are cut off for a moment, and all that was said meanwhile.
-fn eventful(seed: u64) -> (Hosts, Vec<Recording>) {
+/// Runs a cluster through a crash, a leave, a restart and a short partition. Returns it with all
+/// captured traffic.
+fn run_with_faults(seed: u64) -> (Hosts, Vec<Recording>) {
     let mut network = formed(8, true, &Config::lan(), seed);
     let recorded = record(&mut network);
     network.remove(&addr(1));
@@ -23,13 +24,13 @@ fn eventful(seed: u64) -> (Hosts, Vec<Recording>) {
     network.run_for(seconds(5));
     network.heal();
     network.run_for(seconds(40));
-    let happened = events(&mut network);
-    let of = |wanted: fn(&Event<Id>) -> bool| happened.iter().any(|(_, it)| wanted(it));
-    assert!(of(|it| matches!(it, Event::MemberDown(_))));
-    assert!(of(|it| matches!(it, Event::MemberLeft(_))));
-    assert!(of(|it| matches!(it, Event::Renamed { .. })));
-    // Back from a Down declaration, at a higher incarnation.
-    assert!(of(|it| *it == Event::MemberUp(member(4, 1))));
+    let observed = events(&mut network);
+    let occurred = |wanted: fn(&Event<Id>) -> bool| observed.iter().any(|(_, event)| wanted(event));
+    assert!(occurred(|event| matches!(event, Event::MemberDown(_))));
+    assert!(occurred(|event| matches!(event, Event::MemberLeft(_))));
+    assert!(occurred(|event| matches!(event, Event::Renamed { .. })));
+    // Node 4 was declared down and returned with a higher incarnation.
+    assert!(occurred(|event| *event == Event::MemberUp(member(4, 1))));
     let recorded = recorded.take();
     (network, recorded)
 }
@@ -41,9 +42,9 @@ fn sum(network: &Hosts, count: impl Fn(&Host) -> u64) -> u64 {
 
 /// Rule: SEAL-5, SEAL-6
 #[test]
-fn recordings_change_nothing() {
+fn replay_changes_no_state() {
     for (seed, later) in [1, 120, 240, 3_600].into_iter().enumerate() {
-        let (mut network, recorded) = eventful(seed as u64);
+        let (mut network, recorded) = run_with_faults(seed as u64);
         let newcomer = Host::new(9, 1, envelope(true, 9, 1, network.now()), network.now());
         join(&mut network, newcomer, 0);
         network.run_for(seconds(10));
@@ -55,32 +56,37 @@ fn recordings_change_nothing() {
         let replayed = |host: &Host| host.foca.stats().datagrams_rejected.of(Reject::Replayed);
         assert_eq!(sum(&network, old), 0);
 
-        let answers = record(&mut network);
+        let responses = record(&mut network);
         for (to, datagram) in &recorded {
             network.inject(to, datagram);
-            // To a member that joined later as well.
+            // Also replay to a node that joined after the capture.
             network.inject(&addr(9), datagram);
         }
         assert_eq!(tables(&network), before, "after {later} s");
         assert_eq!(events(&mut network), []);
-        let (old, replayed) = (sum(&network, old), sum(&network, replayed));
-        let answers = answers.take();
+        let old = sum(&network, old);
+        let replayed = sum(&network, replayed);
+        let responses = responses.take();
         match later {
             1 => assert!(replayed > 500 && old == 0),
-            240.. => assert!(replayed == 0 && old > 500 && answers.len() as u64 <= old),
+            240.. => assert!(replayed == 0 && old > 500 && responses.len() as u64 <= old),
             _ => assert!(replayed + old > 500),
         }
-        let bytes = |all: &[Recording]| all.iter().map(|(_, it)| it.len()).sum::<usize>();
-        assert!(bytes(&answers) <= bytes(&recorded));
+        let bytes = |all: &[Recording]| {
+            all.iter()
+                .map(|(_, datagram)| datagram.len())
+                .sum::<usize>()
+        };
+        assert!(bytes(&responses) <= bytes(&recorded));
 
         network.run_for(seconds(60));
         assert_eq!(events(&mut network), [], "after {later} s");
     }
 }
 
-/// The answers to them must not be missing elsewhere.
+/// Responses to replayed datagrams must not use up the rate limit needed for real probes.
 #[test]
-fn recordings_played_without_end_make_nobody_suspected() {
+fn continuous_replay_causes_no_suspicion() {
     let mut network = formed(6, true, &Config::lan(), 8);
     let recorded = record(&mut network);
     network.run_for(seconds(60));
@@ -89,9 +95,9 @@ fn recordings_played_without_end_make_nobody_suspected() {
     network.run_for(seconds(300));
     for round in 0..600 {
         network.run_for(seconds(1) / 10);
-        // In the name of each member more than it may ask in that time.
-        for place in 0..100 {
-            let (to, datagram) = &recorded[(round + place) % recorded.len()];
+        // Replay enough to exceed the rate limit of every sender.
+        for offset in 0..100 {
+            let (to, datagram) = &recorded[(round + offset) % recorded.len()];
             network.inject(to, datagram);
         }
     }
@@ -99,12 +105,12 @@ fn recordings_played_without_end_make_nobody_suspected() {
 }
 
 #[test]
-fn forgotten_member_does_not_come_back() {
+fn replay_does_not_revive_forgotten_member() {
     for is_sealed in [true, false] {
-        let config = Config::lan().with(|it| it.forget_after = Some(seconds(600)));
+        let config = Config::lan().with(|settings| settings.forget_after = Some(seconds(600)));
         let mut network = formed(4, is_sealed, &config.expect("valid"), 1);
         let recorded = record(&mut network);
-        // Others hear of it by gossip.
+        // Most peers learn of this node through gossip.
         let late = Host::new(
             9,
             1,
@@ -128,30 +134,31 @@ fn forgotten_member_does_not_come_back() {
     }
 }
 
-/// Cuts a member off and returns its events of the next minutes, with their times.
-fn cut_off(is_sealed: bool, plays_back: bool) -> Vec<(u64, Event<Id>)> {
+/// Isolates a node for five minutes and returns its events with their times.
+fn cut_off(is_sealed: bool, replay: bool) -> Vec<(u64, Event<Id>)> {
     let mut network = formed(8, is_sealed, &Config::lan(), 3);
     let recorded = record(&mut network);
     network.run_for(seconds(60));
     let mut recorded = recorded.take();
     recorded.retain(|(to, _)| *to == addr(0));
     network.partition(|from, to| (*from == addr(0)) != (*to == addr(0)));
-    let mut happened = Vec::new();
+    let mut observed = Vec::new();
     for step in 0..1_200 {
         network.run_for(seconds(1) / 4);
-        if plays_back {
+        if replay {
             network.inject(&addr(0), &recorded[step % recorded.len()].1);
         }
-        let of_it = events(&mut network).into_iter();
-        let of_it = of_it.filter(|(observer, _)| *observer == addr(0));
-        happened.extend(of_it.map(|(_, event)| (network.now().as_micros(), event)));
+        let own_events = events(&mut network)
+            .into_iter()
+            .filter(|(observer, _)| *observer == addr(0));
+        observed.extend(own_events.map(|(_, event)| (network.now().as_micros(), event)));
     }
-    happened
+    observed
 }
 
 /// Rule: SEAL-5
 #[test]
-fn recordings_do_not_make_a_member_believe_that_it_hears_the_cluster() {
+fn replay_does_not_mask_isolation() {
     let silence = cut_off(true, false);
     assert!(!silence.is_empty());
     assert_eq!(cut_off(true, true), silence);
@@ -159,7 +166,7 @@ fn recordings_do_not_make_a_member_believe_that_it_hears_the_cluster() {
 }
 
 #[test]
-fn datagram_that_was_withheld_for_two_minutes_is_accepted() {
+fn datagram_delayed_by_two_minutes_is_accepted() {
     let mut network = formed(4, true, &Config::lan(), 5);
     let recorded = record(&mut network);
     network.partition(|_, _| true);

@@ -1,89 +1,86 @@
-//! A simple kind of custom broadcast: the newest notice on each subject.
+//! A minimal custom broadcast handler that keeps the latest version of each key.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// A notice is a byte for its subject, a byte for its version, and a text.
+/// The latest item for each key. An item is a key byte, a version byte and a payload.
 ///
-/// Clones share the notices, because the published crate owns the one that it gets.
+/// Clones share the items, because the published crate takes ownership of its handler.
 #[derive(Clone, Debug, Default)]
-pub struct Board(Arc<Mutex<BTreeMap<u8, Vec<u8>>>>);
+pub struct BroadcastStore(Arc<Mutex<BTreeMap<u8, Vec<u8>>>>);
 
-impl Board {
-    /// The newest notice on this subject, as it was received.
-    pub fn notice(&self, subject: u8) -> Option<Vec<u8>> {
-        self.notices().get(&subject).cloned()
+impl BroadcastStore {
+    /// Returns the latest item received for a key.
+    pub fn item(&self, key: u8) -> Option<Vec<u8>> {
+        self.items().get(&key).cloned()
     }
 
-    /// Keeps a notice if it is newer, and returns its topic then.
-    fn take(&self, notice: &[u8]) -> Result<Option<Topic>, Illegible> {
-        let &[subject, version, ..] = notice else {
-            return Err(Illegible);
+    /// Stores an item and returns its topic, or returns `None` if it is not newer.
+    fn insert(&self, item: &[u8]) -> Result<Option<Topic>, Malformed> {
+        let &[key, version, ..] = item else {
+            return Err(Malformed);
         };
-        let mut notices = self.notices();
-        if notices
-            .get(&subject)
-            .is_some_and(|known| known[1] >= version)
-        {
+        let mut items = self.items();
+        if items.get(&key).is_some_and(|known| known[1] >= version) {
             return Ok(None);
         }
-        notices.insert(subject, notice.to_vec());
-        Ok(Some(Topic { subject, version }))
+        items.insert(key, item.to_vec());
+        Ok(Some(Topic { key, version }))
     }
 
-    fn notices(&self) -> MutexGuard<'_, BTreeMap<u8, Vec<u8>>> {
-        self.0.lock().expect("nobody panics while holding it")
+    fn items(&self) -> MutexGuard<'_, BTreeMap<u8, Vec<u8>>> {
+        self.0.lock().expect("lock is not poisoned")
     }
 }
 
-/// The topic of a notice. Versions of one subject replace each other.
+/// The key and version of an item. A higher version supersedes lower versions of the same key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Topic {
-    subject: u8,
+    key: u8,
     version: u8,
 }
 
 impl PartialOrd for Topic {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        (self.subject == other.subject).then(|| self.version.cmp(&other.version))
+        (self.key == other.key).then(|| self.version.cmp(&other.version))
     }
 }
 
-/// A notice that is too short to have a topic.
+/// Error for an item that is too short to contain a key and a version.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Illegible;
+pub struct Malformed;
 
-impl fmt::Display for Illegible {
+impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a notice has a subject and a version")
+        f.write_str("item is too short for a key and a version")
     }
 }
 
-impl std::error::Error for Illegible {}
+impl std::error::Error for Malformed {}
 
-impl<I> foca_core::Broadcasts<I> for Board {
+impl<I> foca_core::Broadcasts<I> for BroadcastStore {
     type Key = Topic;
 
     fn receive(&mut self, item: &[u8], _: Option<&I>) -> foca_core::Verdict<Topic> {
-        match self.take(item) {
+        match self.insert(item) {
             Ok(Some(topic)) => foca_core::Verdict::Spread(topic),
             Ok(None) => foca_core::Verdict::Known,
-            Err(Illegible) => foca_core::Verdict::Malformed,
+            Err(Malformed) => foca_core::Verdict::Malformed,
         }
     }
 }
 
-/// The same handler for a version of the published crate.
+/// Implements the broadcast traits of each given version of the published crate.
 macro_rules! published_broadcasts {
     ($($published:ident),+) => {$(
-        impl<I> $published::BroadcastHandler<I> for Board {
+        impl<I> $published::BroadcastHandler<I> for BroadcastStore {
             type Key = Topic;
-            type Error = Illegible;
+            type Error = Malformed;
 
-            fn receive_item(&mut self, item: &[u8], _: Option<&I>) -> Result<Option<Topic>, Illegible> {
-                self.take(item)
+            fn receive_item(&mut self, item: &[u8], _: Option<&I>) -> Result<Option<Topic>, Malformed> {
+                self.insert(item)
             }
         }
 

@@ -1,4 +1,4 @@
-//! Mixed clusters.
+//! Helpers that build and inspect mixed clusters.
 
 use std::net::SocketAddr;
 
@@ -6,41 +6,44 @@ use foca_codec::PostcardCodec;
 use foca_core::{Config, State};
 use foca_sim_network::Network;
 
-use super::identity::{Id, Name, addr, id};
+use super::identity::{Id, TestIdentity, addr, id};
 use super::ours::ours;
-use super::peer::{Make, News, Peer};
-use super::published_2::{lan, theirs};
+use super::peer::{Implementation, MemberEvent, Peer};
+use super::published_2::{lan, published_node};
 use super::seconds;
 
 pub type Cluster<I = Id> = Network<Box<dyn Peer<I>>>;
 
 /// Four members of each implementation, alternating.
-pub const MIXED: [Make; 8] = {
-    use Make::{Ours, Theirs};
-    [Ours, Theirs, Ours, Theirs, Ours, Theirs, Ours, Theirs]
+pub const MIXED: [Implementation; 8] = {
+    use Implementation::{Ours, Published};
+    [
+        Ours, Published, Ours, Published, Ours, Published, Ours, Published,
+    ]
 };
 
-/// The configuration of members of each implementation.
+/// The configuration for each implementation.
 #[derive(Clone, Debug)]
 pub struct Configs {
     pub ours: Config,
-    pub theirs: foca::Config,
+    pub published: foca::Config,
 }
 
 impl Configs {
-    /// The recommended configuration of each crate for eight members on a local network.
+    /// Returns each crate's recommended configuration for eight members on a LAN.
     pub fn lan() -> Self {
         Self {
             ours: Config::lan().foca2(),
-            theirs: lan(8),
+            published: lan(8),
         }
     }
 
-    /// The same with so many transmissions that updates and broadcasts hardly ever miss a member.
+    /// Returns the LAN configurations with enough retransmissions that gossip almost never misses a
+    /// member.
     ///
-    /// Gossip is random. With the recommended settings for eight members, about 3 broadcasts in 100 miss a member among
-    /// ours, 11 among published ones and 7 in a mixed cluster, and 7 in 100 members that published ones suspect learn
-    /// of it too late to refute it.
+    /// With the recommended settings for eight members, about 3 % of broadcasts miss a member in
+    /// our clusters, 11 % in published clusters and 7 % in mixed clusters. Also, 7 % of the members
+    /// suspected by published nodes find out too late to refute.
     pub fn steady() -> Self {
         const TRANSMISSIONS: u8 = 12;
         let ours = Config::lan()
@@ -48,42 +51,56 @@ impl Configs {
             .with(|settings| settings.transmissions = TRANSMISSIONS.into());
         Self {
             ours: ours.expect("a valid configuration"),
-            theirs: foca::Config {
+            published: foca::Config {
                 max_transmissions: TRANSMISSIONS.try_into().expect("not zero"),
                 ..lan(8)
             },
         }
     }
 
-    /// A member of this implementation.
-    pub fn peer<I: Name>(&self, make: Make, identity: I, seed: u64) -> Box<dyn Peer<I>> {
-        match make {
-            Make::Ours => Box::new(ours(identity, self.ours.clone(), PostcardCodec, seed)),
-            Make::Theirs => Box::new(theirs(identity, self.theirs.clone(), seed)),
+    /// Creates a node of the given implementation.
+    pub fn peer<I: TestIdentity>(
+        &self,
+        implementation: Implementation,
+        identity: I,
+        seed: u64,
+    ) -> Box<dyn Peer<I>> {
+        match implementation {
+            Implementation::Ours => {
+                Box::new(ours(identity, self.ours.clone(), PostcardCodec, seed))
+            }
+            Implementation::Published => {
+                Box::new(published_node(identity, self.published.clone(), seed))
+            }
         }
     }
 
-    /// Members of these implementations that know no other.
-    pub fn strangers<I: Name>(&self, makes: &[Make], seed: u64, name: fn(u8) -> I) -> Cluster<I> {
+    /// Creates a network of nodes that have not joined each other.
+    pub fn unjoined<I: TestIdentity>(
+        &self,
+        implementations: &[Implementation],
+        seed: u64,
+        name: fn(u8) -> I,
+    ) -> Cluster<I> {
         let mut network = Network::new(seed);
-        for (make, n) in makes.iter().zip(0..) {
-            let peer = self.peer(*make, name(n), seed * 1_000 + u64::from(n));
+        for (implementation, n) in implementations.iter().zip(0..) {
+            let peer = self.peer(*implementation, name(n), seed * 1_000 + u64::from(n));
             network.insert(addr(n), peer);
         }
         network
     }
 
-    /// Members of these implementations that have formed a cluster, without the events of that.
-    pub fn formed(&self, makes: &[Make], seed: u64) -> Cluster {
-        let mut network = self.strangers(makes, seed, id);
-        announce_all(&mut network, (seed % makes.len() as u64) as u8);
+    /// Creates a converged cluster and discards its join events.
+    pub fn formed(&self, implementations: &[Implementation], seed: u64) -> Cluster {
+        let mut network = self.unjoined(implementations, seed, id);
+        announce_all(&mut network, (seed % implementations.len() as u64) as u8);
         settle(&mut network);
         network
     }
 }
 
-/// All other members announce to the member with this number.
-pub fn announce_all<I: Name>(network: &mut Cluster<I>, through: u8) {
+/// Makes all other nodes join through node `through`.
+pub fn announce_all<I: TestIdentity>(network: &mut Cluster<I>, through: u8) {
     for from in addrs(network) {
         if from != addr(through) {
             network.with(&from, |peer, now| peer.announce(now, addr(through)));
@@ -91,46 +108,50 @@ pub fn announce_all<I: Name>(network: &mut Cluster<I>, through: u8) {
     }
 }
 
-/// Runs until all views are exact and drops the events of that time.
-pub fn settle<I: Name>(network: &mut Cluster<I>) {
+/// Runs until the cluster has converged, then discards all events.
+pub fn settle<I: TestIdentity>(network: &mut Cluster<I>) {
     let deadline = network.now() + seconds(180);
     assert!(
-        network.run_until_condition(deadline, complete),
-        "everybody finds everybody within three minutes: {}",
+        network.run_until_condition(deadline, converged),
+        "no convergence within three minutes: {}",
         describe(network)
     );
     for addr in addrs(network) {
-        network.with(&addr, |peer, _| peer.news());
+        network.with(&addr, |peer, _| peer.take_events());
     }
 }
 
-/// Whether all members list exactly all others in their current generations.
-pub fn complete<I: Name>(network: &Cluster<I>) -> bool {
+/// Returns whether every node lists exactly all other nodes, in their current generations.
+pub fn converged<I: TestIdentity>(network: &Cluster<I>) -> bool {
     network
         .machines()
         .all(|(observer, peer)| lists(peer.as_ref(), others(network, observer)))
 }
 
-/// The identities of all members except the one at this address.
-pub fn others<I: Name>(network: &Cluster<I>, but: &SocketAddr) -> Vec<I> {
+/// Returns the sorted identities of all nodes except the node at `except`.
+pub fn others<I: TestIdentity>(network: &Cluster<I>, except: &SocketAddr) -> Vec<I> {
     let mut identities: Vec<I> = network
         .machines()
-        .filter(|(addr, _)| *addr != but)
+        .filter(|(addr, _)| *addr != except)
         .map(|(_, peer)| peer.identity())
         .collect();
     identities.sort();
     identities
 }
 
-/// Whether a member lists exactly these identities, which are sorted.
-pub fn lists<I: Name>(peer: &dyn Peer<I>, identities: Vec<I>) -> bool {
+/// Returns whether a node's active peers are exactly `identities`, which must be sorted.
+pub fn lists<I: TestIdentity>(peer: &dyn Peer<I>, identities: Vec<I>) -> bool {
     let mut active = peer.active();
     active.sort();
     active == identities
 }
 
-/// Whether all other members list this address in this state.
-pub fn all_believe<I: Name>(network: &Cluster<I>, subject: SocketAddr, state: State) -> bool {
+/// Returns whether all peers of `subject` list it in the given state.
+pub fn all_list_as<I: TestIdentity>(
+    network: &Cluster<I>,
+    subject: SocketAddr,
+    state: State,
+) -> bool {
     network
         .machines()
         .filter(|(addr, _)| **addr != subject)
@@ -140,43 +161,43 @@ pub fn all_believe<I: Name>(network: &Cluster<I>, subject: SocketAddr, state: St
         })
 }
 
-pub fn addrs<I: Name>(network: &Cluster<I>) -> Vec<SocketAddr> {
+pub fn addrs<I: TestIdentity>(network: &Cluster<I>) -> Vec<SocketAddr> {
     network.machines().map(|(addr, _)| *addr).collect()
 }
 
-/// Takes the events of all members, with their observers.
-pub fn news<I: Name>(network: &mut Cluster<I>) -> Vec<(SocketAddr, News<I>)> {
+/// Drains the events of all nodes, each paired with the address of its observer.
+pub fn take_events<I: TestIdentity>(network: &mut Cluster<I>) -> Vec<(SocketAddr, MemberEvent<I>)> {
     let mut all = Vec::new();
     for addr in addrs(network) {
-        let told = network
-            .with(&addr, |peer, _| peer.news())
+        let events = network
+            .with(&addr, |peer, _| peer.take_events())
             .unwrap_or_default();
-        all.extend(told.into_iter().map(|news| (addr, news)));
+        all.extend(events.into_iter().map(|event| (addr, event)));
     }
     all
 }
 
-/// Fails if a member rejected a datagram of another, or was used wrongly.
-pub fn assert_no_complaints<I: Name>(network: &Cluster<I>) {
+/// Panics if any node rejected a datagram or reported API misuse.
+pub fn assert_no_errors<I: TestIdentity>(network: &Cluster<I>) {
     for (addr, peer) in network.machines() {
-        let complaints = peer.complaints();
+        let errors = peer.errors();
         assert!(
-            complaints.is_empty(),
-            "{addr} of {:?}: {complaints:?}",
-            peer.make()
+            errors.is_empty(),
+            "{addr} of {:?}: {errors:?}",
+            peer.implementation()
         );
     }
 }
 
-/// The views of all members, for the message of a failed test.
-pub fn describe<I: Name>(network: &Cluster<I>) -> String {
+/// Formats all membership views for an assertion message.
+pub fn describe<I: TestIdentity>(network: &Cluster<I>) -> String {
     let mut text = format!("at {}", network.now());
     for (addr, peer) in network.machines() {
         let mut active = peer.active();
         active.sort();
         text += &format!(
             "\n{addr} {:?} as {:?}: {active:?}",
-            peer.make(),
+            peer.implementation(),
             peer.identity()
         );
     }

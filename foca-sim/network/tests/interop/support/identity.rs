@@ -1,4 +1,4 @@
-//! Identities that all implementations understand.
+//! Identity types that work with all implementations.
 
 use std::fmt::Debug;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -6,17 +6,17 @@ use std::net::{Ipv4Addr, SocketAddr};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// A socket address and a number that renewing raises.
+/// A socket address with a generation counter.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct Id {
     pub addr: SocketAddr,
-    pub bump: u16,
+    pub generation: u16,
 }
 
 impl Id {
     pub fn next(self) -> Option<Self> {
         Some(Self {
-            bump: self.bump.checked_add(1)?,
+            generation: self.generation.checked_add(1)?,
             ..self
         })
     }
@@ -30,7 +30,7 @@ impl foca_core::Identity for Id {
     }
 
     fn generation(&self) -> u64 {
-        self.bump.into()
+        self.generation.into()
     }
 
     fn renew(&self) -> Option<Self> {
@@ -40,12 +40,12 @@ impl foca_core::Identity for Id {
     fn placeholder(addr: &SocketAddr) -> Self {
         Self {
             addr: *addr,
-            bump: 0,
+            generation: 0,
         }
     }
 }
 
-/// The same identity for a version of the published crate.
+/// Implements the `Identity` trait of each given version of the published crate.
 macro_rules! published_identity {
     ($($published:ident),+) => {$(
         impl $published::Identity for Id {
@@ -60,7 +60,7 @@ macro_rules! published_identity {
             }
 
             fn win_addr_conflict(&self, adversary: &Self) -> bool {
-                self.bump > adversary.bump
+                self.generation > adversary.generation
             }
         }
     )+};
@@ -68,8 +68,8 @@ macro_rules! published_identity {
 
 published_identity!(foca, foca_019);
 
-/// An identity that both implementations understand.
-pub trait Name:
+/// An identity type that works with both implementations.
+pub trait TestIdentity:
     foca_core::Identity<Addr = SocketAddr>
     + foca::Identity<Addr = SocketAddr>
     + Copy
@@ -81,18 +81,18 @@ pub trait Name:
 {
 }
 
-impl Name for Id {}
-impl Name for SocketAddr {}
+impl TestIdentity for Id {}
+impl TestIdentity for SocketAddr {}
 
-/// The address of the member with this number.
+/// Returns the address of node `n`.
 pub fn addr(n: u8) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::new(10, 0, 0, n), 7_000))
 }
 
-/// The first generation of the member with this number.
+/// Returns the first-generation identity of node `n`.
 pub fn id(n: u8) -> Id {
     Id {
         addr: addr(n),
-        bump: 0,
+        generation: 0,
     }
 }

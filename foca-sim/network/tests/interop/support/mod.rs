@@ -1,7 +1,6 @@
-//! Shared by the tests: members of every implementation, and clusters of them in virtual time.
+//! Test support: node adapters for each implementation, and simulated clusters.
 #![allow(dead_code, unreachable_pub, reason = "each scenario uses its part")]
 
-pub mod suspicion_log;
 pub mod broadcast_store;
 pub mod cluster;
 pub mod identity;
@@ -9,6 +8,7 @@ pub mod ours;
 pub mod peer;
 pub mod published_019;
 pub mod published_2;
+pub mod suspicion_log;
 
 use std::time::Duration;
 

@@ -1,15 +1,15 @@
-//! A member made of `foca-core`.
+//! Test adapter for `foca-core`.
 
 use std::net::SocketAddr;
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Codec, Config, Event, Foca, Identity, Instant, Member, Reject, Setup};
 
-use super::broadcast_store::Board;
-use super::peer::{Make, News, Peer};
+use super::broadcast_store::BroadcastStore;
+use super::peer::{Implementation, MemberEvent, Peer};
 
-/// A member with this identity that knows no other.
-pub fn ours<I, C>(identity: I, config: Config, codec: C, seed: u64) -> Foca<I, C, Board>
+/// Creates a `foca-core` node that has not joined a cluster.
+pub fn ours<I, C>(identity: I, config: Config, codec: C, seed: u64) -> Foca<I, C, BroadcastStore>
 where
     I: Identity,
     C: Codec<I>,
@@ -18,20 +18,20 @@ where
         identity,
         config,
         codec,
-        broadcasts: Board::default(),
+        broadcasts: BroadcastStore::default(),
         envelope: Box::new(CheckedEnvelope::default()),
         seed,
     };
     Foca::new(setup, Instant::ZERO).expect("an identity that fits")
 }
 
-impl<I, C> Peer<I> for Foca<I, C, Board>
+impl<I, C> Peer<I> for Foca<I, C, BroadcastStore>
 where
     I: Identity<Addr = SocketAddr>,
     C: Codec<I>,
 {
-    fn make(&self) -> Make {
-        Make::Ours
+    fn implementation(&self) -> Implementation {
+        Implementation::Ours
     }
 
     fn identity(&self) -> I {
@@ -46,34 +46,34 @@ where
         self.member(&addr).cloned()
     }
 
-    fn board(&self) -> &Board {
+    fn store(&self) -> &BroadcastStore {
         self.broadcasts()
     }
 
-    fn news(&mut self) -> Vec<News<I>> {
+    fn take_events(&mut self) -> Vec<MemberEvent<I>> {
         std::iter::from_fn(|| self.poll_event())
-            .filter_map(news)
+            .filter_map(to_member_event)
             .collect()
     }
 
-    fn complaints(&self) -> Vec<String> {
+    fn errors(&self) -> Vec<String> {
         let stats = self.stats();
-        let mut complaints: Vec<String> = Reject::all()
+        let mut errors: Vec<String> = Reject::all()
             .iter()
             .copied()
-            // Datagrams to an earlier generation, and to a member that has left, are normal.
+            // Datagrams for an earlier generation or for a node that has left are expected.
             .filter(|reject| !matches!(reject, Reject::NotForMe | Reject::Stopped))
             .filter(|reject| stats.datagrams_rejected.of(*reject) > 0)
             .map(|reject| format!("{reject:?}"))
             .collect();
         if stats.broadcasts_malformed > 0 {
-            complaints.push("malformed broadcasts".to_owned());
+            errors.push("malformed broadcasts".to_owned());
         }
-        complaints
+        errors
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {
-        self.announce(now, &to).expect("a member that takes part");
+        self.announce(now, &to).expect("node is running");
     }
 
     fn leave(&mut self, now: Instant) {
@@ -81,11 +81,12 @@ where
     }
 
     fn rejoin(&mut self, now: Instant, identity: I) {
-        self.set_identity(now, identity).expect("a later life");
+        self.set_identity(now, identity)
+            .expect("a later generation");
     }
 
     fn broadcast(&mut self, now: Instant, item: &[u8]) {
-        self.broadcast(now, item).expect("a legible item");
+        self.broadcast(now, item).expect("a well-formed item");
     }
 
     fn set_config(&mut self, now: Instant, config: &Config) {
@@ -94,13 +95,13 @@ where
     }
 }
 
-fn news<I>(event: Event<I>) -> Option<News<I>> {
+fn to_member_event<I>(event: Event<I>) -> Option<MemberEvent<I>> {
     match event {
-        Event::MemberUp(id) => Some(News::Up(id)),
-        Event::MemberDown(id) | Event::MemberLeft(id) => Some(News::Down(id)),
-        Event::Renamed { from, to } => Some(News::Renamed { from, to }),
-        Event::Renewed(id) => Some(News::Renewed(id)),
-        Event::Defunct => Some(News::Defunct),
+        Event::MemberUp(id) => Some(MemberEvent::Up(id)),
+        Event::MemberDown(id) | Event::MemberLeft(id) => Some(MemberEvent::Down(id)),
+        Event::Renamed { from, to } => Some(MemberEvent::Renamed { from, to }),
+        Event::Renewed(id) => Some(MemberEvent::Renewed(id)),
+        Event::Defunct => Some(MemberEvent::Defunct),
         Event::Lost(count) => panic!("{count} events were lost"),
         Event::MemberSuspect(_)
         | Event::MemberRefuted(_)

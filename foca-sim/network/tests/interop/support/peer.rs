@@ -1,67 +1,67 @@
-//! The interface between the tests and members of any implementation.
+//! The common test interface of all implementations.
 
 use std::net::SocketAddr;
 
 use foca_core::{Config, Instant, Member};
 use foca_sim_network::Machine;
 
-use super::broadcast_store::Board;
+use super::broadcast_store::BroadcastStore;
 
-/// The implementation of a member.
+/// The library that a node runs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Make {
-    /// `foca-core`.
+pub enum Implementation {
+    /// This workspace's `foca-core`.
     Ours,
     /// A published version of `foca`.
-    Theirs,
+    Published,
 }
 
-impl Make {
+impl Implementation {
     pub const fn other(self) -> Self {
         match self {
-            Self::Ours => Self::Theirs,
-            Self::Theirs => Self::Ours,
+            Self::Ours => Self::Published,
+            Self::Published => Self::Ours,
         }
     }
 }
 
 /// The events that both implementations report.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum News<I> {
+pub enum MemberEvent<I> {
     Up(I),
     Down(I),
     Renamed {
         from: I,
         to: I,
     },
-    /// The member itself was declared down and returned as this later generation.
+    /// The local node was declared down and rejoined under this new identity.
     Renewed(I),
-    /// The member itself was declared down and cannot return.
+    /// The local node was declared down and cannot rejoin.
     Defunct,
 }
 
-/// A member of a mixed cluster.
+/// A node in a mixed cluster, independent of its implementation.
 pub trait Peer<I>: Machine<Addr = SocketAddr> {
-    fn make(&self) -> Make;
+    fn implementation(&self) -> Implementation;
     fn identity(&self) -> I;
 
-    /// All active members that it lists, without itself.
+    /// Returns the identities of the active peers.
     fn active(&self) -> Vec<I>;
-    /// Its record of an address, in any state.
+    /// Returns the record for `addr`, in any state.
     fn member(&self, addr: SocketAddr) -> Option<Member<I>>;
-    /// Its custom broadcasts.
-    fn board(&self) -> &Board;
-    /// All events since the last call.
-    fn news(&mut self) -> Vec<News<I>>;
-    /// Rejected datagrams and wrong uses of its timers.
-    fn complaints(&self) -> Vec<String>;
+    /// Returns the store of received custom broadcasts.
+    fn store(&self) -> &BroadcastStore;
+    /// Drains the pending membership events.
+    fn take_events(&mut self) -> Vec<MemberEvent<I>>;
+    /// Returns descriptions of rejected datagrams and timer misuse.
+    fn errors(&self) -> Vec<String>;
 
     fn announce(&mut self, now: Instant, to: SocketAddr);
     fn leave(&mut self, now: Instant);
-    /// Joins again after it has left.
+    /// Rejoins under a new identity after a graceful leave.
     fn rejoin(&mut self, now: Instant, identity: I);
     fn broadcast(&mut self, now: Instant, item: &[u8]);
 
-    /// Changes the configuration; members of the published crate cannot migrate.
+    /// Replaces the configuration. Panics for the published crate, which cannot migrate.
     fn set_config(&mut self, now: Instant, config: &Config);
 }

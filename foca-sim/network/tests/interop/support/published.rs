@@ -1,6 +1,6 @@
-//! Runs a published `foca` in the network, with the timer queue that it leaves to its user.
+//! Test adapter for the published `foca`, including the timer queue that its callers must provide.
 //!
-//! Compiled once for each version: the parent module defines `published` and `random`.
+//! This file is compiled once per version. The parent module defines `published` and `random`.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -8,50 +8,50 @@ use std::net::SocketAddr;
 use foca_core::Instant;
 use foca_sim_network::Machine;
 
-use super::super::broadcast_store::Board;
-use super::super::peer::{Make, News, Peer};
+use super::super::broadcast_store::BroadcastStore;
+use super::super::peer::{Implementation, MemberEvent, Peer};
 use super::published::{
     AccumulatingRuntime, Codec, Config, Error, Foca, Identity, OwnedNotification, State, Timer,
 };
 use super::random::{Random, SeedableRng as _};
 
-/// A member of the published crate.
-pub struct Theirs<I: Identity, C> {
-    foca: Foca<I, C, Random, Board>,
+/// A node that runs the published crate.
+pub struct Published<I: Identity, C> {
+    foca: Foca<I, C, Random, BroadcastStore>,
     runtime: AccumulatingRuntime<I>,
-    /// By due time, then in the crate's own order of timers, then in the order of insertion.
+    /// Sorted by deadline, then by the crate's timer order, then by insertion order.
     timers: VecDeque<(Instant, Timer<I>)>,
-    board: Board,
-    news: Vec<News<I>>,
+    store: BroadcastStore,
+    events: Vec<MemberEvent<I>>,
     errors: Vec<Error>,
 }
 
-impl<I, C> Theirs<I, C>
+impl<I, C> Published<I, C>
 where
     I: Identity<Addr = SocketAddr>,
     C: Codec<I, Error: std::error::Error>,
 {
     pub fn new(identity: I, config: Config, codec: C, seed: u64) -> Self {
         let random = Random::seed_from_u64(seed);
-        let board = Board::default();
+        let store = BroadcastStore::default();
         Self {
-            foca: Foca::with_custom_broadcast(identity, config, random, codec, board.clone()),
+            foca: Foca::with_custom_broadcast(identity, config, random, codec, store.clone()),
             runtime: AccumulatingRuntime::new(),
             timers: VecDeque::new(),
-            board,
-            news: Vec::new(),
+            store,
+            events: Vec::new(),
             errors: Vec::new(),
         }
     }
 
-    /// Calls the crate, then takes its timers and notifications, as it demands.
+    /// Runs `action` on the node, then drains its timers and notifications as the crate requires.
     ///
-    /// Its datagrams stay in the runtime until the machine is polled.
+    /// Outbound datagrams stay in the runtime until `poll_transmit` is called.
     fn act<R>(
         &mut self,
         now: Instant,
         action: impl FnOnce(
-            &mut Foca<I, C, Random, Board>,
+            &mut Foca<I, C, Random, BroadcastStore>,
             &mut AccumulatingRuntime<I>,
         ) -> Result<R, Error>,
     ) {
@@ -66,12 +66,12 @@ where
             self.timers.insert(position, (due, timer));
         }
         while let Some(notification) = self.runtime.to_notify() {
-            self.news.extend(news(notification));
+            self.events.extend(to_member_event(notification));
         }
     }
 }
 
-impl<I, C> Machine for Theirs<I, C>
+impl<I, C> Machine for Published<I, C>
 where
     I: Identity<Addr = SocketAddr>,
     C: Codec<I, Error: std::error::Error>,
@@ -101,13 +101,13 @@ where
     }
 }
 
-impl<I, C> Peer<I> for Theirs<I, C>
+impl<I, C> Peer<I> for Published<I, C>
 where
     I: Identity<Addr = SocketAddr> + foca_core::Identity<Addr = SocketAddr>,
     C: Codec<I, Error: std::error::Error>,
 {
-    fn make(&self) -> Make {
-        Make::Theirs
+    fn implementation(&self) -> Implementation {
+        Implementation::Published
     }
 
     fn identity(&self) -> I {
@@ -122,8 +122,8 @@ where
     }
 
     fn member(&self, addr: SocketAddr) -> Option<foca_core::Member<I>> {
-        let mut everybody = self.foca.iter_membership_state();
-        let member = everybody.find(|member| Identity::addr(member.id()) == addr)?;
+        let mut members = self.foca.iter_membership_state();
+        let member = members.find(|member| Identity::addr(member.id()) == addr)?;
         Some(foca_core::Member {
             id: member.id().clone(),
             incarnation: member.incarnation().into(),
@@ -135,15 +135,15 @@ where
         })
     }
 
-    fn board(&self) -> &Board {
-        &self.board
+    fn store(&self) -> &BroadcastStore {
+        &self.store
     }
 
-    fn news(&mut self) -> Vec<News<I>> {
-        std::mem::take(&mut self.news)
+    fn take_events(&mut self) -> Vec<MemberEvent<I>> {
+        std::mem::take(&mut self.events)
     }
 
-    fn complaints(&self) -> Vec<String> {
+    fn errors(&self) -> Vec<String> {
         self.errors
             .iter()
             .map(|error| format!("{error:?}"))
@@ -169,17 +169,17 @@ where
     }
 
     fn set_config(&mut self, _: Instant, _: &foca_core::Config) {
-        panic!("the published crate speaks one wire");
+        panic!("the published crate has only one wire format");
     }
 }
 
-fn news<I>(notification: OwnedNotification<I>) -> Option<News<I>> {
+fn to_member_event<I>(notification: OwnedNotification<I>) -> Option<MemberEvent<I>> {
     match notification {
-        OwnedNotification::MemberUp(id) => Some(News::Up(id)),
-        OwnedNotification::MemberDown(id) => Some(News::Down(id)),
-        OwnedNotification::Rename(from, to) => Some(News::Renamed { from, to }),
-        OwnedNotification::Rejoin(id) => Some(News::Renewed(id)),
-        OwnedNotification::Defunct => Some(News::Defunct),
+        OwnedNotification::MemberUp(id) => Some(MemberEvent::Up(id)),
+        OwnedNotification::MemberDown(id) => Some(MemberEvent::Down(id)),
+        OwnedNotification::Rename(from, to) => Some(MemberEvent::Renamed { from, to }),
+        OwnedNotification::Rejoin(id) => Some(MemberEvent::Renewed(id)),
+        OwnedNotification::Defunct => Some(MemberEvent::Defunct),
         OwnedNotification::Active | OwnedNotification::Idle => None,
     }
 }

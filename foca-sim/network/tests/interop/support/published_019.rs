@@ -1,4 +1,4 @@
-//! Members made of the published `foca` 0.19, with its own bincode codec.
+//! Nodes that run the published `foca` 0.19 with its bincode codec.
 
 use std::num::NonZeroU32;
 
@@ -19,13 +19,13 @@ mod random {
 )]
 mod adapter;
 
-pub use adapter::Theirs;
+pub use adapter::Published;
 
 type Bincode = foca_019::BincodeCodec<config::Configuration>;
 
-/// A member with this identity that knows no other, configured for a local network.
-pub fn theirs(identity: Id, members: u32, seed: u64) -> Theirs<Id, Bincode> {
+/// Creates a node with the LAN configuration that has not joined a cluster.
+pub fn published_node(identity: Id, members: u32, seed: u64) -> Published<Id, Bincode> {
     let members = NonZeroU32::new(members).expect("at least one member");
     let codec = foca_019::BincodeCodec(config::standard());
-    Theirs::new(identity, foca_019::Config::new_lan(members), codec, seed)
+    Published::new(identity, foca_019::Config::new_lan(members), codec, seed)
 }

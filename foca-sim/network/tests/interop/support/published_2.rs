@@ -1,10 +1,10 @@
-//! Members made of the published `foca` 2.0.0, with its own postcard codec.
+//! Nodes that run the published `foca` 2.0.0 with its postcard codec.
 
 use std::num::NonZeroU32;
 
 use foca as published;
 
-use super::identity::Name;
+use super::identity::TestIdentity;
 
 mod random {
     pub(super) use rand_chacha::ChaCha8Rng as Random;
@@ -14,18 +14,18 @@ mod random {
 #[path = "published.rs"]
 mod adapter;
 
-pub use adapter::Theirs;
+pub use adapter::Published;
 
-/// The recommended configuration for a local network of this size.
+/// Returns the recommended LAN configuration for a cluster of this size.
 pub fn lan(members: u32) -> foca::Config {
     foca::Config::new_lan(NonZeroU32::new(members).expect("at least one member"))
 }
 
-/// A member with this identity that knows no other.
-pub fn theirs<I: Name>(
+/// Creates a node that has not joined a cluster.
+pub fn published_node<I: TestIdentity>(
     identity: I,
     config: foca::Config,
     seed: u64,
-) -> Theirs<I, foca::PostcardCodec> {
-    Theirs::new(identity, config, foca::PostcardCodec, seed)
+) -> Published<I, foca::PostcardCodec> {
+    Published::new(identity, config, foca::PostcardCodec, seed)
 }

@@ -1,4 +1,4 @@
-//! Finds the first suspicion or Down declaration of a member in the datagrams, with the published codec.
+//! A packet capture that logs suspicions and Down declarations, decoded with the published codec.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -10,7 +10,7 @@ use foca_core::Instant;
 use super::cluster::Cluster;
 use super::identity::Id;
 
-/// A datagram that reports another member as suspected or down.
+/// A captured update that reports a peer as suspect or down.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Accusation {
     pub at: Instant,
@@ -19,36 +19,39 @@ pub struct Accusation {
     pub state: State,
 }
 
-/// The first report of each observer about each member, in the order of sending.
+/// The first accusation by each sender against each member, in sending order.
 #[derive(Clone, Debug, Default)]
-pub struct Accusations(Rc<RefCell<Vec<Accusation>>>);
+pub struct SuspicionLog(Rc<RefCell<Vec<Accusation>>>);
 
-impl Accusations {
-    /// Reads all datagrams of this network from now on.
-    pub fn in_network(network: &mut Cluster) -> Self {
+impl SuspicionLog {
+    /// Starts capturing all datagrams of `network`.
+    pub fn capture(network: &mut Cluster) -> Self {
         let accusations = Self::default();
-        let heard = accusations.clone();
-        network.tap(move |at, from, _, datagram| heard.hear(at, *from, datagram));
+        let log = accusations.clone();
+        network.tap(move |at, from, _, datagram| log.handle_datagram(at, *from, datagram));
         accusations
     }
 
-    /// The first report about the member at this address.
+    /// Returns the first accusation against the member at `accused`.
     pub fn first(&self, accused: SocketAddr) -> Option<Accusation> {
-        let heard = self.0.borrow();
-        heard.iter().find(|it| it.accused.addr == accused).copied()
+        let log = self.0.borrow();
+        log.iter()
+            .find(|accusation| accusation.accused.addr == accused)
+            .copied()
     }
 
-    fn hear(&self, at: Instant, accuser: SocketAddr, datagram: &[u8]) {
-        let (header, members) = read(datagram);
+    fn handle_datagram(&self, at: Instant, accuser: SocketAddr, datagram: &[u8]) {
+        let (header, members) = decode(datagram);
         debug_assert_eq!(header.src.addr, accuser);
         for member in members {
-            let (accused, state) = (*member.id(), member.state());
-            let mut heard = self.0.borrow_mut();
-            let known = heard
+            let accused = *member.id();
+            let state = member.state();
+            let mut log = self.0.borrow_mut();
+            let known = log
                 .iter()
-                .any(|it| (it.accuser, it.accused) == (accuser, accused));
+                .any(|accusation| (accusation.accuser, accusation.accused) == (accuser, accused));
             if state != State::Alive && accused.addr != accuser && !known {
-                heard.push(Accusation {
+                log.push(Accusation {
                     at,
                     accuser,
                     accused,
@@ -59,8 +62,8 @@ impl Accusations {
     }
 }
 
-/// Header and members of a datagram of the published crate.
-fn read(datagram: &[u8]) -> (Header<Id>, Vec<foca::Member<Id>>) {
+/// Decodes the header and updates of a datagram in the published format.
+fn decode(datagram: &[u8]) -> (Header<Id>, Vec<foca::Member<Id>>) {
     let mut rest = datagram;
     let mut codec = PostcardCodec;
     let header: Header<Id> = codec.decode_header(&mut rest).expect("a header");
