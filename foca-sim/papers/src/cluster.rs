@@ -1,4 +1,4 @@
-//! Networks of `foca-core` members that know each other from the start.
+//! Simulated clusters of `foca-core` nodes that start with full membership.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
@@ -9,48 +9,59 @@ use foca_core::{Config, Event, Foca, Instant, Member, NoBroadcasts, Setup};
 use foca_sim_network::random::Dice;
 use foca_sim_network::{Entry, Journal, Link, Machine, Network, Watched};
 
-/// The identity of a member.
+/// A member's identity, which is just its socket address.
 pub(super) type Id = SocketAddrV4;
 
-/// A member whose events are recorded.
+/// A node that records its events in the cluster's journal.
 pub(super) type Node = Watched<Id, PostcardCodec, NoBroadcasts>;
 
-/// For how long members have known each other.
+/// Whether a cluster starts with join updates still to be gossiped.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Known {
-    /// Gossip about joins is over.
-    Long,
-    /// From this moment on, with gossip about all members.
-    Now,
+pub(super) enum JoinGossip {
+    /// No updates are pending.
+    Finished,
+    /// Every node has a pending update about every peer.
+    Pending,
 }
 
-/// Members numbered from 0 in a network, with their events.
+/// A simulated network of nodes numbered from 0, with their shared event log.
 pub(super) struct Cluster<M: Machine = Node> {
     pub(super) network: Network<M>,
     pub(super) journal: Journal<Id>,
-    /// Random values of the experiment, apart from those of network and members.
+    /// Random numbers for the experiment, independent of those of the network and the nodes.
     pub(super) random: Dice,
     size: usize,
 }
 
 impl Cluster {
-    /// A cluster of plain members.
+    /// Creates a converged cluster of plain nodes with no pending updates.
     pub(super) fn new(
         seed: u64,
         size: usize,
         link: Link,
         config: impl Fn(usize) -> Config,
     ) -> Self {
-        Self::of(seed, (size, Known::Long), link, config, |member, _| member)
+        Self::with_machines(
+            seed,
+            size,
+            JoinGossip::Finished,
+            link,
+            config,
+            |member, _| member,
+        )
     }
 }
 
 impl<M: Machine<Addr = Id>> Cluster<M> {
-    /// A cluster of machines, each made of a member and a seed. Members are configured by their number, and socket
-    /// buffers lose nothing. A run is a function of the seed.
-    pub(super) fn of(
+    /// Creates a cluster whose nodes are each wrapped by `machine`, which also receives the node's
+    /// seed.
+    ///
+    /// `config` maps a node's number to its configuration. Socket buffers are unbounded. The run
+    /// depends only on `seed`.
+    pub(super) fn with_machines(
         seed: u64,
-        (size, known): (usize, Known),
+        size: usize,
+        join_gossip: JoinGossip,
         link: Link,
         config: impl Fn(usize) -> Config,
         machine: impl Fn(Node, u64) -> M,
@@ -64,15 +75,15 @@ impl<M: Machine<Addr = Id>> Cluster<M> {
             size,
         };
         for number in 0..size {
-            // Each member draws from its own stream, whatever their number.
+            // Give each node its own random stream, independent of the cluster size.
             let node_seed = cluster.random.below(u64::MAX);
-            let node = cluster.node(number, known, config(number), node_seed);
+            let node = cluster.node(number, join_gossip, config(number), node_seed);
             cluster.network.insert(id(number), machine(node, node_seed));
         }
         cluster
     }
 
-    fn node(&self, number: usize, known: Known, config: Config, seed: u64) -> Node {
+    fn node(&self, number: usize, join_gossip: JoinGossip, config: Config, seed: u64) -> Node {
         let setup = Setup {
             identity: id(number),
             config,
@@ -83,30 +94,31 @@ impl<M: Machine<Addr = Id>> Cluster<M> {
         };
         let mut foca = Foca::new(setup, Instant::ZERO)
             .unwrap_or_else(|error| unreachable!("a socket address fits any datagram: {error}"));
-        let others = (0..self.size).filter(|other| *other != number);
-        let others = others.map(|other| Member::alive(id(other)));
-        match known {
-            Known::Long => foca.restore(Instant::ZERO, others),
-            Known::Now => foca.merge(Instant::ZERO, others),
+        let others = (0..self.size)
+            .filter(|other| *other != number)
+            .map(|other| Member::alive(id(other)));
+        match join_gossip {
+            JoinGossip::Finished => foca.restore(Instant::ZERO, others),
+            JoinGossip::Pending => foca.merge(Instant::ZERO, others),
         }
         self.journal.watch(foca)
     }
 
-    /// A random moment within this time, in microseconds.
-    pub(super) fn moment(&mut self, within: Duration) -> Duration {
+    /// Returns a random duration below `within`, in whole microseconds.
+    pub(super) fn random_duration(&mut self, within: Duration) -> Duration {
         let micros = u64::try_from(within.as_micros()).unwrap_or(u64::MAX);
         Duration::from_micros(self.random.below(micros))
     }
 
-    /// Runs for `least` plus a random moment within the second time, and drops the events of that time.
-    pub(super) fn settle(&mut self, least: Duration, within: Duration) {
-        let more = self.moment(within);
-        self.network.run_for(least + more);
+    /// Runs for `min` plus a random duration below `within`, and discards the events.
+    pub(super) fn warm_up(&mut self, min: Duration, within: Duration) {
+        let more = self.random_duration(within);
+        self.network.run_for(min + more);
         let _ = self.journal.take();
     }
 
-    /// Runs until a member reports the wanted event, at most until `deadline`.
-    pub(super) fn first(
+    /// Runs until a node reports a matching event and returns it, or returns `None` at `deadline`.
+    pub(super) fn run_until_event(
         &mut self,
         deadline: Instant,
         wanted: impl Fn(&Event<Id>) -> bool,
@@ -124,7 +136,8 @@ impl<M: Machine<Addr = Id>> Cluster<M> {
     }
 }
 
-/// A link within one machine or a local network: a round trip is short beside any period.
+/// Returns a loopback or LAN link, whose round-trip time is negligible compared with a probe
+/// period.
 pub(super) fn short_link() -> Link {
     Link {
         latency: Duration::from_micros(100)..=Duration::from_micros(500),
@@ -132,19 +145,19 @@ pub(super) fn short_link() -> Link {
     }
 }
 
-/// The member with this number.
+/// Returns the identity of the node with the given number.
 pub(super) fn id(number: usize) -> Id {
     let host = u32::try_from(number).unwrap_or(u32::MAX);
     SocketAddrV4::new(Ipv4Addr::from(FIRST_ADDRESS + host), 7946)
 }
 
-/// The number of this member.
+/// Returns the number of the node with the given identity.
 pub(super) fn number(id: &Id) -> usize {
     (u32::from(*id.ip()) - FIRST_ADDRESS) as usize
 }
 
-/// 10.0.0.1
+/// The address of node 0: 10.0.0.1.
 const FIRST_ADDRESS: u32 = 0x0a00_0001;
 
-/// Separates the draws of the experiment from those of the network under the same seed.
+/// XORed into the seed to separate the experiment's random stream from the network's.
 const EXPERIMENT_STREAM: u64 = 0x7061_7065_7200_0000;

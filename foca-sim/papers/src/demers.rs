@@ -1,4 +1,4 @@
-//! Demers et al., rumour mongering: a model in rounds, because nothing happens between rounds.
+//! Rumour mongering (Demers et al., 1987), modelled in synchronous rounds without a network.
 
 use crate::{Experiment, Row, Run, Table, Tolerance};
 use foca_sim_network::random::Dice;
@@ -10,21 +10,22 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Sites, section 1.4 of the paper.
+/// Number of sites, from section 1.4 of the paper.
 const SITES: usize = 1_000;
 
-/// When a site loses interest in a rumour.
+/// How a rumour spreads, and when a site stops spreading it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Variant {
-    /// Push; loses interest after k useless contacts since the last useful one.
+    /// Push; a site stops after k consecutive contacts with sites that already knew the rumour.
     PushFeedbackCounter,
-    /// Push; loses interest after each contact with probability 1/k.
+    /// Push; a site stops after each contact with probability 1/k.
     PushBlindCoin,
-    /// Pull; loses interest after k rounds in a row in which only informed sites asked.
+    /// Pull; a site stops after k consecutive rounds in which only informed sites pulled from it.
     PullFeedbackCounter,
 }
 
-/// One line of a table: k, residue s, half a unit of its last digit, traffic m, delay t_last.
+/// One row of a published table: k, the residue s and its rounding error, the traffic m and the
+/// delay `t_last`.
 struct Published {
     table: &'static str,
     variant: Variant,
@@ -73,58 +74,65 @@ const PUBLISHED: [Published; 13] = [
     published(TABLE_3, 3, (4.0e-6, 5e-8), 6.1, 14.0),
 ];
 
-/// Relative tolerance of every judged figure.
-const TOLERANCE_PART: f64 = 0.05;
+/// Relative tolerance of every checked value.
+const RELATIVE_TOLERANCE: f64 = 0.05;
 
-/// Assumed number of runs behind a published residue: that of table 4 of the paper, which gives none for these tables.
+/// Assumed number of runs behind a published residue. The paper states it only for its table 4.
 const PUBLISHED_RUNS: f64 = 250.0;
 
-/// Allowed distance between the two residues, in standard deviations of a count.
+/// Allowed difference between the published and the measured residue, in standard deviations of a
+/// count.
 const DEVIATIONS: f64 = 2.0;
 
-/// The range of residues that agrees with the published one. A residue is a count of sites in all runs: 4.0e-6 is a
-/// single one. The range has the means from which such a count is at most two deviations away, and the tolerance
-/// beyond.
-fn residue_band(line: &Published) -> Tolerance {
+/// Returns the range of residues that is consistent with the published residue.
+///
+/// A residue is a count of uninformed sites over all runs, and 4.0e-6 is a single site. The range
+/// covers the means within two standard deviations of that count, widened by the tolerance.
+fn residue_band(row: &Published) -> Tolerance {
     let sites = PUBLISHED_RUNS * SITES as f64;
-    let (missed, squared) = (line.residue * sites, DEVIATIONS * DEVIATIONS);
+    let missed = row.residue * sites;
+    let squared = DEVIATIONS * DEVIATIONS;
     let middle = missed + squared / 2.0;
     let reach = DEVIATIONS * (missed + squared / 4.0).sqrt();
-    let margin = TOLERANCE_PART * line.residue + line.residue_rounding;
-    // The margin never allows a residue of zero.
-    let least = (middle - reach) / sites * (1.0 - margin / line.residue);
-    Tolerance::Band(least, (middle + reach) / sites + margin)
+    let margin = RELATIVE_TOLERANCE * row.residue + row.residue_rounding;
+    // Apply the margin as a factor so that a residue of zero never passes.
+    let min = (middle - reach) / sites * (1.0 - margin / row.residue);
+    Tolerance::Band(min, (middle + reach) / sites + margin)
 }
 
 fn table(run: &Run<'_>) -> Table {
     let runs = run.pick(250, 4_000, 100_000);
     let mut rows = Vec::new();
-    for line in &PUBLISHED {
-        let what = format!("{}, k = {}", line.table, line.k);
-        let runs = run.seeds(&what, runs, |seed| spread(line.variant, line.k, seed));
-        rows.extend(judge(line, &runs));
+    for row in &PUBLISHED {
+        let label = format!("{}, k = {}", row.table, row.k);
+        let runs = run.seeds(&label, runs, |seed| spread(row.variant, row.k, seed));
+        rows.extend(judge(row, &runs));
     }
     Table {
         name: EXPERIMENT.name,
         plot: None,
         source: "Demers et al. 1987 (reprint CSL-89-1), section 1.4, tables 1 to 3",
-        setup: format!("{SITES} sites, one of which knows a rumour; synchronous rounds; {runs} runs a line"),
+        setup: format!(
+            "{SITES} sites, one initially infected; synchronous rounds; {runs} runs \
+                        per row"
+        ),
         rows,
         notes: vec![
-            "The paper leaves open what these runs choose: sites act on what they knew when the round began, and a \
-             useful contact starts the counter anew. A residue may also differ by half a unit of its last digit and \
-             by two standard deviations of a count over 250 runs, which is what the paper gives for another table: \
-             4.0e-6 is one site in those. \
-             Table 2 is shown and not judged; t_ave is left out, as its definition is not given."
+            "Assumptions that the paper does not specify: sites act on their state at the start \
+             of the round, and a useful contact resets the counter. A residue may also differ \
+             by its rounding error and by two standard deviations of a count over 250 runs, the \
+             number that the paper gives for another table; 4.0e-6 is one site in 250 runs. \
+             Table 2 is shown but not checked. t_ave is omitted because the paper does not \
+             define it."
                 .to_owned(),
         ],
     }
 }
 
-fn judge(line: &Published, runs: &[Spread]) -> [Row; 3] {
+fn judge(row: &Published, runs: &[Spread]) -> [Row; 3] {
     let mean =
         |figure: fn(&Spread) -> f64| runs.iter().map(figure).sum::<f64>() / runs.len() as f64;
-    let judged = line.variant != Variant::PushBlindCoin;
+    let judged = row.variant != Variant::PushBlindCoin;
     let within = |tolerance| {
         if judged {
             tolerance
@@ -132,43 +140,46 @@ fn judge(line: &Published, runs: &[Spread]) -> [Row; 3] {
             Tolerance::Unjudged
         }
     };
-    let name = |figure| format!("{}, k = {}: {figure}", line.table, line.k);
-    // Enough digits to separate neighbouring printed values.
-    let digits = (1.0 - line.residue.log10().floor()) as usize;
-    let relative = within(Tolerance::Relative(TOLERANCE_PART));
+    let name = |figure| format!("{}, k = {}: {figure}", row.table, row.k);
+    // Show enough digits to tell adjacent published values apart.
+    let digits = (1.0 - row.residue.log10().floor()) as usize;
+    let relative = within(Tolerance::Relative(RELATIVE_TOLERANCE));
     [
-        Row::new(name("residue s"), line.residue, mean(|run| run.residue))
-            .within(within(residue_band(line)))
+        Row::new(name("residue s"), row.residue, mean(|run| run.residue))
+            .within(within(residue_band(row)))
             .digits(digits.max(4)),
-        Row::new(name("traffic m"), line.traffic, mean(|run| run.traffic))
+        Row::new(name("traffic m"), row.traffic, mean(|run| run.traffic))
             .within(relative)
             .digits(2),
-        Row::new(name("rounds t_last"), line.last, mean(|run| run.last))
+        Row::new(name("rounds t_last"), row.last, mean(|run| run.last))
             .within(relative)
             .digits(1),
     ]
 }
 
-/// The spread of one rumour.
+/// The result of spreading one rumour.
 #[derive(Clone, Copy, Debug)]
 struct Spread {
-    /// Share of the sites that never learn the rumour.
+    /// Fraction of the sites that never learn the rumour.
     residue: f64,
-    /// Messages per site.
+    /// Messages sent per site.
     traffic: f64,
-    /// The round in which the last site learns the rumour.
+    /// The last round in which a site learned the rumour.
     last: f64,
 }
 
 fn spread(variant: Variant, k: u32, seed: u64) -> Spread {
     let mut rumor = Rumor::new(seed);
-    while rumor.interested() {
+    while rumor.is_spreading() {
         match variant {
             Variant::PushFeedbackCounter | Variant::PushBlindCoin => rumor.push(variant, k),
             Variant::PullFeedbackCounter => rumor.pull(k),
         }
     }
-    let missed = rumor.sites.iter().filter(|site| **site == Site::Unaware);
+    let missed = rumor
+        .sites
+        .iter()
+        .filter(|site| **site == Site::Susceptible);
     Spread {
         residue: missed.count() as f64 / SITES as f64,
         traffic: f64::from(rumor.sent) / SITES as f64,
@@ -178,12 +189,12 @@ fn spread(variant: Variant, k: u32, seed: u64) -> Spread {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Site {
-    Unaware,
-    /// Learned the rumour in this round.
-    Told,
-    /// Interested, with this many useless contacts in a row.
-    Interested(u32),
-    Bored,
+    Susceptible,
+    /// Learned the rumour in this round and starts spreading it in the next.
+    Infected,
+    /// Spreading the rumour. Holds the number of consecutive unnecessary contacts.
+    Infective(u32),
+    Removed,
 }
 
 struct Rumor {
@@ -196,8 +207,8 @@ struct Rumor {
 
 impl Rumor {
     fn new(seed: u64) -> Self {
-        let mut sites = vec![Site::Unaware; SITES];
-        sites[0] = Site::Interested(0);
+        let mut sites = vec![Site::Susceptible; SITES];
+        sites[0] = Site::Infective(0);
         Self {
             sites,
             random: Dice::new(seed),
@@ -207,70 +218,71 @@ impl Rumor {
         }
     }
 
-    fn interested(&self) -> bool {
+    fn is_spreading(&self) -> bool {
         self.sites
             .iter()
-            .any(|site| matches!(site, Site::Interested(_)))
+            .any(|site| matches!(site, Site::Infective(_)))
     }
 
-    /// Every interested site contacts a random one.
+    /// Runs one round in which every infective site pushes the rumour to a random site.
     fn push(&mut self, variant: Variant, k: u32) {
         self.round += 1;
         for site in 0..SITES {
-            let Site::Interested(useless) = self.sites[site] else {
+            let Site::Infective(useless) = self.sites[site] else {
                 continue;
             };
-            let useful = self.tell_somebody(site);
+            let useful = self.push_to_random_site(site);
             self.sites[site] = match variant {
-                Variant::PushBlindCoin if self.random.below(k.into()) == 0 => Site::Bored,
-                Variant::PushBlindCoin => Site::Interested(0),
+                Variant::PushBlindCoin if self.random.below(k.into()) == 0 => Site::Removed,
+                Variant::PushBlindCoin => Site::Infective(0),
                 Variant::PushFeedbackCounter | Variant::PullFeedbackCounter if useful => {
-                    Site::Interested(0)
+                    Site::Infective(0)
                 }
                 Variant::PushFeedbackCounter | Variant::PullFeedbackCounter => {
-                    bored_after(k, useless + 1)
+                    state_after(k, useless + 1)
                 }
             };
         }
         self.end_round();
     }
 
-    /// Returns whether the other site did not know the rumour at the start of the round.
-    fn tell_somebody(&mut self, site: usize) -> bool {
+    /// Pushes the rumour to a random site and returns whether that site was uninformed at the start
+    /// of the round.
+    fn push_to_random_site(&mut self, site: usize) -> bool {
         let other = self.other_than(site);
         self.sent += 1;
-        let useful = matches!(self.sites[other], Site::Unaware | Site::Told);
+        let useful = matches!(self.sites[other], Site::Susceptible | Site::Infected);
         if useful {
-            self.sites[other] = Site::Told;
+            self.sites[other] = Site::Infected;
             self.last = self.round;
         }
         useful
     }
 
-    /// Every site asks a random one.
+    /// Runs one round in which every site pulls from a random site.
     fn pull(&mut self, k: u32) {
         self.round += 1;
-        // Whether each site was asked, and whether an uninformed site asked it.
-        let mut asked = vec![(false, false); SITES];
+        // For each site: whether any site pulled from it, and whether an uninformed site did.
+        let mut pulled = vec![(false, false); SITES];
         for site in 0..SITES {
             let other = self.other_than(site);
-            if !matches!(self.sites[other], Site::Interested(_)) {
+            if !matches!(self.sites[other], Site::Infective(_)) {
                 continue;
             }
             self.sent += 1;
-            let useful = self.sites[site] == Site::Unaware;
-            asked[other] = (true, asked[other].1 || useful);
+            let useful = self.sites[site] == Site::Susceptible;
+            pulled[other] = (true, pulled[other].1 || useful);
             if useful {
-                self.sites[site] = Site::Told;
+                self.sites[site] = Site::Infected;
                 self.last = self.round;
             }
         }
-        for (site, asked) in self.sites.iter_mut().zip(asked) {
-            if let (Site::Interested(useless), (true, useful)) = (*site, asked) {
+        for (site, pulled) in self.sites.iter_mut().zip(pulled) {
+            if let (Site::Infective(useless), (true, useful)) = (*site, pulled) {
                 *site = if useful {
-                    Site::Interested(0)
+                    Site::Infective(0)
                 } else {
-                    bored_after(k, useless + 1)
+                    state_after(k, useless + 1)
                 };
             }
         }
@@ -279,8 +291,8 @@ impl Rumor {
 
     fn end_round(&mut self) {
         for site in &mut self.sites {
-            if *site == Site::Told {
-                *site = Site::Interested(0);
+            if *site == Site::Infected {
+                *site = Site::Infective(0);
             }
         }
     }
@@ -291,10 +303,10 @@ impl Rumor {
     }
 }
 
-const fn bored_after(k: u32, useless: u32) -> Site {
+const fn state_after(k: u32, useless: u32) -> Site {
     if useless >= k {
-        Site::Bored
+        Site::Removed
     } else {
-        Site::Interested(useless)
+        Site::Infective(useless)
     }
 }

@@ -1,23 +1,25 @@
-//! The interface of all experiments: name, extent, progress, and parallel runs.
+//! The experiment registry, run sizes, progress reporting and parallel execution.
+
+use std::fmt;
 
 use rayon::prelude::*;
 
 use super::table::Table;
 use super::{demers, lifeguard, rapid, swim};
 
-/// A published result that can be measured again.
+/// A published experiment that the simulator can reproduce.
 #[derive(Clone, Copy, Debug)]
 pub struct Experiment {
-    /// Its name: the paper, a hyphen, the subject.
+    /// The experiment's name, in the form `paper-subject`.
     pub name: &'static str,
-    /// Whether its table comes with a plot.
+    /// Whether the result includes a plot.
     pub has_plot: bool,
-    /// A summary in one line.
+    /// A one-line description of the experiment.
     pub summary: &'static str,
     pub(super) table: fn(&Run<'_>) -> Table,
 }
 
-/// All experiments, in the order of the list.
+/// All experiments, in display order.
 pub const EXPERIMENTS: &[Experiment] = &[
     swim::detection::EXPERIMENT,
     swim::worst_case::EXPERIMENT,
@@ -34,27 +36,30 @@ pub const EXPERIMENTS: &[Experiment] = &[
     rapid::loss::EXPERIMENT,
 ];
 
-/// The part of a published experiment that is run.
+/// The size of an experiment run, which trades precision for time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[doc(alias("Scale", "RunSize"))]
 pub enum Extent {
-    /// Seconds, for tests: too few runs for narrow tolerances.
+    /// Takes seconds and is meant for tests. Narrow tolerances may fail by chance.
     Tiny,
-    /// About a minute.
+    /// Takes about a minute.
     Reduced,
-    /// At least as much as was published.
+    /// Performs at least as many runs as the paper did.
     Full,
 }
 
-/// Receives the progress of an experiment.
+/// A receiver of progress reports from a running experiment.
 pub trait Progress: Sync {
-    /// A part with this many steps begins.
+    /// Reports the start of a phase that is named `what` and has `steps` steps.
+    #[doc(alias("start"))]
     fn begin(&self, what: &str, steps: u64);
-    /// A step is done.
+    /// Reports that one step of the current phase has finished.
     fn step(&self);
 }
 
-/// Ignores the progress.
+/// A [`Progress`] implementation that discards all reports.
 #[derive(Clone, Copy, Debug)]
+#[doc(alias("NoProgress"))]
 pub struct Silent;
 
 impl Progress for Silent {
@@ -62,23 +67,25 @@ impl Progress for Silent {
     fn step(&self) {}
 }
 
-/// The extent and progress of a run.
+/// Options for running an experiment.
 #[derive(Clone, Copy)]
+#[doc(alias("RunOptions"))]
 pub struct Run<'a> {
-    /// The extent.
+    /// How much of the experiment to run.
     pub extent: Extent,
-    /// The receiver of the progress.
+    /// Receives progress reports.
     pub progress: &'a dyn Progress,
 }
 
 impl Experiment {
-    /// Measures the experiment. Equal extents give equal tables.
+    /// Runs the experiment and returns its results, which depend only on the [`Extent`].
     #[must_use]
     pub fn run(&self, run: &Run<'_>) -> Table {
         (self.table)(run)
     }
 
-    /// The experiments for a name: one experiment, all of a paper, or `all`.
+    /// Returns the experiments selected by `name`, which is an experiment, a paper or `all`.
+    #[doc(alias("select"))]
     pub fn named(name: &str) -> impl Iterator<Item = &'static Self> {
         EXPERIMENTS.iter().filter(move |experiment| {
             let rest = experiment.name.strip_prefix(name);
@@ -87,8 +94,16 @@ impl Experiment {
     }
 }
 
+impl fmt::Debug for Run<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Run")
+            .field("extent", &self.extent)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Run<'_> {
-    /// One of three values, by the extent.
+    /// Returns the argument that corresponds to this run's [`Extent`].
     pub(super) const fn pick(&self, tiny: u64, reduced: u64, full: u64) -> u64 {
         match self.extent {
             Extent::Tiny => tiny,
@@ -97,7 +112,7 @@ impl Run<'_> {
         }
     }
 
-    /// Runs one job per seed in parallel. Results are in the order of the seeds.
+    /// Runs `job` for each seed in `0..seeds` in parallel and returns the results in seed order.
     pub(super) fn seeds<R: Send>(
         &self,
         what: &str,
@@ -108,7 +123,7 @@ impl Run<'_> {
         self.each(what, &seeds, |seed| job(*seed))
     }
 
-    /// Runs all jobs in parallel. Results are in the order of the jobs.
+    /// Runs `job` for each element of `jobs` in parallel and returns the results in input order.
     pub(super) fn each<J: Sync, R: Send>(
         &self,
         what: &str,
@@ -116,12 +131,12 @@ impl Run<'_> {
         job: impl Fn(&J) -> R + Sync,
     ) -> Vec<R> {
         self.progress.begin(what, jobs.len() as u64);
-        let do_one = |one: &J| {
-            let result = job(one);
+        let run_job = |input: &J| {
+            let result = job(input);
             self.progress.step();
             result
         };
-        jobs.par_iter().map(do_one).collect()
+        jobs.par_iter().map(run_job).collect()
     }
 }
 
@@ -130,10 +145,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn experiments_go_by_name_paper_or_all() {
+    fn experiments_are_selected_by_name_paper_or_all() {
         let named = |name: &str| {
             Experiment::named(name)
-                .map(|it| it.name)
+                .map(|experiment| experiment.name)
                 .collect::<Vec<_>>()
         };
         assert_eq!(named("swim-load"), ["swim-load"]);

@@ -1,8 +1,15 @@
-//! Reproduces published tables in the same set-up.
+//! Reproductions of experiments from the SWIM, Lifeguard, Rapid and Demers et al. papers.
 //!
-//! Each experiment has its own file with the published figures and their source, the tolerances, and the set-up.
-//! Protocols run on [`Network`](foca_sim_network::Network) with members of `foca-core`. Combinatorics and synchronous rumours are
-//! small models. `docs/REPRODUCTIONS.md` has the results.
+//! This is an internal part of `foca-sim`, which re-exports it as `foca_sim::paper`. Select an
+//! experiment with [`Experiment::named`] and call [`Experiment::run`] to get a [`Table`] of
+//! published and measured values.
+//!
+//! Each experiment's source file holds the published values, their source, the tolerances and the
+//! setup. Protocol experiments run `foca-core` on a simulated
+//! [`Network`](foca_sim_network::Network); combinatorial and round-based experiments use small
+//! models. The results are in `docs/REPRODUCTIONS.md` in the repository.
+
+#![warn(missing_debug_implementations)]
 
 mod cluster;
 mod demers;

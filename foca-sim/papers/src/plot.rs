@@ -1,38 +1,39 @@
-//! Draws published and measured figures as lines, as SVG.
+//! SVG line charts of published and measured values.
 
 use std::fmt;
 
 use plotters::prelude::*;
 
-/// Lines over common axes.
+/// A line chart of an experiment's results.
 #[derive(Clone, Debug)]
 pub struct Plot {
-    /// The name of the horizontal axis.
-    pub(super) across: &'static str,
-    /// The name of the vertical axis.
-    pub(super) up: &'static str,
-    /// The lines with their names.
+    /// Label of the horizontal axis.
+    pub(super) x_label: &'static str,
+    /// Label of the vertical axis.
+    pub(super) y_label: &'static str,
+    /// The data series, each with its legend label.
     pub(super) lines: Vec<(String, Vec<(f64, f64)>)>,
 }
 
-/// A plot could not be drawn.
+/// Error returned when a [`Plot`] cannot be rendered.
 #[derive(Debug)]
+#[doc(alias("PlotError"))]
 pub struct PlotFailed(String);
 
 impl fmt::Display for PlotFailed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the plot could not be drawn: {}", self.0)
+        write!(f, "failed to render plot: {}", self.0)
     }
 }
 
 impl std::error::Error for PlotFailed {}
 
 impl Plot {
-    /// Draws it.
+    /// Renders the plot as an SVG document.
     ///
     /// # Errors
     ///
-    /// If the drawing library fails.
+    /// Fails if the plotting library reports an error.
     pub fn svg(&self) -> Result<String, PlotFailed> {
         let mut svg = String::new();
         self.draw(&mut svg)
@@ -41,7 +42,8 @@ impl Plot {
     }
 
     fn draw(&self, svg: &mut String) -> Result<(), Box<dyn std::error::Error + '_>> {
-        let (width, height) = (self.range(|point| point.0), self.range(|point| point.1));
+        let width = self.range(|point| point.0);
+        let height = self.range(|point| point.1);
         let root = SVGBackend::with_string(svg, SIZE).into_drawing_area();
         root.fill(&WHITE).map_err(|error| error.to_string())?;
         let mut chart = ChartBuilder::on(&root)
@@ -51,7 +53,7 @@ impl Plot {
             .build_cartesian_2d(width, height)
             .map_err(|error| error.to_string())?;
         let mut mesh = chart.configure_mesh();
-        let mesh = mesh.x_desc(self.across).y_desc(self.up);
+        let mesh = mesh.x_desc(self.x_label).y_desc(self.y_label);
         mesh.draw().map_err(|error| error.to_string())?;
         for (index, (name, points)) in self.lines.iter().enumerate() {
             let style = Palette99::pick(index).stroke_width(2);
@@ -67,20 +69,18 @@ impl Plot {
         Ok(())
     }
 
-    /// The range of one co-ordinate, with a margin.
-    fn range(&self, of: fn(&(f64, f64)) -> f64) -> std::ops::Range<f64> {
+    /// Returns the axis range that covers one coordinate of all points, plus a margin.
+    fn range(&self, coordinate: fn(&(f64, f64)) -> f64) -> std::ops::Range<f64> {
         let all = || {
             self.lines
                 .iter()
-                .flat_map(|(_, points)| points.iter().map(of))
+                .flat_map(|(_, points)| points.iter().map(coordinate))
         };
-        let (least, most) = (
-            all().fold(f64::INFINITY, f64::min),
-            all().fold(f64::NEG_INFINITY, f64::max),
-        );
-        let margin = ((most - least) * MARGIN_PART).max(f64::EPSILON);
-        if least.is_finite() && most.is_finite() {
-            least - margin..most + margin
+        let min = all().fold(f64::INFINITY, f64::min);
+        let max = all().fold(f64::NEG_INFINITY, f64::max);
+        let margin = ((max - min) * MARGIN_FRACTION).max(f64::EPSILON);
+        if min.is_finite() && max.is_finite() {
+            min - margin..max + margin
         } else {
             0.0..1.0
         }
@@ -89,8 +89,8 @@ impl Plot {
 
 const SIZE: (u32, u32) = (760, 320);
 
-/// Margin around the lines.
-const MARGIN_PART: f64 = 0.04;
+/// Margin around the data, as a fraction of its range.
+const MARGIN_FRACTION: f64 = 0.04;
 
 #[cfg(test)]
 mod tests {
@@ -101,17 +101,18 @@ mod tests {
         let line = |name: &str| (name.to_owned(), vec![(0.0, 1.0), (1.0, 2.0)]);
         let drawn = |names: &[&str]| {
             let plot = Plot {
-                across: "seconds",
-                up: "members",
+                x_label: "seconds",
+                y_label: "members",
                 lines: names.iter().map(|name| line(name)).collect(),
             };
             plot.svg().expect("a drawing")
         };
-        let (one, two) = (drawn(&["ours"]), drawn(&["ours", "published"]));
+        let one = drawn(&["ours"]);
+        let two = drawn(&["ours", "published"]);
         for name in ["seconds", "members", "published", "ours"] {
             assert!(two.contains(name), "{name}");
         }
-        // The axes are the same: only the line and its legend are added.
+        // The axes are unchanged, so only the new line and its legend entry are added.
         let lines = |svg: &str| svg.matches("<polyline").count();
         assert_eq!(lines(&two), lines(&one) + 2);
     }
@@ -119,8 +120,8 @@ mod tests {
     #[test]
     fn plot_without_lines_is_drawn() {
         let plot = Plot {
-            across: "",
-            up: "",
+            x_label: "",
+            y_label: "",
             lines: Vec::new(),
         };
         assert!(plot.svg().is_ok());

@@ -1,67 +1,66 @@
-//! Statistics of a sample of values.
+//! Summary statistics.
 
-/// Values in ascending order.
+/// A statistical sample, stored in ascending order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sample(Vec<f64>);
 
 impl Sample {
-    /// Number of values.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// The mean; NaN without values.
+    /// Returns the mean, or NaN if the sample is empty.
     pub(super) fn mean(&self) -> f64 {
         self.0.iter().sum::<f64>() / self.0.len() as f64
     }
 
-    /// The standard error of the mean.
+    /// Returns the standard error of the mean.
     pub(super) fn standard_error(&self) -> f64 {
         let mean = self.mean();
-        let squares: f64 = self.0.iter().map(|figure| (figure - mean).powi(2)).sum();
+        let squares: f64 = self.0.iter().map(|value| (value - mean).powi(2)).sum();
         let count = self.0.len() as f64;
         (squares / (count - 1.0) / count).sqrt()
     }
 
-    /// The median.
     pub(super) fn median(&self) -> f64 {
         self.percentile(50.0)
     }
 
-    /// The value below which this percentage lies, interpolated between the two nearest; NaN without values.
+    /// Returns a linearly interpolated percentile, or NaN if the sample is empty.
     pub(super) fn percentile(&self, percent: f64) -> f64 {
         let Some(last) = self.0.len().checked_sub(1) else {
             return f64::NAN;
         };
         let rank = last as f64 * percent.clamp(0.0, 100.0) / 100.0;
-        let (below, above) = (self.0[rank.floor() as usize], self.0[rank.ceil() as usize]);
-        // Equal neighbours may both be infinite, and have no difference then.
+        let below = self.0[rank.floor() as usize];
+        let above = self.0[rank.ceil() as usize];
+        // Interpolating between two infinities would give NaN.
         match below == above {
             true => below,
             false => below + (above - below) * rank.fract(),
         }
     }
 
-    /// Each value with the percentage of values up to it.
+    /// Returns the cumulative distribution as (value, percent) points, one per percent.
     pub(super) fn distribution(&self) -> Vec<(f64, f64)> {
-        let figure = |percent: u32| (self.percentile(percent.into()), percent.into());
-        (0..=100).map(figure).collect()
+        let value = |percent: u32| (self.percentile(percent.into()), percent.into());
+        (0..=100).map(value).collect()
     }
 
-    pub(super) fn least(&self) -> f64 {
+    pub(super) fn min(&self) -> f64 {
         self.percentile(0.0)
     }
 
-    pub(super) fn most(&self) -> f64 {
+    pub(super) fn max(&self) -> f64 {
         self.percentile(100.0)
     }
 }
 
 impl FromIterator<f64> for Sample {
-    fn from_iter<T: IntoIterator<Item = f64>>(figures: T) -> Self {
-        let mut figures: Vec<f64> = figures.into_iter().collect();
-        figures.sort_by(f64::total_cmp);
-        Self(figures)
+    fn from_iter<T: IntoIterator<Item = f64>>(values: T) -> Self {
+        let mut values: Vec<f64> = values.into_iter().collect();
+        values.sort_by(f64::total_cmp);
+        Self(values)
     }
 }
 
@@ -87,7 +86,7 @@ mod tests {
         let sample: Sample = [2.0, 4.0, 4.0, 4.0, 5.0, 5.0, 7.0, 9.0]
             .into_iter()
             .collect();
-        // Squares around the mean 5 add up to 32.
+        // The squared deviations from the mean of 5 sum to 32.
         assert_eq!(sample.standard_error(), (32.0_f64 / 7.0 / 8.0).sqrt());
     }
 }

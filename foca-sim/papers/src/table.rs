@@ -1,4 +1,4 @@
-//! Rows of published and measured figures, and how they are judged.
+//! Result tables that compare measured values with published values.
 
 use std::fmt::Write as _;
 
@@ -6,71 +6,75 @@ use serde::Serialize;
 
 use super::plot::Plot;
 
-/// How far our figure may be from the published one.
+/// The allowed difference between a measured and a published value.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tolerance {
-    /// Shown, not judged.
+    /// The value is shown but not checked.
     Unjudged,
-    /// Within this part of the published figure.
+    /// The measured value may differ by this fraction of the published value.
     Relative(f64),
-    /// Within this distance.
+    /// The measured value may differ from the published value by this amount.
     Absolute(f64),
-    /// Ours is at least the first and at most the second.
+    /// The measured value must lie in this inclusive range.
     Band(f64, f64),
-    /// For a published figure of a single run: it is within these values of our runs.
+    /// The published value, which comes from a single run, must lie in this inclusive range of
+    /// measured runs.
     Spread(f64, f64),
 }
 
-/// The result of judging a row.
+/// The verdict of checking a [`Row`] against its tolerance.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
+#[doc(alias("Verdict"))]
 pub enum Judged {
-    /// Within the tolerance.
+    /// The row is within its tolerance.
     Holds,
-    /// Not within the tolerance.
+    /// The row is outside its tolerance, or lacks a value that the tolerance needs.
     Fails,
-    /// Without a published figure or a tolerance.
+    /// The row has no tolerance and is not checked.
     Unjudged,
 }
 
-/// A published figure and the measured one.
+/// A comparison of one measured value with its published counterpart.
 #[derive(Clone, Debug, Serialize)]
 pub struct Row {
-    /// The name of the figure.
+    /// The name of the metric.
+    #[doc(alias("name"))]
     pub what: String,
-    /// The published value; `None` if there is none.
+    /// The published value, if any.
     pub published: Option<f64>,
-    /// The measured value.
+    /// The value measured by the simulator.
+    #[doc(alias("measured"))]
     pub ours: f64,
-    /// The tolerance.
+    /// The allowed difference between the measured and the published value.
     pub tolerance: Tolerance,
-    /// Decimals shown.
+    /// Number of decimal places to display.
     pub digits: usize,
-    /// The data behind the measured value.
+    /// A note on the data behind the measured value, such as the sample size.
     pub detail: String,
 }
 
-/// The rows of one experiment with their notes.
+/// The results of one experiment.
 #[derive(Clone, Debug, Serialize)]
 pub struct Table {
     /// The name of the experiment.
     pub name: &'static str,
-    /// Paper, table or figure, section.
+    /// The citation: the paper and its table, figure or section.
     pub source: &'static str,
-    /// The set-up, and the part of the published one that was run.
+    /// A description of the setup, including how much of the published experiment was run.
     pub setup: String,
-    /// The figures.
+    /// One row per metric.
     pub rows: Vec<Row>,
-    /// Choices and differences from the publication.
+    /// Assumptions made and differences from the paper.
     pub notes: Vec<String>,
-    /// The figures as lines, if that shows more.
+    /// A chart of the results, if the experiment has one.
     #[serde(skip)]
     pub plot: Option<Plot>,
 }
 
 impl Row {
-    /// A row with three decimals that is not judged.
+    /// Creates a row with no tolerance that displays three decimal places.
     pub fn new(what: impl Into<String>, published: impl Into<Option<f64>>, ours: f64) -> Self {
         Self {
             what: what.into(),
@@ -82,49 +86,49 @@ impl Row {
         }
     }
 
-    /// A row with whole numbers that have to be equal.
+    /// Creates a row of two integers that must be equal.
     pub(super) fn equal(what: impl Into<String>, published: f64, ours: f64) -> Self {
         let row = Self::new(what, published, ours).digits(0);
         row.within(Tolerance::Absolute(0.0))
     }
 
-    /// The same row with a tolerance.
+    /// Sets the tolerance.
     #[must_use]
+    #[doc(alias("with_tolerance"))]
     pub const fn within(mut self, tolerance: Tolerance) -> Self {
         self.tolerance = tolerance;
         self
     }
 
-    /// The same row with this many decimals.
+    /// Sets the number of decimal places to display.
     #[must_use]
     pub const fn digits(mut self, digits: usize) -> Self {
         self.digits = digits;
         self
     }
 
-    /// The same row with a note on its data.
+    /// Sets the note on the data behind the measured value.
     #[must_use]
     pub fn detail(mut self, detail: impl Into<String>) -> Self {
         self.detail = detail.into();
         self
     }
 
-    /// Compares our figure with the published one.
+    /// Checks the measured value against the published value and the tolerance.
     #[must_use]
+    #[doc(alias("check"))]
     pub fn judge(&self) -> Judged {
         let holds = match (self.tolerance, self.published) {
             (Tolerance::Unjudged, _) => return Judged::Unjudged,
-            (Tolerance::Band(least, most), _) => (least..=most).contains(&self.ours),
+            (Tolerance::Band(min, max), _) => (min..=max).contains(&self.ours),
             (Tolerance::Relative(part), Some(published)) => {
                 (self.ours - published).abs() <= part * published.abs()
             }
             (Tolerance::Absolute(margin), Some(published)) => {
                 (self.ours - published).abs() <= margin
             }
-            (Tolerance::Spread(least, most), Some(published)) => {
-                (least..=most).contains(&published)
-            }
-            // A tolerance needs a published figure.
+            (Tolerance::Spread(min, max), Some(published)) => (min..=max).contains(&published),
+            // The remaining tolerances need a published value.
             (_, None) => false,
         };
         if holds { Judged::Holds } else { Judged::Fails }
@@ -136,9 +140,9 @@ impl Row {
             Tolerance::Unjudged => String::new(),
             Tolerance::Relative(part) => format!("± {:.1} %", 100.0 * part),
             Tolerance::Absolute(margin) => format!("± {margin:.digits$}"),
-            Tolerance::Band(least, most) => format!("{least:.digits$} to {most:.digits$}"),
-            Tolerance::Spread(least, most) => {
-                format!("in our {least:.digits$} to {most:.digits$}")
+            Tolerance::Band(min, max) => format!("{min:.digits$} to {max:.digits$}"),
+            Tolerance::Spread(min, max) => {
+                format!("in our {min:.digits$} to {max:.digits$}")
             }
         };
         let judged = match self.judge() {
@@ -159,12 +163,12 @@ impl Row {
 }
 
 impl Table {
-    /// Rows outside their tolerance.
+    /// Returns the rows that are outside their tolerance.
     pub fn failures(&self) -> impl Iterator<Item = &Row> {
         self.rows.iter().filter(|row| row.judge() == Judged::Fails)
     }
 
-    /// The table as text for a terminal.
+    /// Formats the table as aligned plain text.
     #[must_use]
     pub fn text(&self) -> String {
         let rows = self.cells();
@@ -177,7 +181,7 @@ impl Table {
             let mut line = String::new();
             for (column, cell) in row.iter().enumerate() {
                 let width = widths[column];
-                // Figures are right-aligned, words are not.
+                // Right-align the numeric columns.
                 if (1..=2).contains(&column) {
                     push(&mut line, format_args!("{cell:>width$}  "));
                 } else {
@@ -193,7 +197,7 @@ impl Table {
         text
     }
 
-    /// The table as Markdown.
+    /// Formats the table as Markdown.
     #[must_use]
     pub fn markdown(&self) -> String {
         let mut text = format!("### {}\n\n{}. {}\n\n", self.name, self.source, self.setup);
@@ -209,7 +213,7 @@ impl Table {
         text
     }
 
-    /// A header and the rows.
+    /// Returns the cells of the header and of each row.
     fn cells(&self) -> Vec<[String; 6]> {
         let header = ["figure", "published", "ours", "allowed", "", "measured"];
         std::iter::once(header.map(str::to_owned))
@@ -218,7 +222,7 @@ impl Table {
     }
 }
 
-/// Writing to a `String` does not fail.
+/// Appends formatted text to a `String`, which cannot fail.
 fn push(text: &mut String, arguments: std::fmt::Arguments<'_>) {
     let _ = text.write_fmt(arguments);
 }

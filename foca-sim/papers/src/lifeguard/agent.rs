@@ -1,9 +1,12 @@
-//! An agent of memberlist: a member with its connections and relayed probes.
+//! A model of a memberlist agent: a node plus TCP connections and indirect probe timeouts.
 //!
-//! A task of its own serves each connection, so a connection waits behind no datagram. memberlist uses connections for
-//! two things. A probe that asks relays also asks its target over a connection, and an answer within the probe's time
-//! counts. And agents regularly exchange all they know (push-pull); members that the other agent lists as down become
-//! suspected. An agent of Consul sometimes does that with a member that it lists as down, too.
+//! Each connection has its own task, so TCP messages never wait behind datagrams. memberlist uses
+//! TCP for two things:
+//!
+//! - An indirect probe also pings its target over TCP. An ack within the probe period counts.
+//! - Agents periodically exchange their full state (push-pull). Members that the peer lists as down
+//!   become suspect. A Consul agent occasionally also does this with a member that it lists as
+//!   down.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,49 +14,50 @@ use std::time::Duration;
 use foca_codec::PostcardCodec;
 use foca_core::{Foca, Instant, Member, NoBroadcasts, State};
 
-use super::tcp_message::{CONNECTION, Call, DATAGRAM};
-use super::datagram::{OfOthers, PING_REQ, ack};
+use super::datagram::{IndirectMessage, PING_REQ, ack};
 use super::relay::Relays;
-use super::send_queue::Socket;
+use super::send_queue::SendQueue;
+use super::tcp_message::{CONNECTION, DATAGRAM, TcpMessage};
 use crate::cluster::{Id, Node};
 use foca_sim_network::Machine;
 use foca_sim_network::random::Dice;
 
-/// Interval between two push-pulls of an agent among 128: `PushPullInterval`, scaled.
+/// Push-pull interval of an agent: memberlist's `PushPullInterval`, scaled for 128 agents.
 const PUSH_PULL: Duration = Duration::from_secs(90);
 
-/// Interval between two attempts to reconnect to a down member: Serf's `ReconnectInterval`. The chance of an attempt is
-/// the number of down members over that of active ones, so a member that all list as down gets one attempt in that
-/// time.
+/// Interval between attempts to reconnect to a down member: Serf's `ReconnectInterval`.
+///
+/// An attempt is made with probability down members / active members, so a member that all agents
+/// list as down receives one attempt per interval on average.
 const RECONNECT: Duration = Duration::from_secs(30);
 
-/// Time-out for writing, for reading, and for the answer of a push-pull: `TCPTimeout`. The system of a blocked agent
-/// accepts the connection, but the agent cannot read the rest once this time is over.
+/// Timeout for writes, reads and push-pull responses: memberlist's `TCPTimeout`. A blocked agent's
+/// kernel accepts the connection, but after this timeout the agent can no longer read from it.
 const TCP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A member with its connections.
+/// A node with memberlist's TCP behaviour.
 pub(super) struct Agent {
     member: Node,
-    socket: Socket,
-    /// Messages that are about to be written to connections.
+    send_queue: SendQueue,
+    /// Queued outbound TCP messages.
     writes: VecDeque<Write>,
-    /// The last probe whose target was asked over a connection.
-    asked: Option<u32>,
+    /// Number of the last probe whose target was pinged over TCP.
+    last_tcp_probe: Option<u32>,
     relays: Relays,
     push_pull_at: Instant,
     reconnect_at: Instant,
-    /// Pushes without an answer: the other agent and the time.
-    pushed: Vec<(Id, Instant)>,
+    /// Push-pull requests that await a response, each with its peer and send time.
+    pending_pushes: Vec<(Id, Instant)>,
     random: Dice,
 }
 
-/// A message that is about to be written to a connection.
+/// A queued outbound TCP message.
 struct Write {
     to: Id,
     since: Instant,
-    call: Call,
-    /// The members of the other agent, merged once it has been answered.
-    heard: Vec<Member<Id>>,
+    message: TcpMessage,
+    /// The peer's state from a push-pull request, merged once this response has been written.
+    peer_state: Vec<Member<Id>>,
 }
 
 impl Agent {
@@ -63,13 +67,13 @@ impl Agent {
         let reconnect_us = random.below(RECONNECT_US);
         Self {
             member,
-            socket: Socket::default(),
+            send_queue: SendQueue::default(),
             writes: VecDeque::new(),
-            asked: None,
+            last_tcp_probe: None,
             relays: Relays::default(),
             push_pull_at: Instant::from_micros(phase_us),
             reconnect_at: Instant::from_micros(reconnect_us),
-            pushed: Vec::new(),
+            pending_pushes: Vec::new(),
             random,
         }
     }
@@ -78,16 +82,16 @@ impl Agent {
         self.member.foca()
     }
 
-    fn write(&mut self, since: Instant, to: Id, call: Call) {
+    fn write(&mut self, since: Instant, to: Id, message: TcpMessage) {
         self.writes.push_back(Write {
             to,
             since,
-            call,
-            heard: Vec::new(),
+            message,
+            peer_state: Vec::new(),
         });
     }
 
-    /// All members that it knows, including itself.
+    /// Returns the full state for a push-pull: all known members and the agent itself.
     fn state(&self) -> Vec<Member<Id>> {
         let foca = self.foca();
         let myself = Member {
@@ -106,25 +110,28 @@ impl Agent {
 
     fn reconnect(&mut self, now: Instant) {
         self.reconnect_at = now + RECONNECT;
-        let (down, suspects) = (self.ids(State::Down), self.ids(State::Suspect));
-        let living = self.ids(State::Alive).len() + suspects.len() + 1;
-        if self.random.below(living as u64) < down.len() as u64 {
+        let down = self.ids(State::Down);
+        let suspects = self.ids(State::Suspect);
+        let active = self.ids(State::Alive).len() + suspects.len() + 1;
+        if self.random.below(active as u64) < down.len() as u64 {
             self.push_to_one_of(now, &down);
         }
     }
 
-    /// Members that it lists in this state.
+    /// Returns the identities of the members in the given state.
     fn ids(&self, state: State) -> Vec<Id> {
-        let members = self.foca().all_members();
-        let members = members.filter(|member| member.state == state);
-        members.map(|member| member.id).collect()
+        self.foca()
+            .all_members()
+            .filter(|member| member.state == state)
+            .map(|member| member.id)
+            .collect()
     }
 
     fn push_to_one_of(&mut self, now: Instant, peers: &[Id]) {
         let drawn = self.random.below(peers.len() as u64) as usize;
         if let Some(peer) = peers.get(drawn) {
             let state = self.state();
-            self.write(now, *peer, Call::Push(now, state));
+            self.write(now, *peer, TcpMessage::Push(now, state));
         }
     }
 
@@ -137,60 +144,60 @@ impl Agent {
         self.member.with(now, |foca, now| foca.merge(now, state));
     }
 
-    fn handle_call(&mut self, now: Instant, from: Id, call: Call) {
-        match call {
-            Call::Ping(number) => self.write(now, from, Call::Ack(number)),
-            // An answer after the probe's time does not count.
-            Call::Ack(number) => {
+    fn handle_tcp_message(&mut self, now: Instant, from: Id, message: TcpMessage) {
+        match message {
+            TcpMessage::Ping(number) => self.write(now, from, TcpMessage::Ack(number)),
+            // The node ignores an ack that arrives after the probe has ended.
+            TcpMessage::Ack(number) => {
                 let ack = ack(from, *self.foca().identity(), number);
                 self.member.handle_datagram(now, &ack);
             }
-            Call::Push(written, _) if now.duration_since(written) > TCP_TIMEOUT => {}
-            Call::Push(_, state) => {
-                let call = Call::Pull(self.state());
+            TcpMessage::Push(written_at, _) if now.duration_since(written_at) > TCP_TIMEOUT => {}
+            TcpMessage::Push(_, state) => {
+                let message = TcpMessage::Pull(self.state());
                 self.writes.push_back(Write {
                     to: from,
                     since: now,
-                    call,
-                    heard: state,
+                    message,
+                    peer_state: state,
                 });
             }
-            Call::Pull(state) => {
-                self.forget_pushes(now);
-                if let Some(place) = self.pushed.iter().position(|(to, _)| *to == from) {
-                    self.pushed.swap_remove(place);
+            TcpMessage::Pull(state) => {
+                self.expire_pushes(now);
+                if let Some(index) = self.pending_pushes.iter().position(|(to, _)| *to == from) {
+                    self.pending_pushes.swap_remove(index);
                     self.merge(now, state);
                 }
             }
         }
     }
 
-    fn forget_pushes(&mut self, now: Instant) {
-        self.pushed
+    fn expire_pushes(&mut self, now: Instant) {
+        self.pending_pushes
             .retain(|(_, since)| now.duration_since(*since) <= TCP_TIMEOUT);
     }
 
-    /// Writes the next message that has not expired to the front of `out`.
+    /// Encodes the next TCP message that has not timed out into `out`.
     fn poll_write(&mut self, now: Instant, out: &mut [u8]) -> Option<(Id, usize)> {
         while let Some(Write {
             to,
             since,
-            mut call,
-            heard,
+            mut message,
+            peer_state,
         }) = self.writes.pop_front()
         {
             if now.duration_since(since) > TCP_TIMEOUT {
                 continue;
             }
-            if let Call::Push(written, _) = &mut call {
+            if let TcpMessage::Push(written, _) = &mut message {
                 *written = now;
-                self.forget_pushes(now);
-                self.pushed.push((to, now));
+                self.expire_pushes(now);
+                self.pending_pushes.push((to, now));
             }
-            let bytes = call.encode(*self.foca().identity());
+            let bytes = message.encode(*self.foca().identity());
             out[..bytes.len()].copy_from_slice(&bytes);
-            if !heard.is_empty() {
-                self.merge(now, heard);
+            if !peer_state.is_empty() {
+                self.merge(now, peer_state);
             }
             return Some((to, bytes.len()));
         }
@@ -203,15 +210,15 @@ impl Machine for Agent {
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         match datagram.split_first() {
-            Some((&DATAGRAM, datagram)) => match OfOthers::read(datagram) {
-                Some(answer) if self.relays.is_late(now, &answer) => {
-                    self.member.handle_datagram(now, &answer.news_alone());
+            Some((&DATAGRAM, datagram)) => match IndirectMessage::parse(datagram) {
+                Some(ack) if self.relays.is_late(now, &ack) => {
+                    self.member.handle_datagram(now, &ack.to_updates_only());
                 }
                 _ => self.member.handle_datagram(now, datagram),
             },
-            Some((_, call)) => {
-                if let Some((from, call)) = Call::decode(call) {
-                    self.handle_call(now, from, call);
+            Some((_, message)) => {
+                if let Some((from, message)) = TcpMessage::decode(message) {
+                    self.handle_tcp_message(now, from, message);
                 }
             }
             None => {}
@@ -225,20 +232,20 @@ impl Machine for Agent {
         if self.reconnect_at <= now {
             self.reconnect(now);
         }
-        self.socket.handle_timeout(&mut self.member, now);
+        self.send_queue.handle_timeout(&mut self.member, now);
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(Id, usize)> {
-        let socket = &mut self.socket;
-        let Some((to, len)) = socket.poll_transmit(&mut self.member, now, &mut out[1..]) else {
+        let send_queue = &mut self.send_queue;
+        let Some((to, len)) = send_queue.poll_transmit(&mut self.member, now, &mut out[1..]) else {
             return self.poll_write(now, out);
         };
         out[0] = DATAGRAM;
-        if let Some(sent) = OfOthers::read(&out[1..=len]) {
+        if let Some(sent) = IndirectMessage::parse(&out[1..=len]) {
             self.relays.sent(now, to, &sent);
-            let OfOthers { number, other, .. } = sent;
-            if sent.kind == PING_REQ && self.asked.replace(number) != Some(number) {
-                self.write(now, other, Call::Ping(number));
+            let IndirectMessage { number, other, .. } = sent;
+            if sent.kind == PING_REQ && self.last_tcp_probe.replace(number) != Some(number) {
+                self.write(now, other, TcpMessage::Ping(number));
             }
         }
         Some((to, len + 1))
@@ -246,8 +253,8 @@ impl Machine for Agent {
 
     fn poll_timeout(&self) -> Option<Instant> {
         let own = self.push_pull_at.min(self.reconnect_at);
-        let of_member = self.socket.poll_timeout(&self.member);
-        Some(of_member.map_or(own, |at| at.min(own)))
+        let node_deadline = self.send_queue.poll_timeout(&self.member);
+        Some(node_deadline.map_or(own, |at| at.min(own)))
     }
 
     fn has_own_connection(&self, datagram: &[u8]) -> bool {
@@ -258,14 +265,14 @@ impl Machine for Agent {
 const PUSH_PULL_US: u64 = PUSH_PULL.as_micros() as u64;
 const RECONNECT_US: u64 = RECONNECT.as_micros() as u64;
 
-/// Separates the draws of connections from those of the member under the same seed.
+/// XORed into the seed to separate the agent's random stream from its node's.
 const CONNECTION_STREAM: u64 = 0x636f_6e6e_6563_7400;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Cluster, Known, id};
-    use crate::lifeguard::configuration::{Configuration, Parts};
+    use crate::cluster::{Cluster, JoinGossip, id};
+    use crate::lifeguard::configuration::{Components, Configuration};
     use crate::lifeguard::datagram::{
         GOSSIP, INDIRECT_ACK, INDIRECT_PING, kind, put_identity, written,
     };
@@ -274,7 +281,7 @@ mod tests {
 
     const PING: u8 = 0;
 
-    /// One of five agents that know each other, whose datagrams remain unanswered.
+    /// One agent of a five-member cluster, whose peers never respond.
     struct TestAgent {
         agent: Agent,
         journal: Journal<Id>,
@@ -283,14 +290,21 @@ mod tests {
 
     impl TestAgent {
         fn new() -> Self {
-            let config = Configuration::usual(Parts::Swim).config();
+            let config = Configuration::standard(Components::Swim).config();
             let link = Link::default();
-            let five = (5, Known::Long);
-            let mut cluster = Cluster::of(1, five, link, |_| config.clone(), Agent::new);
-            let mut agent = cluster.network.remove(&id(0)).expect("it is there");
+
+            let mut cluster = Cluster::with_machines(
+                1,
+                5,
+                JoinGossip::Finished,
+                link,
+                |_| config.clone(),
+                Agent::new,
+            );
+            let mut agent = cluster.network.remove(&id(0)).expect("agent exists");
             agent.member.with(Instant::ZERO, |_, _| {});
             let _ = cluster.journal.take();
-            // Push-pulls and reconnects happen only when a test starts them.
+            // Disable periodic push-pulls and reconnects. Tests trigger them explicitly.
             (agent.push_pull_at, agent.reconnect_at) = (Instant::MAX, Instant::MAX);
             Self {
                 agent,
@@ -299,42 +313,43 @@ mod tests {
             }
         }
 
-        /// The messages that it sends over connections now.
-        fn calls(&mut self) -> Vec<(Id, Call)> {
+        /// Drains the agent's output and returns the TCP messages.
+        fn messages(&mut self) -> Vec<(Id, TcpMessage)> {
             let mut out = [0; 4_096];
-            let mut calls = Vec::new();
+            let mut messages = Vec::new();
             while let Some((to, len)) = self.agent.poll_transmit(self.now, &mut out) {
                 if out[0] == CONNECTION {
-                    let (from, call) = Call::decode(&out[1..len]).expect("it can be read");
+                    let (from, message) = TcpMessage::decode(&out[1..len]).expect("valid message");
                     assert_eq!(from, id(0));
-                    calls.push((to, call));
+                    messages.push((to, message));
                 }
             }
-            calls
+            messages
         }
 
-        /// Serves deadlines until it sends a message over a connection.
-        fn next_calls(&mut self) -> Vec<(Id, Call)> {
+        /// Fires timers until the agent sends TCP messages, and returns them.
+        fn next_messages(&mut self) -> Vec<(Id, TcpMessage)> {
             loop {
-                let calls = self.calls();
-                if !calls.is_empty() {
-                    return calls;
+                let messages = self.messages();
+                if !messages.is_empty() {
+                    return messages;
                 }
-                self.serve();
+                self.fire_timer();
             }
         }
 
-        fn serve(&mut self) {
-            self.now = self.agent.poll_timeout().expect("it probes");
+        fn fire_timer(&mut self) {
+            self.now = self.agent.poll_timeout().expect("probe timer is set");
             self.agent.handle_timeout(self.now);
         }
 
-        fn reads(&mut self, datagram: &[u8]) {
+        fn receive_datagram(&mut self, datagram: &[u8]) {
             let bytes = [&[DATAGRAM][..], datagram].concat();
             self.agent.handle_datagram(self.now, &bytes);
         }
 
-        /// The kinds of the datagrams that it sends now, without its own probes and gossip.
+        /// Drains the agent's output and returns each datagram's destination and kind, except for
+        /// pings and gossip.
         fn kinds(&mut self) -> Vec<(Id, u8)> {
             let mut out = [0; 4_096];
             let mut kinds = Vec::new();
@@ -345,234 +360,252 @@ mod tests {
             kinds
         }
 
-        fn hears(&mut self, from: Id, call: &Call) {
-            self.agent.handle_datagram(self.now, &call.encode(from));
+        fn receive_tcp(&mut self, from: Id, message: &TcpMessage) {
+            self.agent.handle_datagram(self.now, &message.encode(from));
         }
 
-        /// Whether it sends a full state now, and whether it suspects this member then.
-        fn answers_and_takes_in(&mut self, member: Id) -> (bool, bool) {
-            let calls = self.calls();
-            let answers = calls.iter().any(|(_, call)| matches!(call, Call::Pull(_)));
-            let suspects = self.reports().contains(&Event::MemberSuspect(member));
-            (answers, suspects)
+        /// Returns whether the agent sends its full state now, and whether it then suspects
+        /// `member`.
+        fn responds_and_suspects(&mut self, member: Id) -> (bool, bool) {
+            let messages = self.messages();
+            let responds = messages
+                .iter()
+                .any(|(_, message)| matches!(message, TcpMessage::Pull(_)));
+            let suspects = self.events().contains(&Event::MemberSuspect(member));
+            (responds, suspects)
         }
 
-        /// Its `MemberSuspect` and `MemberDown` events, in order.
-        fn reports(&self) -> Vec<Event<Id>> {
+        /// Drains the agent's membership events.
+        fn events(&self) -> Vec<Event<Id>> {
             let entries = self.journal.take().into_iter();
             entries.map(|entry| entry.event).collect()
         }
     }
 
     #[test]
-    fn probe_asks_its_target_over_a_connection_once() {
-        for answers in [false, true] {
-            let mut it = TestAgent::new();
-            let calls = it.next_calls();
-            let [(target, Call::Ping(number))] = calls[..] else {
-                panic!("one question: {calls:?}");
+    fn indirect_probe_pings_target_over_tcp_once() {
+        for responds in [false, true] {
+            let mut test = TestAgent::new();
+            let messages = test.next_messages();
+            let [(target, TcpMessage::Ping(number))] = messages[..] else {
+                panic!("expected one TCP ping: {messages:?}");
             };
-            if answers {
-                it.hears(target, &Call::Ack(number));
+            if responds {
+                test.receive_tcp(target, &TcpMessage::Ack(number));
             }
-            let [(next, Call::Ping(_))] = it.next_calls()[..] else {
-                panic!("one question of the next probe");
+            let [(next, TcpMessage::Ping(_))] = test.next_messages()[..] else {
+                panic!("expected one TCP ping for the next probe");
             };
             assert_ne!(next, target);
-            let expected = if answers {
+            let expected = if responds {
                 vec![]
             } else {
                 vec![Event::MemberSuspect(target)]
             };
-            assert_eq!(it.reports(), expected);
+            assert_eq!(test.events(), expected);
         }
     }
 
-    /// One round of gossip and one probe wait in the socket. Once they have left, the target of that probe alone is
-    /// suspected, and the next round and the next probe say so.
+    /// One gossip round and one probe wait in the send queue. Once they are sent, only that probe's
+    /// target is suspected, and the next gossip round and probe carry the suspicion.
     #[test]
     fn blocked_agent_suspects_one_member_late() {
-        let mut it = TestAgent::new();
-        it.calls();
-        let news = Member {
+        let mut test = TestAgent::new();
+        test.messages();
+        let updates = Member {
             incarnation: 1,
             ..Member::alive(id(3))
         };
-        it.agent.merge(it.now, vec![news]);
-        let end = it.now + Duration::from_secs(3);
-        while it.agent.poll_timeout().is_some_and(|at| at < end) {
-            it.serve();
+        test.agent.merge(test.now, vec![updates]);
+        let end = test.now + Duration::from_secs(3);
+        while test.agent.poll_timeout().is_some_and(|at| at < end) {
+            test.fire_timer();
         }
-        assert_eq!(it.reports(), []);
-        it.now = end;
+        assert_eq!(test.events(), []);
+        test.now = end;
         let (mut out, mut sent) = ([0; 4_096], Vec::new());
-        while let Some((_, len)) = it.agent.poll_transmit(it.now, &mut out) {
+        while let Some((_, len)) = test.agent.poll_transmit(test.now, &mut out) {
             if out[0] == DATAGRAM {
                 sent.push(out[1..len].to_vec());
             }
         }
-        let [Event::MemberSuspect(suspect)] = it.reports()[..] else {
-            panic!("one is suspected");
+        let [Event::MemberSuspect(suspect)] = test.events()[..] else {
+            panic!("expected one suspicion");
         };
         let mut suspicion = vec![1, 0];
         put_identity(&mut suspicion, suspect);
-        let tells = |bytes: &[u8]| bytes.windows(suspicion.len()).any(|it| it == suspicion);
-        let sent = sent.iter().map(|bytes| (tells(bytes), kind(bytes)));
-        let mut sent: Vec<_> = sent.collect();
+        let has_suspicion = |bytes: &[u8]| {
+            bytes
+                .windows(suspicion.len())
+                .any(|window| window == suspicion)
+        };
+        let mut sent: Vec<_> = sent
+            .iter()
+            .map(|bytes| (has_suspicion(bytes), kind(bytes)))
+            .collect();
         sent.sort_unstable();
         let waited = [PING, PING_REQ, PING_REQ, PING_REQ, GOSSIP, GOSSIP, GOSSIP];
         let [waited, next] = [
             (false, &waited[..]),
             (true, &[PING, GOSSIP, GOSSIP, GOSSIP]),
         ]
-        .map(|(tells, kinds)| kinds.iter().map(move |kind| (tells, Some(*kind))));
+        .map(|(has_suspicion, kinds)| kinds.iter().map(move |kind| (has_suspicion, Some(*kind))));
         assert!(sent.into_iter().eq(waited.chain(next)));
     }
 
     #[test]
-    fn connection_ping_is_answered_with_its_number() {
-        let mut it = TestAgent::new();
-        it.calls();
-        it.hears(id(2), &Call::Ping(77));
-        assert_eq!(it.calls(), [(id(2), Call::Ack(77))]);
+    fn tcp_ping_is_acked_with_its_number() {
+        let mut test = TestAgent::new();
+        test.messages();
+        test.receive_tcp(id(2), &TcpMessage::Ping(77));
+        assert_eq!(test.messages(), [(id(2), TcpMessage::Ack(77))]);
     }
 
     #[test]
     fn push_pull_merges_down_as_suspect() {
-        let mut it = TestAgent::new();
-        it.calls();
-        let known = it.agent.state();
+        let mut test = TestAgent::new();
+        test.messages();
+        let known = test.agent.state();
         let down = Member {
             state: State::Down,
             ..Member::alive(id(3))
         };
-        it.hears(id(2), &Call::Push(it.now, vec![down]));
-        assert_eq!(it.reports(), [], "it answers first");
+        test.receive_tcp(id(2), &TcpMessage::Push(test.now, vec![down]));
+        assert_eq!(test.events(), [], "the response must precede the merge");
         assert_eq!(known.len(), 5);
-        assert_eq!(it.calls(), [(id(2), Call::Pull(known))]);
-        assert_eq!(it.reports(), [Event::MemberSuspect(id(3))]);
+        assert_eq!(test.messages(), [(id(2), TcpMessage::Pull(known))]);
+        assert_eq!(test.events(), [Event::MemberSuspect(id(3))]);
     }
 
     #[test]
     fn late_push_is_not_merged() {
-        for (seconds, is_told) in [(10, true), (11, false)] {
-            let mut it = TestAgent::new();
-            it.calls();
+        for (seconds, is_merged) in [(10, true), (11, false)] {
+            let mut test = TestAgent::new();
+            test.messages();
             let down = Member {
                 state: State::Down,
                 ..Member::alive(id(3))
             };
-            it.hears(id(2), &Call::Push(it.now, vec![down]));
-            it.now = it.now + Duration::from_secs(seconds);
-            assert_eq!(it.answers_and_takes_in(id(3)), (is_told, is_told));
+            test.receive_tcp(id(2), &TcpMessage::Push(test.now, vec![down]));
+            test.now = test.now + Duration::from_secs(seconds);
+            assert_eq!(test.responds_and_suspects(id(3)), (is_merged, is_merged));
         }
     }
 
     #[test]
-    fn push_expires_after_the_tcp_time_out() {
+    fn push_expires_after_the_tcp_timeout() {
         for (seconds, is_read) in [(10, true), (11, false)] {
-            let mut it = TestAgent::new();
-            it.calls();
-            let written = it.now;
-            it.now = it.now + Duration::from_secs(seconds);
+            let mut test = TestAgent::new();
+            test.messages();
+            let written = test.now;
+            test.now = test.now + Duration::from_secs(seconds);
             let down = Member {
                 state: State::Down,
                 ..Member::alive(id(3))
             };
-            it.hears(id(2), &Call::Push(written, vec![down]));
-            assert_eq!(it.answers_and_takes_in(id(3)), (is_read, is_read));
+            test.receive_tcp(id(2), &TcpMessage::Push(written, vec![down]));
+            assert_eq!(test.responds_and_suspects(id(3)), (is_read, is_read));
         }
     }
 
     #[test]
-    fn tcp_time_out_starts_at_the_write() {
-        let mut it = TestAgent::new();
-        it.calls();
-        it.agent.push(it.now);
-        it.now = it.now + Duration::from_secs(5);
-        let calls = it.calls();
-        assert!(matches!(calls[..], [(_, Call::Push(written, _))] if written == it.now));
+    fn tcp_timeout_starts_at_the_write() {
+        let mut test = TestAgent::new();
+        test.messages();
+        test.agent.push(test.now);
+        test.now = test.now + Duration::from_secs(5);
+        let messages = test.messages();
+        assert!(matches!(messages[..], [(_, TcpMessage::Push(written, _))] if written == test.now));
     }
 
     #[test]
     fn pull_counts_once_and_only_in_time() {
         for (seconds, counts) in [(10, true), (11, false)] {
-            let mut it = TestAgent::new();
-            it.calls();
-            it.agent.push(it.now);
-            let calls = it.calls();
-            assert!(matches!(calls[..], [(_, Call::Push(..))]), "{calls:?}");
-            it.now = it.now + Duration::from_secs(seconds);
+            let mut test = TestAgent::new();
+            test.messages();
+            test.agent.push(test.now);
+            let messages = test.messages();
+            assert!(
+                matches!(messages[..], [(_, TcpMessage::Push(..))]),
+                "{messages:?}"
+            );
+            test.now = test.now + Duration::from_secs(seconds);
             let down = |n| Member {
                 state: State::Down,
                 ..Member::alive(id(n))
             };
-            it.hears(calls[0].0, &Call::Pull(vec![down(3)]));
-            it.hears(calls[0].0, &Call::Pull(vec![down(2)]));
+            test.receive_tcp(messages[0].0, &TcpMessage::Pull(vec![down(3)]));
+            test.receive_tcp(messages[0].0, &TcpMessage::Pull(vec![down(2)]));
             let expected = if counts {
                 vec![Event::MemberSuspect(id(3))]
             } else {
                 vec![]
             };
-            assert_eq!(it.reports(), expected);
+            assert_eq!(test.events(), expected);
         }
     }
 
     #[test]
     fn late_relayed_ack_still_delivers_updates() {
         const FORWARDED_ACK: u8 = 5;
-        // One member, suspected at incarnation 0.
-        let mut news = vec![0, 1, 1, 0];
-        put_identity(&mut news, id(3));
-        for (millis, passed_on) in [(500, true), (501, false)] {
-            let mut it = TestAgent::new();
-            it.calls();
-            it.reads(&written(PING_REQ, (id(1), &[0]), id(0), id(2), &[0, 0]));
-            assert_eq!(it.kinds(), [(id(2), INDIRECT_PING)]);
-            it.now = it.now + Duration::from_millis(millis);
-            it.reads(&written(INDIRECT_ACK, (id(2), &[0]), id(0), id(1), &news));
-            assert_eq!(it.reports(), [Event::MemberSuspect(id(3))]);
-            let expected: &[_] = if passed_on {
+        // One update: suspect, incarnation 0.
+        let mut updates = vec![0, 1, 1, 0];
+        put_identity(&mut updates, id(3));
+        for (millis, forwarded) in [(500, true), (501, false)] {
+            let mut test = TestAgent::new();
+            test.messages();
+            test.receive_datagram(&written(PING_REQ, (id(1), &[0]), id(0), id(2), &[0, 0]));
+            assert_eq!(test.kinds(), [(id(2), INDIRECT_PING)]);
+            test.now = test.now + Duration::from_millis(millis);
+            test.receive_datagram(&written(
+                INDIRECT_ACK,
+                (id(2), &[0]),
+                id(0),
+                id(1),
+                &updates,
+            ));
+            assert_eq!(test.events(), [Event::MemberSuspect(id(3))]);
+            let expected: &[_] = if forwarded {
                 &[(id(1), FORWARDED_ACK)]
             } else {
                 &[]
             };
-            assert_eq!(it.kinds(), expected);
+            assert_eq!(test.kinds(), expected);
         }
     }
 
     #[test]
-    fn reconnect_picks_down_members_by_chance() {
-        let mut it = TestAgent::new();
-        it.calls();
+    fn reconnect_picks_down_members_at_random() {
+        let mut test = TestAgent::new();
+        test.messages();
         for _ in 0..100 {
-            it.agent.reconnect(it.now);
+            test.agent.reconnect(test.now);
         }
-        assert_eq!(it.calls(), []);
-        // One member, down at incarnation 0.
-        let mut news = vec![0, 1, 2, 0];
-        put_identity(&mut news, id(3));
-        it.reads(&written(PING_REQ, (id(1), &[0]), id(0), id(2), &news));
-        assert_eq!(it.reports(), [Event::MemberDown(id(3))]);
-        it.calls();
-        let mut turned_to = 0;
+        assert_eq!(test.messages(), []);
+        // One update: down, incarnation 0.
+        let mut updates = vec![0, 1, 2, 0];
+        put_identity(&mut updates, id(3));
+        test.receive_datagram(&written(PING_REQ, (id(1), &[0]), id(0), id(2), &updates));
+        assert_eq!(test.events(), [Event::MemberDown(id(3))]);
+        test.messages();
+        let mut attempts = 0;
         for _ in 0..1_000 {
-            it.agent.reconnect(it.now);
-            for (to, call) in it.calls() {
-                assert_eq!((to, matches!(call, Call::Push(..))), (id(3), true));
-                turned_to += 1;
+            test.agent.reconnect(test.now);
+            for (to, message) in test.messages() {
+                assert_eq!((to, matches!(message, TcpMessage::Push(..))), (id(3), true));
+                attempts += 1;
             }
         }
-        // One for four active members, including itself.
-        assert!((190..310).contains(&turned_to), "{turned_to}");
+        // The probability is 1/4: one down member and four active members, including the agent.
+        assert!((190..310).contains(&attempts), "{attempts}");
     }
 
     #[test]
     fn expired_write_is_dropped() {
-        let mut it = TestAgent::new();
-        it.calls();
-        it.agent.push(it.now);
-        it.now = it.now + TCP_TIMEOUT + Duration::from_micros(1);
-        assert_eq!(it.calls(), []);
+        let mut test = TestAgent::new();
+        test.messages();
+        test.agent.push(test.now);
+        test.now = test.now + TCP_TIMEOUT + Duration::from_micros(1);
+        assert_eq!(test.messages(), []);
     }
 }

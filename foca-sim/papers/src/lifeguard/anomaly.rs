@@ -1,5 +1,5 @@
-//! The anomaly of section V-D: some agents neither send nor receive for a while, but their clocks and timers run. Then
-//! all held-back datagrams pass.
+//! The anomaly of section V-D of the Lifeguard paper: some agents' I/O is blocked while their
+//! timers keep running. Buffered datagrams are delivered when it ends.
 
 use std::time::Duration;
 
@@ -7,45 +7,51 @@ use foca_core::{Instant, State};
 
 use super::agent::Agent;
 use super::configuration::{AGENTS, Configuration};
-use crate::cluster::{Cluster, Id, Known, id, number, short_link};
+use crate::cluster::{Cluster, Id, JoinGossip, id, number, short_link};
 
-/// Time from the start to the first anomaly. The paper waits 15 s, but agents of memberlist need 11 s to gossip about
-/// all joins (128 records of some 150 bytes, twelve times each, in 1,400 bytes 15 times a second), and more for Serf
-/// and for starting 128 processes. Records are shorter here and take 7.3 s. Gossip must still go on at the first
-/// anomaly: it waits in the socket of a slow agent and continues afterwards.
-const SETTLING: Duration = Duration::from_secs(5);
+/// Time from startup to the first anomaly.
+///
+/// Join gossip must still be in progress at the first anomaly, so that it waits in a slow agent's
+/// socket and resumes afterwards. The paper waits 15 s, but memberlist needs 11 s to gossip all
+/// joins (128 records of about 150 bytes, twelve times each, in 15 datagrams of 1,400 bytes per
+/// second), plus time for Serf and for starting 128 processes. Our shorter records take 7.3 s.
+const WARM_UP: Duration = Duration::from_secs(5);
 
-/// How long an agent takes for a datagram. The paper leaves it open; 60 µs fits its SWIM row best. It decides how many
-/// waiting datagrams an agent reads before the next anomaly, and how many updates about healthy agents pass from one
-/// slow agent to the next.
+/// A slow agent's processing time per datagram. The paper does not specify it, and 60 µs fits its
+/// SWIM results best.
+///
+/// It determines how many buffered datagrams an agent reads before the next anomaly, and thus how
+/// many updates about healthy agents pass between slow agents.
 const PER_DATAGRAM: Duration = Duration::from_micros(60);
 
-/// Duration of all anomalies together.
+/// Duration of one run, from the start of the first anomaly.
 pub(super) const DURATION: Duration = Duration::from_secs(120);
 
-/// Agents of table II with an anomaly, C.
-pub(super) const CONCURRENT: [usize; 9] = [1, 4, 8, 12, 16, 20, 24, 28, 32];
+/// Numbers of concurrently slow agents: C in table II of the paper.
+pub(super) const SLOW_AGENT_COUNTS: [usize; 9] = [1, 4, 8, 12, 16, 20, 24, 28, 32];
 
-/// How long an anomaly of table II lasts, D, in milliseconds.
+/// Anomaly durations in milliseconds: D in table II of the paper.
 pub(super) const ANOMALY_MS: [u64; 6] = [128, 512, 2_048, 8_192, 16_384, 32_768];
 
-/// Time between two anomalies of table III, I, in milliseconds.
-pub(super) const NORMAL_MS: [u64; 8] = [1, 4, 16, 64, 256, 1_024, 4_096, 16_384];
+/// Intervals between anomalies in milliseconds: I in table III of the paper.
+pub(super) const INTERVAL_MS: [u64; 8] = [1, 4, 16, 64, 256, 1_024, 4_096, 16_384];
 
-/// One run: 128 agents on one machine, some of them slow.
+/// A simulated cluster of 128 agents on one host, some of which are slow.
 pub(super) struct Agents {
     pub(super) cluster: Cluster<Agent>,
     slow: Vec<bool>,
-    pub(super) begin: Instant,
+    pub(super) start: Instant,
 }
 
 impl Agents {
-    /// Agents that know each other, of which `concurrent` will be slow.
+    /// Creates a cluster with `concurrent` randomly chosen slow agents and runs it up to the first
+    /// anomaly.
     pub(super) fn new(seed: u64, configuration: Configuration, concurrent: usize) -> Self {
         let config = configuration.config();
-        let mut cluster = Cluster::of(
+        let mut cluster = Cluster::with_machines(
             seed,
-            (AGENTS, Known::Now),
+            AGENTS,
+            JoinGossip::Pending,
             short_link(),
             |_| config.clone(),
             Agent::new,
@@ -60,12 +66,12 @@ impl Agents {
         for agent in (0..AGENTS).filter(|agent| slow[*agent]) {
             cluster.network.slow(&id(agent), PER_DATAGRAM);
         }
-        cluster.settle(SETTLING, Duration::from_micros(1));
-        let begin = cluster.network.now();
+        cluster.warm_up(WARM_UP, Duration::from_micros(1));
+        let start = cluster.network.now();
         Self {
             cluster,
             slow,
-            begin,
+            start,
         }
     }
 
@@ -73,7 +79,7 @@ impl Agents {
         self.slow[number(agent)]
     }
 
-    /// The slow agents.
+    /// Returns the identities of the slow agents.
     pub(super) fn slow(&self) -> Vec<Id> {
         (0..AGENTS)
             .filter(|agent| self.slow[*agent])
@@ -81,7 +87,7 @@ impl Agents {
             .collect()
     }
 
-    /// Blocks all slow agents for this long.
+    /// Blocks all slow agents, runs for `duration`, and unblocks them.
     pub(super) fn anomaly(&mut self, duration: Duration) {
         for agent in self.slow() {
             self.cluster.network.block(&agent);
@@ -92,16 +98,16 @@ impl Agents {
         }
     }
 
-    /// Time since the beginning of the first anomaly.
+    /// Returns the time since the first anomaly started.
     pub(super) fn elapsed(&self) -> Duration {
-        self.cluster.network.now().duration_since(self.begin)
+        self.cluster.network.now().duration_since(self.start)
     }
 
-    /// Whether every agent lists every other one as active.
+    /// Returns whether every agent lists all its peers as alive.
     pub(super) fn is_healthy(&self) -> bool {
         self.cluster.network.machines().all(|(_, node)| {
-            let members = node.foca().members();
-            members.len() == AGENTS - 1 && { members }.all(|member| member.state == State::Alive)
+            let mut members = node.foca().members();
+            members.len() == AGENTS - 1 && members.all(|member| member.state == State::Alive)
         })
     }
 }
@@ -109,18 +115,18 @@ impl Agents {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lifeguard::configuration::Parts;
+    use crate::lifeguard::configuration::Components;
 
     #[test]
     fn join_gossip_lasts_into_the_first_anomaly() {
-        let mut agents = Agents::new(1, Configuration::usual(Parts::Swim), 0);
+        let mut agents = Agents::new(1, Configuration::standard(Components::Swim), 0);
         let mut datagrams_a_second = || {
             let network = &mut agents.cluster.network;
             let before = network.stats().datagrams_sent;
             network.run_for(Duration::from_secs(1));
             (network.stats().datagrams_sent - before) / AGENTS as u64
         };
-        // 15 of gossip, a probe and an answer.
+        // 15 gossip datagrams, one ping and one ack per second.
         assert!(datagrams_a_second() >= 15);
         let later = (0..5).map(|_| datagrams_a_second()).last();
         assert!(later.is_some_and(|datagrams| datagrams <= 3));

@@ -1,16 +1,17 @@
-//! Table I of the paper: SWIM as in memberlist, and the parts of Lifeguard.
+//! The configurations in table I of the Lifeguard paper: memberlist's SWIM and each Lifeguard
+//! component.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use foca_core::{Config, Decay, Detector, LocalHealth, Periodic, Scaled, Settings};
 
-/// Agents, section V-D.
+/// Cluster size, from section V-D of the paper.
 pub(super) const AGENTS: usize = 128;
 
-/// The active parts of Lifeguard.
+/// The Lifeguard components that are enabled: none, one or all.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Parts {
+pub(super) enum Components {
     Swim,
     LhaProbe,
     LhaSuspicion,
@@ -18,7 +19,7 @@ pub(super) enum Parts {
     Lifeguard,
 }
 
-impl Parts {
+impl Components {
     pub(super) const ALL: [Self; 5] = [
         Self::Swim,
         Self::LhaProbe,
@@ -38,48 +39,52 @@ impl Parts {
     }
 }
 
-/// The configuration of an agent: the parts, α and β.
+/// An agent's Lifeguard components and suspicion timeout parameters.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Configuration {
-    pub(super) parts: Parts,
-    /// Suspicions last α·log10(n) seconds without LHA-Suspicion, or after enough confirmations.
+    pub(super) components: Components,
+    /// The minimum suspicion timeout is α·log10(n) seconds. It applies without LHA-Suspicion, or
+    /// after enough confirmations.
     pub(super) alpha: u32,
-    /// Factor of that time for unconfirmed suspicions.
+    /// An unconfirmed suspicion lasts β times the minimum timeout.
     pub(super) beta: u8,
 }
 
 impl Configuration {
-    /// The parameters of tables IV to VI.
-    pub(super) const fn usual(parts: Parts) -> Self {
+    /// Returns the configuration with α = 5 and β = 6, as used in tables IV to VI.
+    pub(super) const fn standard(components: Components) -> Self {
         Self {
-            parts,
+            components,
             alpha: 5,
             beta: 6,
         }
     }
 
-    /// As in memberlist, an agent accepts datagrams of members that it lists as down, and those members learn of their
-    /// state by gossip alone. So the datagrams of an agent count at once when its anomaly ends.
+    /// Returns the failure detector settings.
+    ///
+    /// As in memberlist, an agent accepts datagrams from members that it lists as down, and those
+    /// members learn of their state only through gossip. A slow agent's datagrams therefore take
+    /// effect as soon as its anomaly ends.
     fn detector(self) -> Detector {
         let mut detector = Detector::swim();
         detector.talks_to_the_down = true;
         detector.refutes_at_once = false;
-        let has = |part| self.parts == part || self.parts == Parts::Lifeguard;
-        if has(Parts::LhaProbe) {
+        let has = |part| self.components == part || self.components == Components::Lifeguard;
+        if has(Components::LhaProbe) {
             detector.local_health = Some(LocalHealth::PAPER);
             detector.nack_percent = Some(NACK_PERCENT);
         }
-        if has(Parts::LhaSuspicion) {
+        if has(Components::LhaSuspicion) {
             detector.decay = Some(Decay {
                 factor: self.beta,
                 confirmations: CONFIRMATIONS,
             });
         }
-        detector.buddy = has(Parts::Buddy);
+        detector.buddy = has(Components::Buddy);
         detector
     }
 
-    /// The whole configuration: the defaults of memberlist in the experiments (`DefaultLANConfig`).
+    /// Returns the protocol configuration, which mirrors memberlist's `DefaultLANConfig`.
     pub(super) fn config(self) -> Config {
         let suspicion = Duration::from_secs(self.alpha.into());
         let settings = |settings: &mut Settings| {
@@ -98,7 +103,7 @@ impl Configuration {
             });
             settings.gossip_base_members = NonZeroUsize::MAX.get();
             settings.gossip_burst_bytes_per_second = None;
-            // The agent exchanges its state over connections instead.
+            // The agent uses push-pull over TCP instead.
             settings.reconciliation = None;
             settings.periodic_announce = None;
             settings.periodic_announce_to_down = None;
@@ -107,20 +112,23 @@ impl Configuration {
         };
         Config::lan()
             .with(settings)
-            .unwrap_or_else(|error| unreachable!("a valid set-up: {error}"))
+            .unwrap_or_else(|error| unreachable!("invalid configuration: {error}"))
     }
 }
 
-/// Room for as many records as memberlist has in its 1,400 bytes. A record takes 45 bytes there (suspect, down) to some
-/// 200 bytes (active, with the tags of a Consul agent), so 14 on average; here 8 bytes, after at most 38 for everything
-/// else. The mean datagram then has 4 of them; the 368 bytes of table VI hold 3 to 4.
+/// Datagram size that holds as many records as memberlist's 1,400 bytes.
+///
+/// A memberlist record takes between 45 bytes (suspect, down) and about 200 (alive, with Consul's
+/// tags), so 14 fit on average. Ours take 8 bytes, after at most 38 bytes of overhead. The average
+/// datagram then carries 4 records, while the 368 bytes of table VI hold 3 to 4.
 const DATAGRAM_BYTES_MAX: usize = 38 + 14 * 8;
 
-/// Independent confirmations that shorten a suspicion to its least time: K in section IV-B.
+/// Number of independent confirmations that reduce a suspicion timeout to its minimum: K in section
+/// IV-B.
 const CONFIRMATIONS: u8 = 3;
 
-/// Share of the probe's time-out after which a relay sends a `Nack`, footnote 5.
+/// Percentage of the probe timeout after which a relay sends a `Nack` (footnote 5 of the paper).
 const NACK_PERCENT: u8 = 80;
 
-/// `4·⌈log10(n + 1)⌉` among 128, the retransmit limit of memberlist.
+/// memberlist's retransmit limit, `4·⌈log10(n + 1)⌉`, for 128 agents.
 const TRANSMISSIONS: u8 = 12;

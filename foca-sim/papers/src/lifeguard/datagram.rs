@@ -1,36 +1,38 @@
-//! Reads and writes datagrams outside of a member, as docs/PROTOCOL.md, section 2.2, describes them.
+//! Parsing and construction of raw datagrams, as specified in section 2.2 of `docs/PROTOCOL.md`.
 
 use foca_codec::{CheckedEnvelope, PostcardCodec};
 use foca_core::{Codec as _, Envelope as _};
 
 use crate::cluster::Id;
 
-/// Kinds of message.
+/// Message type tags.
 const ACK: u8 = 1;
 pub(super) const PING_REQ: u8 = 2;
 pub(super) const INDIRECT_PING: u8 = 3;
 pub(super) const INDIRECT_ACK: u8 = 4;
 pub(super) const GOSSIP: u8 = 8;
 
-/// A datagram about a probe between two other members.
+/// A parsed message of an indirect probe.
 #[derive(Debug, Eq, PartialEq)]
-pub(super) struct OfOthers<'a> {
+pub(super) struct IndirectMessage<'a> {
     /// [`PING_REQ`], [`INDIRECT_PING`] or [`INDIRECT_ACK`].
     pub(super) kind: u8,
     pub(super) source: Id,
-    /// The number of the probe.
+    /// The probe's sequence number.
     pub(super) number: u32,
-    /// The member that the message names: the target in a `PingReq`, otherwise the member that asked the relay.
+    /// The third party: the target in a `PingReq`, and otherwise the member that requested the
+    /// probe.
     pub(super) other: Id,
-    /// The bytes from the source to the number, as an `Ack` has them too.
+    /// The encoded header from the source to the sequence number, which has the same layout in an
+    /// `Ack`.
     head: &'a [u8],
-    /// The updates.
-    news: &'a [u8],
+    /// The encoded piggybacked updates.
+    updates: &'a [u8],
 }
 
-impl<'a> OfOthers<'a> {
-    /// `None` for another message.
-    pub(super) fn read(datagram: &'a [u8]) -> Option<Self> {
+impl<'a> IndirectMessage<'a> {
+    /// Parses a datagram, or returns `None` if it is truncated or not part of an indirect probe.
+    pub(super) fn parse(datagram: &'a [u8]) -> Option<Self> {
         let (prefix, suffix) = envelope_bytes();
         let payload = datagram.get(prefix..datagram.len().checked_sub(suffix)?)?;
         let (&kind, body) = payload.split_first()?;
@@ -39,7 +41,7 @@ impl<'a> OfOthers<'a> {
         }
         let mut rest = body;
         let source = PostcardCodec.decode_identity(&mut rest)?;
-        // Only the last byte of a varint, here the incarnation, is less than 0x80.
+        // Skip the incarnation, a varint that ends at the first byte below 0x80.
         let more = rest.iter().take_while(|byte| **byte >= 0x80).count();
         rest = rest.get(more + 1..)?;
         let _destination: Id = PostcardCodec.decode_identity(&mut rest)?;
@@ -52,40 +54,46 @@ impl<'a> OfOthers<'a> {
             number: u32::from_be_bytes(*number),
             other,
             head,
-            news: rest,
+            updates: rest,
         })
     }
 
-    /// A message without updates, with only these fields.
+    /// Creates a message with the given header fields and no updates.
     #[cfg(test)]
-    pub(super) const fn named(kind: u8, source: Id, number: u32, other: Id) -> OfOthers<'static> {
-        OfOthers {
+    pub(super) const fn new(
+        kind: u8,
+        source: Id,
+        number: u32,
+        other: Id,
+    ) -> IndirectMessage<'static> {
+        IndirectMessage {
             kind,
             source,
             number,
             other,
             head: &[],
-            news: &[],
+            updates: &[],
         }
     }
 
-    /// An `Ack` to no probe, with the same updates from the same member.
-    pub(super) fn news_alone(&self) -> Vec<u8> {
+    /// Rewrites the message as an `Ack` that matches no probe, so that the receiver applies only
+    /// its updates.
+    pub(super) fn to_updates_only(&self) -> Vec<u8> {
         sealed(|bytes| {
             bytes.push(ACK);
             bytes.extend(self.head);
-            bytes.extend(self.news);
+            bytes.extend(self.updates);
         })
     }
 }
 
-/// The kind of message in a datagram.
+/// Returns the message type tag of a datagram.
 pub(super) fn kind(datagram: &[u8]) -> Option<u8> {
     let (prefix, _) = envelope_bytes();
     datagram.get(prefix).copied()
 }
 
-/// The `Ack` that came over a connection. It has no updates.
+/// Builds the datagram equivalent of an ack received over TCP, without updates.
 pub(super) fn ack(from: Id, to: Id, number: u32) -> Vec<u8> {
     sealed(|bytes| {
         bytes.push(ACK);
@@ -97,7 +105,7 @@ pub(super) fn ack(from: Id, to: Id, number: u32) -> Vec<u8> {
     })
 }
 
-/// A datagram with this payload.
+/// Builds a datagram by wrapping what `payload` writes in a checksummed envelope.
 fn sealed(payload: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let (prefix, suffix) = envelope_bytes();
     let mut bytes = vec![0; prefix];
@@ -107,14 +115,14 @@ fn sealed(payload: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     bytes
 }
 
-/// A datagram about probe 7.
+/// Builds an indirect probe datagram with sequence number 7.
 #[cfg(test)]
 pub(super) fn written(
     kind: u8,
     (source, incarnation): (Id, &[u8]),
     destination: Id,
     other: Id,
-    news: &[u8],
+    updates: &[u8],
 ) -> Vec<u8> {
     sealed(|bytes| {
         bytes.push(kind);
@@ -123,7 +131,7 @@ pub(super) fn written(
         put_identity(bytes, destination);
         bytes.extend(7_u32.to_be_bytes());
         put_identity(bytes, other);
-        bytes.extend(news);
+        bytes.extend(updates);
     })
 }
 
@@ -136,11 +144,11 @@ pub(super) fn put_identity(bytes: &mut Vec<u8>, id: Id) {
     put(bytes, |out| PostcardCodec.encode_identity(&id, out));
 }
 
-/// Appends what `encode` writes.
+/// Appends the output of `encode`, at most 64 bytes, to `bytes`.
 pub(super) fn put(bytes: &mut Vec<u8>, encode: impl FnOnce(&mut [u8]) -> Option<usize>) {
-    let mut room = [0; 64];
-    let len = encode(&mut room).unwrap_or_else(|| unreachable!("a socket address is short"));
-    bytes.extend(&room[..len]);
+    let mut buf = [0; 64];
+    let len = encode(&mut buf).unwrap_or_else(|| unreachable!("a socket address is short"));
+    bytes.extend(&buf[..len]);
 }
 
 #[cfg(test)]
@@ -148,19 +156,22 @@ mod tests {
     use super::*;
     use crate::cluster::id;
 
-    /// A datagram of this kind: from 1 to 2 with number 7, about 3, with two bytes of updates.
-    fn of_others(kind: u8, incarnation: &[u8]) -> Vec<u8> {
+    /// Builds a datagram from member 1 to member 2 about member 3, with an empty update list.
+    fn indirect_datagram(kind: u8, incarnation: &[u8]) -> Vec<u8> {
         written(kind, (id(1), incarnation), id(2), id(3), &[0, 0])
     }
 
     #[test]
-    fn indirect_messages_are_read() {
+    fn indirect_messages_are_parsed() {
         for kind in [PING_REQ, INDIRECT_PING, INDIRECT_ACK] {
             for incarnation in [&[0][..], &[0x80, 1], &[0xff, 0xff, 0x7f]] {
-                let bytes = of_others(kind, incarnation);
-                let read = OfOthers::read(&bytes).expect("it can be read");
-                assert_eq!(read.kind, kind);
-                assert_eq!((read.source, read.number, read.other), (id(1), 7, id(3)));
+                let bytes = indirect_datagram(kind, incarnation);
+                let parsed = IndirectMessage::parse(&bytes).expect("valid message");
+                assert_eq!(parsed.kind, kind);
+                assert_eq!(
+                    (parsed.source, parsed.number, parsed.other),
+                    (id(1), 7, id(3))
+                );
             }
         }
     }
@@ -168,19 +179,19 @@ mod tests {
     #[test]
     fn other_and_truncated_messages_are_ignored() {
         for kind in [0, ACK, 5, 8, 14] {
-            assert_eq!(OfOthers::read(&of_others(kind, &[0])), None);
+            assert_eq!(IndirectMessage::parse(&indirect_datagram(kind, &[0])), None);
         }
-        let bytes = of_others(PING_REQ, &[0]);
-        let news = 2;
-        for len in 0..bytes.len() - news {
-            assert_eq!(OfOthers::read(&bytes[..len]), None, "{len} bytes");
+        let bytes = indirect_datagram(PING_REQ, &[0]);
+        let updates = 2;
+        for len in 0..bytes.len() - updates {
+            assert_eq!(IndirectMessage::parse(&bytes[..len]), None, "{len} bytes");
         }
     }
 
     #[test]
-    fn updates_alone_become_an_ack_of_the_same_member() {
-        let bytes = of_others(INDIRECT_ACK, &[0x80, 1]);
-        let read = OfOthers::read(&bytes).expect("it can be read");
+    fn updates_only_message_is_an_ack_from_the_same_member() {
+        let bytes = indirect_datagram(INDIRECT_ACK, &[0x80, 1]);
+        let parsed = IndirectMessage::parse(&bytes).expect("valid message");
         let expected = sealed(|bytes| {
             bytes.push(ACK);
             put_identity(bytes, id(1));
@@ -189,6 +200,6 @@ mod tests {
             bytes.extend(7_u32.to_be_bytes());
             bytes.extend([0, 0]);
         });
-        assert_eq!(read.news_alone(), expected);
+        assert_eq!(parsed.to_updates_only(), expected);
     }
 }

@@ -1,64 +1,66 @@
-//! Limits the time in which a relay forwards the answer to an indirect probe.
+//! The timeout after which a relay stops forwarding acks of an indirect probe.
 //!
-//! A relay of memberlist pings the target under its own number and forgets that number after `ProbeTimeout`, so it
-//! drops later answers. After an anomaly an agent answers hundreds of such pings at once. If relays forwarded these
-//! answers with their updates, all agents would know within milliseconds what takes several rounds of gossip.
+//! A memberlist relay pings the target with its own sequence number and forgets that number after
+//! `ProbeTimeout`, so it drops later acks. After an anomaly, an agent acks hundreds of such pings
+//! at once. If relays forwarded those acks with their updates, news that normally takes several
+//! gossip rounds would reach all agents within milliseconds.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use foca_core::Instant;
 
-use super::datagram::{INDIRECT_ACK, INDIRECT_PING, OfOthers};
+use super::datagram::{INDIRECT_ACK, INDIRECT_PING, IndirectMessage};
 use crate::cluster::Id;
 
-/// How long a relay waits for an answer: `ProbeTimeout`, which is not scaled here.
+/// How long a relay waits for an ack: memberlist's `ProbeTimeout`, which is not scaled here.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The recent indirect probes of a relay, the oldest first.
+/// A relay's outstanding indirect probes, oldest first.
 #[derive(Default)]
 pub(super) struct Relays(VecDeque<Relay>);
 
 struct Relay {
     since: Instant,
     target: Id,
-    asker: Id,
+    requester: Id,
     number: u32,
 }
 
 impl Relays {
-    /// Records a datagram to `to`.
-    pub(super) fn sent(&mut self, now: Instant, to: Id, sent: &OfOthers<'_>) {
+    /// Starts tracking a sent message if it is an indirect ping.
+    pub(super) fn sent(&mut self, now: Instant, to: Id, sent: &IndirectMessage<'_>) {
         if sent.kind == INDIRECT_PING {
-            self.forget(now);
+            self.expire(now);
             self.0.push_back(Relay {
                 since: now,
                 target: to,
-                asker: sent.other,
+                requester: sent.other,
                 number: sent.number,
             });
         }
     }
 
-    /// Whether this is an answer after the time-out.
-    pub(super) fn is_late(&mut self, now: Instant, received: &OfOthers<'_>) -> bool {
+    /// Returns whether a received message is an indirect ack that matches no outstanding probe, and
+    /// so must not be forwarded.
+    pub(super) fn is_late(&mut self, now: Instant, received: &IndirectMessage<'_>) -> bool {
         if received.kind != INDIRECT_ACK {
             return false;
         }
-        self.forget(now);
-        let place = self.0.iter().position(|relay| {
+        self.expire(now);
+        let index = self.0.iter().position(|relay| {
             relay.number == received.number
                 && relay.target == received.source
-                && relay.asker == received.other
+                && relay.requester == received.other
         });
-        // Each probe has one answer.
-        place.and_then(|place| self.0.remove(place)).is_none()
+        // Remove the entry so that each probe is acked only once.
+        index.and_then(|index| self.0.remove(index)).is_none()
     }
 
-    fn forget(&mut self, now: Instant) {
-        let is_over = |relay: &Relay| now.duration_since(relay.since) > PROBE_TIMEOUT;
-        let over = self.0.iter().take_while(|relay| is_over(relay)).count();
-        self.0.drain(..over);
+    fn expire(&mut self, now: Instant) {
+        let is_expired = |relay: &Relay| now.duration_since(relay.since) > PROBE_TIMEOUT;
+        let expired = self.0.iter().take_while(|relay| is_expired(relay)).count();
+        self.0.drain(..expired);
     }
 }
 
@@ -72,36 +74,39 @@ mod tests {
         Instant::ZERO + Duration::from_millis(millis)
     }
 
-    /// A datagram of `source` about probe 7 that names `other`.
-    fn said(kind: u8, source: usize, other: usize) -> OfOthers<'static> {
-        OfOthers::named(kind, id(source), 7, id(other))
+    /// Builds a message from `source` about `other`, with sequence number 7.
+    fn message(kind: u8, source: usize, other: usize) -> IndirectMessage<'static> {
+        IndirectMessage::new(kind, id(source), 7, id(other))
     }
 
     #[test]
-    fn relayed_ack_passes_once_within_the_time_out() {
+    fn ack_is_forwarded_once_within_the_timeout() {
         for (millis, late) in [(0, false), (500, false), (501, true)] {
             let mut relays = Relays::default();
-            relays.sent(at(0), id(2), &said(INDIRECT_PING, 1, 3));
-            let answer = said(INDIRECT_ACK, 2, 3);
-            assert_eq!(relays.is_late(at(millis), &answer), late, "{millis} ms");
-            assert!(relays.is_late(at(millis), &answer), "it was answered");
+            relays.sent(at(0), id(2), &message(INDIRECT_PING, 1, 3));
+            let ack = message(INDIRECT_ACK, 2, 3);
+            assert_eq!(relays.is_late(at(millis), &ack), late, "{millis} ms");
+            assert!(
+                relays.is_late(at(millis), &ack),
+                "duplicate ack must be dropped"
+            );
         }
     }
 
     #[test]
     fn ack_of_another_probe_does_not_match() {
         let mut relays = Relays::default();
-        relays.sent(at(0), id(2), &said(INDIRECT_PING, 1, 3));
-        assert!(relays.is_late(at(1), &said(INDIRECT_ACK, 4, 3)));
-        assert!(relays.is_late(at(1), &said(INDIRECT_ACK, 2, 4)));
-        assert!(!relays.is_late(at(1), &said(INDIRECT_ACK, 2, 3)));
+        relays.sent(at(0), id(2), &message(INDIRECT_PING, 1, 3));
+        assert!(relays.is_late(at(1), &message(INDIRECT_ACK, 4, 3)));
+        assert!(relays.is_late(at(1), &message(INDIRECT_ACK, 2, 4)));
+        assert!(!relays.is_late(at(1), &message(INDIRECT_ACK, 2, 3)));
     }
 
     #[test]
     fn requests_are_never_late() {
         let mut relays = Relays::default();
-        relays.sent(at(0), id(2), &said(PING_REQ, 1, 3));
-        assert!(relays.is_late(at(1), &said(INDIRECT_ACK, 2, 3)));
-        assert!(!relays.is_late(at(1), &said(PING_REQ, 2, 3)));
+        relays.sent(at(0), id(2), &message(PING_REQ, 1, 3));
+        assert!(relays.is_late(at(1), &message(INDIRECT_ACK, 2, 3)));
+        assert!(!relays.is_late(at(1), &message(PING_REQ, 2, 3)));
     }
 }

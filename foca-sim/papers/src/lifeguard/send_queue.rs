@@ -1,8 +1,9 @@
-//! The socket of an agent. While it is blocked, so are the tasks of memberlist that probe and gossip.
+//! An agent's send queue, which models how a blocked socket stalls memberlist's probe and gossip
+//! tasks.
 //!
-//! So only one round of gossip waits in it. And a blocked agent suspects no member until its anomaly ends, and afterwards
-//! only the one that it was about to probe. Otherwise it would suspect a member every second, and slow agents would detect
-//! each other.
+//! At most one gossip round is queued. A blocked agent suspects no member until its anomaly ends,
+//! and then only the member that it was probing. Without this it would suspect one member per
+//! second, and slow agents would detect each other.
 
 use std::collections::VecDeque;
 
@@ -12,18 +13,19 @@ use foca_sim_network::Machine;
 use super::datagram::{GOSSIP, PING_REQ, kind};
 use crate::cluster::{Id, Node};
 
-/// Datagrams that wait to be sent, as their task wrote them.
+/// Encoded datagrams that wait for the socket to become writable.
 #[derive(Default)]
-pub(super) struct Socket(VecDeque<(Id, Vec<u8>)>);
+pub(super) struct SendQueue(VecDeque<(Id, Vec<u8>)>);
 
-impl Socket {
+impl SendQueue {
     fn holds(&self, wanted: u8) -> bool {
         let mut kinds = self.0.iter().map(|(_, datagram)| kind(datagram));
         kinds.any(|kind| kind == Some(wanted))
     }
 
-    /// When the member has something to do. A probe does not end while its last datagrams wait. What is due after that is
-    /// done when they have left, before the agent reads any datagram.
+    /// Returns the node's next deadline, or `None` while its probe is stalled by queued datagrams.
+    /// Timers that expire meanwhile fire once the queue has drained, before the agent reads any
+    /// datagram.
     pub(super) fn poll_timeout(&self, member: &Node) -> Option<Instant> {
         let (at, timer) = member.foca().next_timer()?;
         let is_blocked = timer == Timer::Probe && self.holds(PING_REQ);
@@ -37,18 +39,18 @@ impl Socket {
         let next = member.foca().next_timer();
         let is_surplus = matches!(next, Some((_, Timer::Gossip))) && self.holds(GOSSIP);
         member.handle_timeout(now);
-        // A member drops what does not fit, and gossips it later.
-        let room = match is_surplus {
+        // An empty buffer makes the node skip this round and gossip its updates later.
+        let capacity = match is_surplus {
             true => 0,
             false => member.foca().config().datagram_bytes_max,
         };
-        let mut out = vec![0; room];
+        let mut out = vec![0; capacity];
         while let Some((to, len)) = member.poll_transmit(now, &mut out) {
             self.0.push_back((to, out[..len].to_vec()));
         }
     }
 
-    /// Writes the next datagram to the front of `out`.
+    /// Writes the next outbound datagram into `out`.
     pub(super) fn poll_transmit(
         &mut self,
         member: &mut Node,

@@ -1,4 +1,4 @@
-//! The messages that agents of memberlist send over connections.
+//! The messages that memberlist agents exchange over TCP.
 
 use foca_codec::PostcardCodec;
 use foca_core::{Codec as _, Instant, Member};
@@ -6,24 +6,24 @@ use foca_core::{Codec as _, Instant, Member};
 use super::datagram::{put, put_identity};
 use crate::cluster::Id;
 
-/// The first byte of everything that is sent: a datagram, or a message over a connection.
+/// The first byte of every simulated packet, which marks it as a datagram or a TCP message.
 pub(super) const DATAGRAM: u8 = 0;
 pub(super) const CONNECTION: u8 = 1;
 
-/// A message over a connection.
+/// A message sent over a TCP connection.
 #[derive(Debug, Eq, PartialEq)]
-pub(super) enum Call {
-    /// Asks for an answer to the probe with this number.
+pub(super) enum TcpMessage {
+    /// A fallback ping for the probe with this number.
     Ping(u32),
-    /// Answers it.
+    /// The response to a fallback ping.
     Ack(u32),
-    /// All members that the sender knows, with the time of the write. Asks for the same.
+    /// A push-pull request: the time of the write and the sender's full state.
     Push(Instant, Vec<Member<Id>>),
-    /// Answers with all members that the sender knows.
+    /// A push-pull response: the sender's full state.
     Pull(Vec<Member<Id>>),
 }
 
-impl Call {
+impl TcpMessage {
     pub(super) fn encode(&self, from: Id) -> Vec<u8> {
         let kind = match self {
             Self::Ping(_) => 0,
@@ -49,7 +49,7 @@ impl Call {
         bytes
     }
 
-    /// The sender and its message, from the bytes after [`CONNECTION`].
+    /// Decodes the sender and the message from the bytes that follow [`CONNECTION`].
     pub(super) fn decode(bytes: &[u8]) -> Option<(Id, Self)> {
         let (kind, mut rest) = bytes.split_first()?;
         let from = PostcardCodec.decode_identity(&mut rest)?;
@@ -61,7 +61,7 @@ impl Call {
             }
             Some(state)
         };
-        let call = match kind {
+        let message = match kind {
             0 => Self::Ping(number()?),
             1 => Self::Ack(number()?),
             2 => {
@@ -72,7 +72,7 @@ impl Call {
             3 => Self::Pull(state(rest)?),
             _ => return None,
         };
-        Some((from, call))
+        Some((from, message))
     }
 }
 
@@ -83,28 +83,28 @@ mod tests {
     use foca_core::State;
 
     #[test]
-    fn calls_round_trip_and_damaged_ones_are_refused() {
+    fn messages_round_trip_and_malformed_input_is_rejected() {
         let suspect = Member {
             id: id(3),
             incarnation: 300,
             state: State::Suspect,
         };
         let state = vec![Member::alive(id(2)), suspect];
-        for call in [
-            Call::Ping(7),
-            Call::Ack(u32::MAX),
-            Call::Push(Instant::from_micros(1 << 40), state.clone()),
-            Call::Pull(state.clone()),
-            Call::Pull(vec![]),
+        for message in [
+            TcpMessage::Ping(7),
+            TcpMessage::Ack(u32::MAX),
+            TcpMessage::Push(Instant::from_micros(1 << 40), state.clone()),
+            TcpMessage::Pull(state.clone()),
+            TcpMessage::Pull(vec![]),
         ] {
-            let bytes = call.encode(id(1));
+            let bytes = message.encode(id(1));
             assert_eq!(bytes[0], CONNECTION);
-            assert_eq!(Call::decode(&bytes[1..]), Some((id(1), call)));
+            assert_eq!(TcpMessage::decode(&bytes[1..]), Some((id(1), message)));
         }
-        let bytes = Call::Push(Instant::ZERO, state).encode(id(1));
+        let bytes = TcpMessage::Push(Instant::ZERO, state).encode(id(1));
         for cut in [1, 2, 9, bytes.len() - 1] {
-            assert_eq!(Call::decode(&bytes[1..cut]), None);
+            assert_eq!(TcpMessage::decode(&bytes[1..cut]), None);
         }
-        assert_eq!(Call::decode(&[9, 9, 9]), None);
+        assert_eq!(TcpMessage::decode(&[9, 9, 9]), None);
     }
 }

@@ -1,20 +1,21 @@
-//! The Threshold experiment of section V-D: the detection time of one anomaly.
+//! The Threshold experiment of section V-D of the Lifeguard paper, which measures detection latency
+//! for a single anomaly.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foca_core::Event;
 
-use super::anomaly::{ANOMALY_MS, Agents, CONCURRENT, DURATION};
+use super::anomaly::{ANOMALY_MS, Agents, DURATION, SLOW_AGENT_COUNTS};
 use super::configuration::{AGENTS, Configuration};
 use crate::Run;
 use crate::cluster::{Id, number};
 use crate::sample::Sample;
 
-/// Interval at which the run checks whether all views are exact again.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Interval at which a run checks whether the cluster has recovered.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// One cell of the grid.
+/// The parameters of one run in the experiment's grid.
 #[derive(Clone, Copy, Debug)]
 struct Cell {
     concurrent: usize,
@@ -22,26 +23,28 @@ struct Cell {
     repeat: u64,
 }
 
-/// Seconds from the beginning of an anomaly, one value for each detected slow agent.
+/// Detection latencies in seconds from the start of the anomaly, with one value per detected slow
+/// agent.
 pub(super) struct Latencies {
-    /// Until the first report at another agent.
+    /// Time until any peer first declares the agent down.
     pub(super) first: Sample,
-    /// Until every healthy agent has reported it.
+    /// Time until all healthy agents have declared it down.
     pub(super) full: Sample,
 }
 
-/// Anomalies that are long enough to be detected, because a suspicion lasts longer than the others.
-pub(super) fn noticeable(configuration: Configuration) -> impl Iterator<Item = u64> {
-    let least = configuration.config().suspicion.at(AGENTS);
-    let lasts = move |anomaly_ms: &u64| Duration::from_millis(*anomaly_ms) > least;
+/// Returns the anomaly durations, in milliseconds, that exceed the suspicion timeout and can
+/// therefore be detected.
+pub(super) fn detectable_anomalies(configuration: Configuration) -> impl Iterator<Item = u64> {
+    let min = configuration.config().suspicion.at(AGENTS);
+    let lasts = move |anomaly_ms: &u64| Duration::from_millis(*anomaly_ms) > min;
     ANOMALY_MS.into_iter().filter(lasts)
 }
 
-/// Runs the whole grid without anomalies that are too short.
+/// Runs each cell of the grid `repeats` times, skipping anomalies that are too short to detect.
 pub(super) fn latencies(run: &Run<'_>, configuration: Configuration, repeats: u64) -> Latencies {
     let mut cells = Vec::new();
-    for concurrent in CONCURRENT {
-        for anomaly_ms in noticeable(configuration) {
+    for concurrent in SLOW_AGENT_COUNTS {
+        for anomaly_ms in detectable_anomalies(configuration) {
             let cell = |repeat| Cell {
                 concurrent,
                 anomaly_ms,
@@ -50,32 +53,37 @@ pub(super) fn latencies(run: &Run<'_>, configuration: Configuration, repeats: u6
             cells.extend((0..repeats).map(cell));
         }
     }
-    let Configuration { parts, alpha, beta } = configuration;
-    let what = format!("{}, α = {alpha}, β = {beta}", parts.name());
-    let noticed = run.each(&what, &cells, |cell| notice(configuration, *cell));
-    let all = || noticed.iter().flatten();
+    let Configuration {
+        components,
+        alpha,
+        beta,
+    } = configuration;
+    let what = format!("{}, α = {alpha}, β = {beta}", components.name());
+    let detections = run.each(&what, &cells, |cell| run_cell(configuration, *cell));
+    let all = || detections.iter().flatten();
     Latencies {
         first: all().filter_map(|(first, _)| *first).collect(),
         full: all().filter_map(|(_, full)| *full).collect(),
     }
 }
 
-/// One run: first report and full dissemination for each slow agent, in seconds.
-fn notice(configuration: Configuration, cell: Cell) -> Vec<(Option<f64>, Option<f64>)> {
+/// Runs one cell and returns each slow agent's time to first detection and to full dissemination,
+/// in seconds.
+fn run_cell(configuration: Configuration, cell: Cell) -> Vec<(Option<f64>, Option<f64>)> {
     let seed = cell.repeat << 32 | cell.anomaly_ms << 8 | cell.concurrent as u64;
     let mut agents = Agents::new(seed, configuration, cell.concurrent);
     agents.anomaly(Duration::from_millis(cell.anomaly_ms));
     while agents.elapsed() < DURATION && !agents.is_healthy() {
-        agents.cluster.network.run_for(LOOK_EVERY);
+        agents.cluster.network.run_for(CHECK_INTERVAL);
     }
     let healthy = AGENTS - cell.concurrent;
-    // The first report about each slow agent, and the number of healthy agents that reported it.
+    // For each slow agent, the time at which each observer first declared it down.
     let mut reports: BTreeMap<Id, Vec<Option<f64>>> = BTreeMap::new();
     for entry in agents.cluster.journal.take() {
         if let Event::MemberDown(member) = entry.event
             && agents.is_slow(&member)
         {
-            let since = entry.at.duration_since(agents.begin).as_secs_f64();
+            let since = entry.at.duration_since(agents.start).as_secs_f64();
             let of_member = reports.entry(member).or_insert_with(|| vec![None; AGENTS]);
             of_member[number(&entry.observer)].get_or_insert(since);
         }
@@ -85,13 +93,14 @@ fn notice(configuration: Configuration, cell: Cell) -> Vec<(Option<f64>, Option<
             return (None, None);
         };
         let first: Sample = reports.iter().flatten().copied().collect();
-        let of_healthy = reports.iter().enumerate();
-        let of_healthy: Sample = of_healthy
+        let of_healthy: Sample = reports
+            .iter()
+            .enumerate()
             .filter(|(agent, _)| !agents.is_slow(&crate::cluster::id(*agent)))
             .filter_map(|(_, report)| *report)
             .collect();
-        let full = (of_healthy.len() == healthy).then(|| of_healthy.most());
-        (Some(first.least()), full)
+        let full = (of_healthy.len() == healthy).then(|| of_healthy.max());
+        (Some(first.min()), full)
     };
     agents.slow().into_iter().map(figures).collect()
 }

@@ -1,6 +1,6 @@
-//! Measures how shorter suspicions change the detection time of slow agents.
+//! Lifeguard table VII: the effect of the suspicion timeout parameters on detection latency.
 
-use super::configuration::{Configuration, Parts};
+use super::configuration::{Components, Configuration};
 use super::threshold::{Latencies, latencies};
 use crate::{Experiment, Row, Run, Table, Tolerance};
 
@@ -11,8 +11,8 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Table VII: α, β, and the medians of the first report and of full dissemination in percent of those
-/// of SWIM with α = 5.
+/// Table VII: α, β, and the median times to first detection and full dissemination, as percentages
+/// of SWIM's with α = 5.
 const TABLE_VII: [(u32, u8, [f64; 2]); 9] = [
     (2, 2, [53.14, 55.12]),
     (2, 4, [54.10, 56.28]),
@@ -25,17 +25,21 @@ const TABLE_VII: [(u32, u8, [f64; 2]); 9] = [
     (5, 6, [100.08, 100.08]),
 ];
 
-/// In percentage points.
+/// Allowed difference from table VII, in percentage points.
 const TOLERANCE: Tolerance = Tolerance::Absolute(2.0);
 
 fn table(run: &Run<'_>) -> Table {
     let repeats = run.pick(1, 3, 20);
     let medians = |latencies: &Latencies| [latencies.first.median(), latencies.full.median()];
-    let swim = medians(&latencies(run, Configuration::usual(Parts::Swim), repeats));
+    let swim = medians(&latencies(
+        run,
+        Configuration::standard(Components::Swim),
+        repeats,
+    ));
     let mut rows = Vec::new();
     for (alpha, beta, published) in TABLE_VII {
         let configuration = Configuration {
-            parts: Parts::Lifeguard,
+            components: Components::Lifeguard,
             alpha,
             beta,
         };
@@ -55,8 +59,9 @@ fn table(run: &Run<'_>) -> Table {
         plot: None,
         source: "Lifeguard (arXiv 1707.00788v2), table VII, Threshold experiment",
         setup: format!(
-            "128 agents, 1 to 32 of them blocked at once for longer than a suspicion lasts, {repeats} runs a cell \
-             (published: 10); Lifeguard with α and β beside SWIM with α = 5"
+            "128 agents, 1 to 32 of them blocked simultaneously for longer than the suspicion \
+             timeout, {repeats} runs per cell (published: 10); Lifeguard with α and β compared \
+             with SWIM with α = 5"
         ),
         rows,
         notes: vec![format!(

@@ -1,4 +1,5 @@
-//! Measures how often alerts in random order make a process propose only some of the failed ones: pure combinatorics.
+//! Rapid figure 11: how often randomly ordered alerts make a process propose only a subset of the
+//! failed processes. A combinatorial model without a network.
 
 use crate::{Experiment, Row, Run, Table, Tolerance};
 use foca_sim_network::random::Dice;
@@ -10,11 +11,11 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Alerts about each failed process.
+/// Number of alerts per failed process.
 const K: usize = 10;
 
-/// High watermark H, failed processes F, and the conflict rate in percent for the low watermarks
-/// L = 1 to 4, read off the vectors of figure 11.
+/// Rows of figure 11, read from its vector graphics: the high watermark H, the number of failed
+/// processes F, and the conflict rate in percent for the low watermarks L = 1 to 4.
 const FIGURE_11: [(u8, usize, [f64; 4]); 13] = [
     (6, 2, [1.04, 5.78, 16.47, 36.73]),
     (6, 4, [0.15, 1.74, 10.87, 36.93]),
@@ -31,14 +32,14 @@ const FIGURE_11: [(u8, usize, [f64; 4]); 13] = [
     (9, 4, [0.00, 0.00, 0.03, 0.23]),
 ];
 
-/// Number of processes times repetitions behind each published figure.
+/// Number of trials (processes times repetitions) behind each published rate.
 const PUBLISHED_TRIALS: f64 = 20_000.0;
 
-/// Allowed standard errors of the difference of two binomial shares. With 52 figures one in three hundred such tables
-/// would have a larger one by chance.
+/// Allowed difference between two binomial proportions, in standard errors. With 52 rates, one
+/// table in 300 exceeds it by chance.
 const STANDARD_ERRORS: f64 = 4.0;
 
-/// Half a unit of the last digit, in percent.
+/// Rounding error of the published rates, in percentage points.
 const ROUNDING_PERCENT: f64 = 0.005;
 
 /// Number of trials for each seed.
@@ -55,9 +56,9 @@ fn table(run: &Run<'_>) -> Table {
         for (index, published_percent) in published.into_iter().enumerate() {
             let conflicts: u64 = counts.iter().map(|counts| counts[index]).sum();
             let percent = 100.0 * conflicts as f64 / trials;
-            let what = format!("H = {high}, L = {}, F = {failed}, %", index + 1);
+            let label = format!("H = {high}, L = {}, F = {failed}, %", index + 1);
             let margin = margin_percent(published_percent, percent, trials);
-            let row = Row::new(what, published_percent, percent).digits(2);
+            let row = Row::new(label, published_percent, percent).digits(2);
             rows.push(row.within(Tolerance::Absolute(margin)));
         }
     }
@@ -65,17 +66,21 @@ fn table(run: &Run<'_>) -> Table {
         name: EXPERIMENT.name,
         plot: None,
         source: "Rapid (ATC 2018), figure 11",
-        setup: format!("K = {K}; F processes fail, their alerts arrive in random order; {trials} trials a figure"),
+        setup: format!(
+            "K = {K}; F processes fail and their alerts arrive in random order; \
+                        {trials} trials per rate"
+        ),
         rows,
         notes: vec![
-            "Allowed are four standard errors of the difference between two binomial shares, of 20,000 trials \
-             there and of ours, and half a unit of the last digit."
+            "The tolerance is four standard errors of the difference between two binomial \
+             proportions (20,000 published trials and ours), plus the rounding error."
                 .to_owned(),
         ],
     }
 }
 
-/// Computed from the pooled share, so a share of 0 has an error as well.
+/// Returns the allowed difference in percentage points. It uses the pooled proportion, so that a
+/// rate of 0 also gets a margin.
 fn margin_percent(published: f64, ours: f64, trials: f64) -> f64 {
     let pooled =
         (published * PUBLISHED_TRIALS + ours * trials) / (PUBLISHED_TRIALS + trials) / 100.0;
@@ -83,7 +88,7 @@ fn margin_percent(published: f64, ours: f64, trials: f64) -> f64 {
     STANDARD_ERRORS * 100.0 * variance.sqrt() + ROUNDING_PERCENT
 }
 
-/// Conflicts in a batch of trials, for each low watermark.
+/// Runs a batch of trials and returns the number of conflicts for each low watermark.
 fn conflicts(seed: u64, high: u8, failed: usize) -> [u64; 4] {
     let mut random = Dice::new(seed);
     let mut counts = [0; 4];
@@ -99,11 +104,12 @@ fn conflicts(seed: u64, high: u8, failed: usize) -> [u64; 4] {
     counts
 }
 
-/// Number of processes in the first proposal. It is made when one tally has reached the high watermark and none is
-/// between the two.
+/// Returns the number of processes in the first proposal, which is made once a tally has reached
+/// the high watermark and none is between the watermarks.
 fn proposed(alerts: &[usize], failed: usize, low: u8, high: u8) -> usize {
     let mut tallies = vec![0_u8; failed];
-    let (mut stable, mut unstable) = (0, 0);
+    let mut stable = 0;
+    let mut unstable = 0;
     for about in alerts {
         tallies[*about] += 1;
         if tallies[*about] == low {
@@ -126,7 +132,7 @@ mod tests {
 
     #[test]
     fn proposal_waits_for_tallies_between_watermarks() {
-        // Tallies of 0 and 1 after each alert, with L = 1 and H = 2.
+        // Alerts about processes 0 and 1, with L = 1 and H = 2.
         assert_eq!(proposed(&[0, 0, 1, 1], 2, 1, 2), 1);
         assert_eq!(proposed(&[0, 1, 0, 1], 2, 1, 2), 2);
         assert_eq!(proposed(&[1, 0, 0, 1], 2, 1, 2), 2);

@@ -1,8 +1,8 @@
-//! Ten of a thousand processes crash at once.
+//! Rapid figure 8: ten of 1,000 processes crash simultaneously.
 
 use std::time::Duration;
 
-use super::views::{FAULTY, MEMBERS, Reports, Sizes, Views, cluster, faulty, plot};
+use super::views::{DownEvents, FAULTY, MEMBERS, ViewSizes, Views, cluster, faulty, plot};
 use crate::sample::Sample;
 use crate::{Experiment, Row, Run, Table};
 
@@ -13,19 +13,20 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Time for the detection: as long as the figure shows.
+/// How long the cluster is observed after the crash, matching the figure's time axis.
 const WITHIN: Duration = Duration::from_secs(90);
 
 struct Outcome {
     views: Views,
-    sizes: Sizes,
+    sizes: ViewSizes,
     healthy_down: u64,
-    /// Seconds from the crash to the first and to the last report.
+    /// Seconds from the crash to the first and to the last Down event.
     first_last: (f64, f64),
 }
 
 fn table(run: &Run<'_>) -> Table {
-    let (members, seeds) = (run.pick(120, 1_000, 1_000) as usize, run.pick(1, 4, 20));
+    let members = run.pick(120, 1_000, 1_000) as usize;
+    let seeds = run.pick(1, 4, 20);
     let runs = run.seeds("mass crashes", seeds, |seed| outcome(seed, members));
     let healthy = (members - FAULTY) as f64;
     let exact = runs.iter().map(|run| run.views.exact).min().unwrap_or(0);
@@ -42,15 +43,32 @@ fn table(run: &Run<'_>) -> Table {
              runs"
         ),
         rows: vec![
-            Row::equal("healthy members that removed exactly the ten, worst run", healthy, exact as f64),
-            Row::equal("different views among the healthy, worst run", 1.0, distinct as f64),
-            Row::equal("healthy members removed, all runs", 0.0, false_removals as f64),
-            Row::new("seconds to the first report of one, median", None, first.median()).digits(1),
-            Row::new("seconds until all know of all ten, median", None, last.median()).digits(1),
+            Row::equal(
+                "healthy members that removed exactly the ten, worst run",
+                healthy,
+                exact as f64,
+            ),
+            Row::equal(
+                "distinct views among healthy members, worst run",
+                1.0,
+                distinct as f64,
+            ),
+            Row::equal(
+                "healthy members removed, all runs",
+                0.0,
+                false_removals as f64,
+            ),
+            Row::new(
+                "seconds to the first Down event, median",
+                None,
+                first.median(),
+            )
+            .digits(1),
+            Row::new("seconds to full dissemination, median", None, last.median()).digits(1),
         ],
         notes: vec![
-            "The figure shows Rapid and memberlist at 990 about 95 s and 75 s after its origin; when the crash \
-             was is not stated, so times are not judged."
+            "The figure shows Rapid and memberlist reaching 990 members at about 95 s and 75 s. \
+             It does not state the time of the crash, so times are not checked."
                 .to_owned(),
         ],
     }
@@ -62,9 +80,9 @@ fn outcome(seed: u64, members: usize) -> Outcome {
         cluster.network.remove(&faulty);
     }
     let crash = Duration::from_micros(cluster.network.now().as_micros());
-    let mut sizes = Sizes::default();
-    sizes.watch(&mut cluster, members, WITHIN);
-    let mut reports = Reports::default();
+    let mut sizes = ViewSizes::default();
+    sizes.record(&mut cluster, members, WITHIN);
+    let mut reports = DownEvents::default();
     reports.read(&cluster);
     let since: Sample = reports
         .faulty_down
@@ -72,9 +90,9 @@ fn outcome(seed: u64, members: usize) -> Outcome {
         .map(|at| (*at - crash).as_secs_f64())
         .collect();
     Outcome {
-        views: Views::of(&cluster, members),
+        views: Views::sample(&cluster, members),
         sizes,
         healthy_down: reports.healthy_down,
-        first_last: (since.least(), since.most()),
+        first_last: (since.min(), since.max()),
     }
 }

@@ -1,10 +1,10 @@
-//! Ten of a thousand processes lose 80 % of what they receive, or of what they send.
+//! Rapid figure 10: ten of 1,000 processes lose 80 % of their inbound or outbound traffic.
 
 use std::time::Duration;
 
 use foca_core::{Config, Damping, LocalHealth};
 
-use super::views::{FAULTY, MEMBERS, Reports, Sizes, Views, cluster_with, faulty, plot};
+use super::views::{DownEvents, FAULTY, MEMBERS, ViewSizes, Views, cluster_with, faulty, plot};
 use crate::sample::Sample;
 use crate::{Experiment, Row, Run, Table, Tolerance};
 use foca_sim_network::Access;
@@ -16,18 +16,18 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Datagrams lost, in a million.
+/// Loss rate of the faulty members, in parts per million.
 const LOSS_PER_MILLION: u32 = 800_000;
 
-/// Interval at which views are judged.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// Interval at which membership views are sampled.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The treatment of members that refute again and again.
+/// How the cluster treats members that repeatedly refute suspicions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Policy {
-    /// They are kept: the default settings.
+    /// Flapping members stay in the cluster, as with the default settings.
     Kept,
-    /// They are suppressed for a while: `Detector::damping` with its defaults.
+    /// Flapping members are temporarily suppressed by `Detector::damping` with its defaults.
     Damped,
 }
 
@@ -42,19 +42,21 @@ impl Policy {
     }
 
     fn config(self) -> Config {
-        let config = Config::lan().with(|it| {
+        let config = Config::lan().with(|settings| {
             if self == Self::Damped {
-                it.detector.damping = Some(Damping::default());
-                // A lossy member refutes after every probe that it misses. Damping counts refutations, so such a member
-                // has to probe less often, as in the Lifeguard paper.
-                it.detector.local_health = Some(LocalHealth::PAPER);
+                settings.detector.damping = Some(Damping::default());
+                // A lossy member refutes after every failed probe, and damping counts refutations.
+                // Local health makes such a member probe less often, as in the Lifeguard paper.
+                settings.detector.local_health = Some(LocalHealth::PAPER);
             }
         });
         config.unwrap_or_else(|error| unreachable!("defaults are valid: {error}"))
     }
 
-    /// How long members lose datagrams, and for which part at the end views are judged. The figure shows about six
-    /// minutes. Members that lose 80 % refute 1.6 times a minute, so the last of ten takes longer to reach the limit.
+    /// Returns the duration of the loss and of the final window in which views are sampled.
+    ///
+    /// The figure covers about six minutes. Damping needs longer, because a member with 80 % loss
+    /// refutes only 1.6 times per minute and all ten must reach the limit.
     const fn lossy(self) -> (Duration, Duration) {
         match self {
             Self::Kept => (Duration::from_secs(360), Duration::from_secs(180)),
@@ -63,7 +65,7 @@ impl Policy {
     }
 }
 
-/// The direction of the loss: the caption of the figure and the text disagree.
+/// The direction of the loss. The figure's caption and the paper's text disagree, so each is run.
 #[derive(Clone, Copy, Debug)]
 enum Direction {
     In,
@@ -96,7 +98,7 @@ impl Direction {
     }
 }
 
-/// One run.
+/// The parameters of one run.
 #[derive(Clone, Copy)]
 struct Job {
     policy: Policy,
@@ -105,14 +107,15 @@ struct Job {
 }
 
 struct Outcome {
-    looks: Vec<Views>,
-    sizes: Sizes,
+    samples: Vec<Views>,
+    sizes: ViewSizes,
     healthy_down: u64,
     faulty_down: usize,
 }
 
 fn table(run: &Run<'_>) -> Table {
-    let (members, seeds) = (run.pick(120, 1_000, 1_000) as usize, run.pick(1, 1, 5));
+    let members = run.pick(120, 1_000, 1_000) as usize;
+    let seeds = run.pick(1, 1, 5);
     let mut jobs = Vec::new();
     for policy in Policy::ALL {
         for direction in Direction::ALL {
@@ -130,8 +133,8 @@ fn table(run: &Run<'_>) -> Table {
         .zip(runs.chunks(seeds as usize))
         .collect();
     let shortest = cells.iter().map(|(job, runs)| {
-        let what = format!("{}, {}: ", job.direction.name(), job.policy.name());
-        let [_, shortest] = runs[0].sizes.lines(&what);
+        let label = format!("{}, {}: ", job.direction.name(), job.policy.name());
+        let [_, shortest] = runs[0].sizes.lines(&label);
         shortest
     });
     Table {
@@ -143,35 +146,42 @@ fn table(run: &Run<'_>) -> Table {
              received, the text sent); one-way 0.5 to 2 ms, {seeds} runs each. Kept: Config::lan(), six minutes. Damped: with \
              Detector::damping, which no preset has, 20 minutes"
         ),
-        rows: cells.iter().flat_map(|(job, runs)| judge(job, runs, members)).collect(),
+        rows: cells
+            .iter()
+            .flat_map(|(job, runs)| judge(job, runs, members))
+            .collect(),
         notes: vec![
-            "Views are looked at every ten seconds: kept, in the last three minutes; damped, in the last five. Rapid counts \
-             the share of probes that fail and removes exactly the ten; a detector of the SWIM family lets a member \
-             refute, and one datagram in five reaches it or is heard of it. So it is kept, unless members that refute \
-             again and again are put out: that is a choice, and only where it was made it is judged. Loss in both \
-             directions was not published and is not judged."
+            "Views are sampled every 10 s, during the last three minutes (kept) or five minutes \
+             (damped). Rapid counts the fraction of failed probes and removes exactly the ten. \
+             A SWIM detector lets a member refute, and one datagram in five gets through, so \
+             the member is kept unless flap damping is enabled. Only runs with damping are \
+             checked. Loss in both directions was not published and is not checked."
                 .to_owned(),
         ],
     }
 }
 
 fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
-    let looks: Vec<&Views> = runs.iter().flat_map(|run| &run.looks).collect();
-    let exact = looks
+    let samples: Vec<&Views> = runs.iter().flat_map(|run| &run.samples).collect();
+    let exact = samples
         .iter()
         .filter(|views| views.are_exact(members))
         .count();
-    let distinct = looks.iter().map(|views| views.distinct).max().unwrap_or(0);
+    let distinct = samples
+        .iter()
+        .map(|views| views.distinct)
+        .max()
+        .unwrap_or(0);
     let false_removals: u64 = runs.iter().map(|run| run.healthy_down).sum();
-    let least: Sample = looks.iter().map(|views| views.sizes.0 as f64).collect();
-    let most: Sample = looks.iter().map(|views| views.sizes.1 as f64).collect();
+    let min: Sample = samples.iter().map(|views| views.sizes.0 as f64).collect();
+    let max: Sample = samples.iter().map(|views| views.sizes.1 as f64).collect();
     let removals: usize = runs.iter().map(|run| run.faulty_down).sum();
     let per_observer = removals as f64 / runs.len() as f64 / (members - FAULTY) as f64;
     let settled: Sample = runs
         .iter()
-        .filter_map(|run| run.sizes.stay_at(members - FAULTY))
+        .filter_map(|run| run.sizes.stable_since(members - FAULTY))
         .collect();
-    let name = |what: &str| format!("{}, {}: {what}", job.direction.name(), job.policy.name());
+    let name = |label: &str| format!("{}, {}: {label}", job.direction.name(), job.policy.name());
     let judged = |row: Row| match (job.policy, job.direction) {
         (Policy::Damped, Direction::In | Direction::Out) => {
             row.within(Tolerance::Absolute(0.0)).digits(0)
@@ -180,17 +190,17 @@ fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
     };
     let mut rows = vec![
         judged(Row::new(
-            name("looks at which exactly the ten are removed everywhere"),
-            looks.len() as f64,
+            name("samples with exactly the ten removed from all views"),
+            samples.len() as f64,
             exact as f64,
         ))
         .detail(format!(
             "views of {:.0} to {:.0} members",
-            least.least(),
-            most.most()
+            min.min(),
+            max.max()
         )),
         judged(Row::new(
-            name("different views among the healthy, most"),
+            name("distinct views among healthy members, max"),
             1.0,
             distinct as f64,
         )),
@@ -200,7 +210,7 @@ fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
             false_removals as f64,
         )),
         Row::new(
-            name("removals of lossy members per healthy one"),
+            name("removals of lossy members per healthy member"),
             FAULTY as f64,
             per_observer,
         )
@@ -208,9 +218,9 @@ fn judge(job: &Job, runs: &[Outcome], members: usize) -> Vec<Row> {
     ];
     if settled.len() > 0 {
         let row = Row::new(
-            name("seconds until no lossy member is listed any more, most"),
+            name("seconds until all lossy members stay removed, max"),
             None,
-            settled.most(),
+            settled.max(),
         );
         let detail = format!("{} of {} runs", settled.len(), runs.len());
         rows.push(row.digits(0).detail(detail));
@@ -223,18 +233,18 @@ fn outcome(job: Job, members: usize) -> Outcome {
     for faulty in faulty() {
         cluster.network.set_access(&faulty, job.direction.access());
     }
-    let (lossy, looked_at) = job.policy.lossy();
-    let mut sizes = Sizes::default();
-    sizes.watch(&mut cluster, members, lossy - looked_at);
-    let mut looks = Vec::new();
-    for _ in 0..looked_at.as_secs() / LOOK_EVERY.as_secs() {
-        sizes.watch(&mut cluster, members, LOOK_EVERY);
-        looks.push(Views::of(&cluster, members));
+    let (lossy, window) = job.policy.lossy();
+    let mut sizes = ViewSizes::default();
+    sizes.record(&mut cluster, members, lossy - window);
+    let mut samples = Vec::new();
+    for _ in 0..window.as_secs() / SAMPLE_INTERVAL.as_secs() {
+        sizes.record(&mut cluster, members, SAMPLE_INTERVAL);
+        samples.push(Views::sample(&cluster, members));
     }
-    let mut reports = Reports::default();
+    let mut reports = DownEvents::default();
     reports.read(&cluster);
     Outcome {
-        looks,
+        samples,
         sizes,
         healthy_down: reports.healthy_down,
         faulty_down: reports.faulty_down.len(),

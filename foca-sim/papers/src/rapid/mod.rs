@@ -2,6 +2,6 @@
 
 pub(super) mod conflicts;
 pub(super) mod crash;
-pub(super) mod one_way_cut;
 pub(super) mod loss;
+pub(super) mod one_way_cut;
 mod views;

@@ -1,32 +1,33 @@
-//! Ten of a thousand processes receive nothing for 20 s of every 40.
+//! Rapid figure 9: ten of 1,000 processes lose all inbound traffic for 20 s out of every 40.
 
 use std::time::Duration;
 
-use super::views::{FAULTY, MEMBERS, Reports, Sizes, Views, cluster, is_faulty, plot};
+use super::views::{DownEvents, FAULTY, MEMBERS, ViewSizes, Views, cluster, is_faulty, plot};
 use crate::cluster::Id;
 use crate::{Experiment, Row, Run, Table};
 
 pub(crate) const EXPERIMENT: Experiment = Experiment {
     name: "rapid-one-way-cut",
     has_plot: true,
-    summary: "Rapid figure 9: ten of 1,000 processes receive nothing, again and again",
+    summary: "Rapid figure 9: ten of 1,000 processes repeatedly lose all inbound traffic",
     table,
 };
 
-/// Length of each phase without and with reception.
+/// Duration of each partitioned and each healed phase.
 const PHASE: Duration = Duration::from_secs(20);
 
-/// The lists of the healthy members at the ends of phases.
+/// The result of one run, with the healthy members' views at the end of each phase.
 struct Outcome {
     cut: Vec<Views>,
     clear: Vec<Views>,
-    sizes: Sizes,
+    sizes: ViewSizes,
     healthy_down: u64,
 }
 
 fn table(run: &Run<'_>) -> Table {
     let members = run.pick(120, 1_000, 1_000) as usize;
-    let (seeds, cycles) = (run.pick(1, 2, 5), run.pick(3, 4, 21));
+    let seeds = run.pick(1, 2, 5);
+    let cycles = run.pick(3, 4, 21);
     let runs = run.seeds("flapping cuts", seeds, |seed| {
         outcome(seed, members, cycles)
     });
@@ -52,20 +53,45 @@ fn table(run: &Run<'_>) -> Table {
              {MEMBERS}, to 950 s); Config::lan(), one-way 0.5 to 2 ms, {seeds} runs"
         ),
         rows: vec![
-            Row::equal("cuts at whose end all healthy members removed exactly the ten", cuts.len() as f64, exact as f64),
-            Row::equal("different views among the healthy at the end of a cut, most", 1.0, distinct(&cuts)),
-            Row::equal("healthy members missing in a view when a phase ends", 0.0, missing as f64),
-            Row::equal("healthy members removed, all runs", 0.0, false_removals as f64),
-            Row::new("clear phases at whose end everybody lists everybody", None, back as f64)
-                .digits(0)
-                .detail(format!("of {}", clears.len())),
-            Row::new("different views among the healthy at the end of a clear phase, most", None, distinct(&clears))
-                .digits(0),
+            Row::equal(
+                "cuts at whose end all healthy members removed exactly the ten",
+                cuts.len() as f64,
+                exact as f64,
+            ),
+            Row::equal(
+                "distinct views at the end of a cut, max",
+                1.0,
+                distinct(&cuts),
+            ),
+            Row::equal(
+                "healthy members missing in a view when a phase ends",
+                0.0,
+                missing as f64,
+            ),
+            Row::equal(
+                "healthy members removed, all runs",
+                0.0,
+                false_removals as f64,
+            ),
+            Row::new(
+                "healed phases that end with full membership",
+                None,
+                back as f64,
+            )
+            .digits(0)
+            .detail(format!("of {}", clears.len())),
+            Row::new(
+                "distinct views at the end of a healed phase, max",
+                None,
+                distinct(&clears),
+            )
+            .digits(0),
         ],
         notes: vec![
-            "Rapid removes a process for good; here a member that is back comes back, so views are judged when \
-             a cut ends and shown when a clear phase ends. Memberlist removed fewer than the ten and \
-             swung between 991 and 1,000."
+            "Rapid removes a process permanently, whereas here a recovered member rejoins. \
+             Views are therefore checked at the end of each cut and only shown at the end of \
+             each healed phase. memberlist removed fewer than ten and oscillated between 991 \
+             and 1,000 members."
                 .to_owned(),
         ],
     }
@@ -73,15 +99,17 @@ fn table(run: &Run<'_>) -> Table {
 
 fn outcome(seed: u64, members: usize, cycles: u64) -> Outcome {
     let mut cluster = cluster(seed, members);
-    let (mut cut, mut clear) = (Vec::new(), Vec::new());
-    let (mut reports, mut sizes) = (Reports::default(), Sizes::default());
+    let mut cut = Vec::new();
+    let mut clear = Vec::new();
+    let mut reports = DownEvents::default();
+    let mut sizes = ViewSizes::default();
     for _ in 0..cycles {
         cluster.network.partition(|_, to: &Id| is_faulty(to));
-        sizes.watch(&mut cluster, members, PHASE);
-        cut.push(Views::of(&cluster, members));
+        sizes.record(&mut cluster, members, PHASE);
+        cut.push(Views::sample(&cluster, members));
         cluster.network.heal();
-        sizes.watch(&mut cluster, members, PHASE);
-        clear.push(Views::of(&cluster, members));
+        sizes.record(&mut cluster, members, PHASE);
+        clear.push(Views::sample(&cluster, members));
         reports.read(&cluster);
     }
     debug_assert!(cut.iter().all(|views| views.exact <= members - FAULTY));

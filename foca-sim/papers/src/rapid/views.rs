@@ -1,4 +1,4 @@
-//! The set-up of section 7 of the paper, and the lists of the healthy members.
+//! The setup from section 7 of the Rapid paper, and summaries of the healthy members' views.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,57 +9,58 @@ use crate::Plot;
 use crate::cluster::{Cluster, Id, id, number};
 use foca_sim_network::Link;
 
-/// Processes of the experiments of figures 8 to 10.
+/// Cluster size in figures 8 to 10.
 pub(super) const MEMBERS: usize = 1_000;
 
-/// Number of faulty processes among them: 1 %.
+/// Number of faulty processes: 1 % of the cluster.
 pub(super) const FAULTY: usize = 10;
 
-/// Time before any fault.
-const SETTLED: Duration = Duration::from_secs(10);
+/// Warm-up time before faults are injected.
+const WARM_UP: Duration = Duration::from_secs(10);
 
-/// A cluster without pending updates, with default settings. The first members will be faulty.
+/// Creates a warmed-up cluster with the LAN preset. The first [`FAULTY`] members are the faulty
+/// members.
 pub(super) fn cluster(seed: u64, members: usize) -> Cluster {
     cluster_with(seed, members, &Config::lan())
 }
 
-/// The same with these settings.
+/// Creates a warmed-up cluster with the given configuration.
 pub(super) fn cluster_with(seed: u64, members: usize, config: &Config) -> Cluster {
     let mut cluster = Cluster::new(seed, members, Link::default(), |_| config.clone());
-    cluster.settle(SETTLED, Duration::from_secs(1));
+    cluster.warm_up(WARM_UP, Duration::from_secs(1));
     cluster
 }
 
-/// Whether this member is one of the faulty ones.
+/// Returns whether faults are injected into `member`.
 pub(super) fn is_faulty(member: &Id) -> bool {
     number(member) < FAULTY
 }
 
-/// The faulty members.
+/// Returns the identities of the faulty members.
 pub(super) fn faulty() -> Vec<Id> {
     (0..FAULTY).map(id).collect()
 }
 
-/// The lists of the healthy members at one moment.
+/// A summary of the healthy members' membership views at one instant.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Views {
-    /// Number of different lists.
+    /// Number of distinct views.
     pub(super) distinct: usize,
-    /// Length of the shortest and of the longest list, including the observer.
+    /// Sizes of the smallest and the largest view, including the observer.
     pub(super) sizes: (usize, usize),
-    /// Healthy members that list exactly the healthy ones.
+    /// Number of views that contain exactly the healthy members.
     pub(super) exact: usize,
-    /// Pairs of healthy members of which the first does not list the second.
+    /// Number of healthy members missing from a view, summed over all views.
     pub(super) healthy_missing: usize,
 }
 
 impl Views {
-    /// Whether exactly the faulty members are removed from all lists.
+    /// Returns whether every view contains exactly the healthy members.
     pub(super) fn are_exact(&self, members: usize) -> bool {
         self.exact == members - FAULTY
     }
 
-    pub(super) fn of(cluster: &Cluster, members: usize) -> Self {
+    pub(super) fn sample(cluster: &Cluster, members: usize) -> Self {
         let mut lists: BTreeMap<Vec<bool>, usize> = BTreeMap::new();
         for (observer, node) in cluster.network.machines() {
             if is_faulty(observer) {
@@ -90,33 +91,35 @@ impl Views {
     }
 }
 
-/// Length of the shortest and of the longest list of a healthy member, for each second.
+/// A time series of the smallest and largest view size, sampled once per second.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Sizes(Vec<(usize, usize)>);
+pub(super) struct ViewSizes(Vec<(usize, usize)>);
 
-impl Sizes {
-    /// Lets this many whole seconds pass.
-    pub(super) fn watch(&mut self, cluster: &mut Cluster, members: usize, time: Duration) {
+impl ViewSizes {
+    /// Runs the cluster for `time`, rounded down to whole seconds, and samples it every second.
+    pub(super) fn record(&mut self, cluster: &mut Cluster, members: usize, time: Duration) {
         for _ in 0..time.as_secs() {
             cluster.network.run_for(Duration::from_secs(1));
-            self.0.push(Views::of(cluster, members).sizes);
+            self.0.push(Views::sample(cluster, members).sizes);
         }
     }
 
-    /// The second from which on all lists had this length to the end; `None` if they had not.
-    pub(super) fn stay_at(&self, members: usize) -> Option<f64> {
+    /// Returns the second from which all views kept the size `members`, or `None` if the last
+    /// sample differs.
+    pub(super) fn stable_since(&self, members: usize) -> Option<f64> {
         let others = |sizes: &(usize, usize)| *sizes != (members, members);
         let last = self.0.iter().rposition(others);
         let from = last.map_or(0, |last| last + 1);
         (from < self.0.len()).then_some(from as f64 + 1.0)
     }
 
-    /// Two lines, named after the fault.
-    pub(super) fn lines(&self, what: &str) -> [(String, Vec<(f64, f64)>); 2] {
-        let line = |name: &str, of: fn(&(usize, usize)) -> usize| {
+    /// Returns the plot series of the largest and the smallest view size, with `label` as the
+    /// legend prefix.
+    pub(super) fn lines(&self, label: &str) -> [(String, Vec<(f64, f64)>); 2] {
+        let line = |name: &str, sample: fn(&(usize, usize)) -> usize| {
             let seconds = self.0.iter().zip(1_u32..);
-            let points = seconds.map(|(sizes, second)| (second.into(), of(sizes) as f64));
-            (format!("{what}{name}"), points.collect())
+            let points = seconds.map(|(sizes, second)| (second.into(), sample(sizes) as f64));
+            (format!("{label}{name}"), points.collect())
         };
         [
             line("longest list", |sizes| sizes.1),
@@ -125,26 +128,26 @@ impl Sizes {
     }
 }
 
-/// A plot of the lists of healthy members over time.
+/// Builds a plot of view sizes over time.
 pub(super) fn plot(lines: Vec<(String, Vec<(f64, f64)>)>) -> Option<Plot> {
     Some(Plot {
-        across: "seconds",
-        up: "members listed by healthy ones",
+        x_label: "seconds",
+        y_label: "members listed by healthy ones",
         lines,
     })
 }
 
-/// The reports of healthy members.
+/// The Down events reported by healthy members.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Reports {
-    /// Healthy members declared down.
+pub(super) struct DownEvents {
+    /// Number of Down events about healthy members.
     pub(super) healthy_down: u64,
-    /// When faulty members were declared down, on the clock of the network.
+    /// Virtual times of the Down events about faulty members.
     pub(super) faulty_down: Vec<Duration>,
 }
 
-impl Reports {
-    /// Reads the reports since the last call.
+impl DownEvents {
+    /// Drains the cluster's journal and adds its Down events.
     pub(super) fn read(&mut self, cluster: &Cluster) {
         for entry in cluster.journal.take() {
             let Event::MemberDown(member) = entry.event else {
@@ -169,7 +172,7 @@ mod tests {
 
     #[test]
     fn sizes_stay_after_the_last_different_second() {
-        let stay = |sizes: &[(usize, usize)]| Sizes(sizes.to_vec()).stay_at(9);
+        let stay = |sizes: &[(usize, usize)]| ViewSizes(sizes.to_vec()).stable_since(9);
         assert_eq!(
             stay(&[(10, 10), (9, 9), (9, 10), (9, 9), (9, 9)]),
             Some(4.0)
@@ -182,17 +185,17 @@ mod tests {
     fn views_compare_the_lists_of_healthy_members() {
         let members = FAULTY + 5;
         let mut cluster = Cluster::new(1, members, Link::default(), |_| Config::lan());
-        let views = Views::of(&cluster, members);
+        let views = Views::sample(&cluster, members);
         assert_eq!((views.distinct, views.sizes), (1, (members, members)));
         assert!(!views.are_exact(members));
         for faulty in faulty() {
             cluster.network.remove(&faulty);
         }
         cluster.network.run_for(Duration::from_secs(60));
-        let views = Views::of(&cluster, members);
+        let views = Views::sample(&cluster, members);
         assert_eq!((views.distinct, views.sizes), (1, (5, 5)));
         assert!(views.are_exact(members));
-        let mut reports = Reports::default();
+        let mut reports = DownEvents::default();
         reports.read(&cluster);
         assert_eq!((reports.healthy_down, reports.faulty_down.len()), (0, 50));
     }

@@ -1,4 +1,4 @@
-//! Measures the time from a crash to its first detection.
+//! SWIM section 3.1 and figure 3a: the time from a crash to its first detection.
 
 use std::f64::consts::E;
 
@@ -16,13 +16,15 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Expected periods to the first detection, section 3.1 with all members working.
+/// Expected number of periods until first detection when all other members are healthy (section
+/// 3.1).
 const PUBLISHED_PERIODS: f64 = E / (E - 1.0);
 
-/// Three times the standard error of the smallest number of runs that is judged.
+/// Three standard errors at the smallest number of runs that is checked.
 const TOLERANCE: Tolerance = Tolerance::Relative(0.03);
 
-/// Group size and periods to the first detection, one run each, read off the vectors of figure 3a.
+/// Group size and periods until first detection, read from the vector graphics of figure 3a. Each
+/// point is a single run.
 const FIGURE_3A: [(usize, f64); 29] = [
     (8, 2.076),
     (9, 2.053),
@@ -55,20 +57,22 @@ const FIGURE_3A: [(usize, f64); 29] = [
     (40, 2.116),
 ];
 
-/// Allowed standard errors of the mean of those 29 runs.
+/// Allowed difference from the mean of figure 3a, in standard errors of its 29 runs.
 const FIGURE_3A_STANDARD_ERRORS: f64 = 2.0;
 
-/// The largest group of the paper.
+/// The largest group size in the paper.
 const MEMBERS: usize = 56;
 
 fn table(run: &Run<'_>) -> Table {
     let waits = run.seeds("crashes among 56", run.pick(400, 6_000, 40_000), |seed| {
         detection_periods(seed, MEMBERS)
     });
-    // A member that does not answer is suspected at the end of the period of its `Ping`, one period later. The analysis
-    // of the paper counts the periods up to the one with that `Ping`.
-    let whole = waits.iter().map(|periods| (periods - 1.0).ceil().max(1.0));
-    let whole: Sample = whole.collect();
+    // A member is suspected one period after the failed `Ping`, whereas the paper counts periods
+    // only up to the period of that `Ping`.
+    let whole: Sample = waits
+        .iter()
+        .map(|periods| (periods - 1.0).ceil().max(1.0))
+        .collect();
     let repeats = run.pick(4, 40, 400);
     let jobs: Vec<(usize, u64)> = FIGURE_3A
         .iter()
@@ -78,59 +82,81 @@ fn table(run: &Run<'_>) -> Table {
         detection_periods(*repeat, *members)
     });
     let figure: Sample = figure.into_iter().collect();
-    let drawn: Sample = FIGURE_3A.iter().map(|(_, drawn)| *drawn).collect();
-    let margin = FIGURE_3A_STANDARD_ERRORS * drawn.standard_error();
+    let published: Sample = FIGURE_3A.iter().map(|(_, published)| *published).collect();
+    let margin = FIGURE_3A_STANDARD_ERRORS * published.standard_error();
     let synchronous = synchronous_periods(MEMBERS);
     Table {
         name: EXPERIMENT.name,
         plot: Some(Plot {
-            across: "periods from the crash to the first verdict",
-            up: "percent of the runs",
+            x_label: "periods from the crash to the first verdict",
+            y_label: "percent of the runs",
             lines: vec![
-                ("figure 3a, one run each of 29 sizes".to_owned(), drawn.distribution()),
+                (
+                    "figure 3a, one run each of 29 sizes".to_owned(),
+                    published.distribution(),
+                ),
                 ("ours, the same sizes".to_owned(), figure.distribution()),
             ],
         }),
         source: "SWIM (DSN 2002), section 3.1 and figure 3a",
-        setup: "One of N members crashes at a random moment; T' = 2 s, K = 1, phases of the members \
+        setup:
+            "One of N members crashes at a random moment; T' = 2 s, K = 1, phases of the members \
                 drawn at random"
-            .to_owned(),
+                .to_owned(),
         rows: vec![
-            Row::new("periods to the first Ping that fails, e/(e-1)", PUBLISHED_PERIODS, whole.mean())
-                .within(TOLERANCE)
-                .detail(format!("N = {MEMBERS}, mean of {} runs", whole.len())),
-            Row::new("the same, members in step, exact for N = 56", PUBLISHED_PERIODS, synchronous)
-                .within(TOLERANCE)
-                .detail("1 / (1 - (1 - 1/m)^m), m = N - 1"),
-            Row::new("crash to the first verdict, figure 3a, mean", drawn.mean(), figure.mean())
-                .within(Tolerance::Absolute(margin))
-                .detail(format!("its 29 sizes, {} runs", figure.len())),
-            Row::new("crash to the first verdict, figure 3a, median", drawn.median(), figure.median())
-                .detail("single runs in the paper"),
+            Row::new(
+                "periods to the first Ping that fails, e/(e-1)",
+                PUBLISHED_PERIODS,
+                whole.mean(),
+            )
+            .within(TOLERANCE)
+            .detail(format!("N = {MEMBERS}, mean of {} runs", whole.len())),
+            Row::new(
+                "the same, synchronised members, exact for N = 56",
+                PUBLISHED_PERIODS,
+                synchronous,
+            )
+            .within(TOLERANCE)
+            .detail("1 / (1 - (1 - 1/m)^m), m = N - 1"),
+            Row::new(
+                "crash to the first verdict, figure 3a, mean",
+                published.mean(),
+                figure.mean(),
+            )
+            .within(Tolerance::Absolute(margin))
+            .detail(format!("its 29 sizes, {} runs", figure.len())),
+            Row::new(
+                "crash to the first verdict, figure 3a, median",
+                published.median(),
+                figure.median(),
+            )
+            .detail("single runs in the paper"),
         ],
         notes: vec![
-            "The verdict is the first suspicion anywhere, at the end of the period of the Ping: without \
-             synchronised phases a mean of one period until the Ping, and one until the verdict. The \
-             margin of figure 3a is two standard errors of its 29 points, one run each."
+            "The verdict is the first suspicion by any member, raised at the end of the period \
+             of the failed Ping. With unsynchronised phases it takes one period on average \
+             until that Ping and one more until the verdict. The tolerance for figure 3a is two \
+             standard errors of its 29 single-run points."
                 .to_owned(),
         ],
     }
 }
 
-/// Periods from the crash of a member to the first suspicion of it.
+/// Returns the number of periods from a crash to the first suspicion.
 fn detection_periods(seed: u64, members: usize) -> f64 {
     let mut cluster = Cluster::new(seed, members, short_link(), |_| config(members));
-    cluster.settle(PERIOD * 2, PERIOD * 2);
+    cluster.warm_up(PERIOD * 2, PERIOD * 2);
     let victim = id(0);
     cluster.network.remove(&victim);
     let crash = cluster.network.now();
-    // At most two rounds of probes and the period of the last one.
+    // Detection takes at most two probe rounds plus one period.
     let deadline = crash + PERIOD * 2 * members as u32;
-    let suspicion = cluster.first(deadline, |event| *event == Event::MemberSuspect(victim));
+    let suspicion =
+        cluster.run_until_event(deadline, |event| *event == Event::MemberSuspect(victim));
     suspicion.map_or(f64::NAN, |entry| periods(entry.at.duration_since(crash)))
 }
 
-/// The expectation if all members choose their targets at the same moment.
+/// Returns the expected detection time in periods if all members probe simultaneously.
 fn synchronous_periods(members: usize) -> f64 {
     let others = (members - 1) as f64;
     1.0 / (1.0 - (1.0 - 1.0 / others).powf(others))

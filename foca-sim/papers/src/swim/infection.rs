@@ -1,4 +1,4 @@
-//! Measures how long an update on probes takes to reach all members.
+//! SWIM figure 3b: the dissemination latency of an update piggybacked on probes.
 
 use foca_core::{Event, Member, State};
 
@@ -10,12 +10,12 @@ use crate::{Experiment, Plot, Row, Run, Table, Tolerance};
 pub(crate) const EXPERIMENT: Experiment = Experiment {
     name: "swim-infection",
     has_plot: true,
-    summary: "SWIM figure 3b: periods until half of the group knows of a failure",
+    summary: "SWIM figure 3b: median dissemination latency of a failure",
     table,
 };
 
-/// Group size and median infection latency in periods, one update each, read off the vectors of
-/// figure 3b.
+/// Group size and median infection latency in periods, read from the vector graphics of figure 3b.
+/// Each point is a single update.
 const FIGURE_3B: [(usize, f64); 8] = [
     (6, 1.028),
     (13, 1.265),
@@ -27,15 +27,15 @@ const FIGURE_3B: [(usize, f64); 8] = [
     (56, 2.259),
 ];
 
-/// Tolerance of the epidemic model of section 4.1. The model is deterministic; with few infected members chance delays
-/// an update more than it speeds it up.
+/// Tolerance against the epidemic model of section 4.1. The model is deterministic, but while few
+/// members are infected, randomness delays an update more than it speeds it up.
 const MODEL_TOLERANCE: Tolerance = Tolerance::Relative(0.25);
 
-/// The percentiles of our runs between which a published point must lie, which is a single update. In 98 of 100 figures
-/// all eight points do.
+/// The percentiles of our runs between which each published point must lie. All eight points pass
+/// with a probability of 98 %.
 const LIKELY_PERCENT: (f64, f64) = (0.1, 99.9);
 
-/// Long enough to reach all members.
+/// Time limit of a run in periods, long enough for the update to reach all members.
 const PERIODS_MAX: u32 = 60;
 
 fn table(run: &Run<'_>) -> Table {
@@ -49,12 +49,12 @@ fn table(run: &Run<'_>) -> Table {
         "ours, 95 %",
     ];
     let mut lines = names.map(|name| (name.to_owned(), Vec::new())).to_vec();
-    for (members, drawn) in FIGURE_3B {
-        let what = format!("updates among {members}");
-        let medians = run.seeds(&what, seeds, |seed| median_latency_periods(seed, members));
+    for (members, published) in FIGURE_3B {
+        let label = format!("updates among {members}");
+        let medians = run.seeds(&label, seeds, |seed| median_latency_periods(seed, members));
         let medians: Sample = medians.into_iter().collect();
         let figures = [
-            drawn,
+            published,
             model_periods(members),
             medians.mean(),
             medians.percentile(5.0),
@@ -71,7 +71,7 @@ fn table(run: &Run<'_>) -> Table {
         rows.push(
             Row::new(
                 format!("median latency, N = {members}"),
-                drawn,
+                published,
                 medians.mean(),
             )
             .within(Tolerance::Spread(
@@ -93,52 +93,57 @@ fn table(run: &Run<'_>) -> Table {
     Table {
         name: EXPERIMENT.name,
         plot: Some(Plot {
-            across: "members",
-            up: "periods until half of them know, median",
+            x_label: "members",
+            y_label: "periods until half of them know, median",
             lines,
         }),
         source: "SWIM (DSN 2002), figure 3b and section 4.1",
-        setup: format!("One member of N learns that another crashed; T' = 2 s, K = 1, sent 3⌈ln(N + 1)⌉ times, {seeds} runs a size"),
+        setup: format!(
+            "One member of N learns that another crashed; T' = 2 s, K = 1, sent 3⌈ln(N + 1)⌉ times, {seeds} runs per size"
+        ),
         rows,
         notes: vec![
-            "Each point of the figure is a single update, so it is held against all but the outermost 0.2 % of our runs; \
-             the mean of our runs is held against the model."
+            "Each point in the figure is a single update, so it is checked against the central \
+             99.8 % of our runs. The mean of our runs is checked against the model."
                 .to_owned(),
         ],
     }
 }
 
-/// The median time at which members learn the update, including the first one.
+/// Returns the median time in periods until a member learns of an update, counting its originator.
 fn median_latency_periods(seed: u64, members: usize) -> f64 {
-    // The crashed member is not counted.
+    // Add one member, which will crash.
     let mut cluster = Cluster::new(seed, members + 1, short_link(), |_| config(members));
-    cluster.settle(PERIOD, PERIOD);
-    let (victim, first) = (id(members), id(0));
+    cluster.warm_up(PERIOD, PERIOD);
+    let victim = id(members);
+    let first = id(0);
     cluster.network.remove(&victim);
-    let begin = cluster.network.now();
-    let news = Member {
+    let start = cluster.network.now();
+    let updates = Member {
         state: State::Down,
         ..Member::alive(victim)
     };
     cluster.network.with(&first, |node, now| {
-        node.with(now, |foca, now| foca.merge(now, [news]));
+        node.with(now, |foca, now| foca.merge(now, [updates]));
     });
     let journal = cluster.journal.clone();
     let mut latencies = Vec::new();
     let _ = cluster
         .network
-        .run_until_condition(begin + PERIOD * PERIODS_MAX, |_| {
-            let told = journal.take().into_iter();
-            let told = told.filter(|entry| entry.event == Event::MemberDown(victim));
-            latencies.extend(told.map(|entry| periods(entry.at.duration_since(begin))));
+        .run_until_condition(start + PERIOD * PERIODS_MAX, |_| {
+            let informed = journal
+                .take()
+                .into_iter()
+                .filter(|entry| entry.event == Event::MemberDown(victim));
+            latencies.extend(informed.map(|entry| periods(entry.at.duration_since(start))));
             latencies.len() >= members
         });
-    // A member that never learns the update counts as infinite.
+    // A member that never learns of the update has infinite latency.
     latencies.resize(members, f64::INFINITY);
     latencies.into_iter().collect::<Sample>().median()
 }
 
-/// When half of the group is infected, section 4.1.
+/// Returns the number of periods until half of the group is infected, according to section 4.1.
 fn model_periods(members: usize) -> f64 {
     let members = members as f64;
     (members - 1.0).ln() / (2.0 - 1.0 / members)

@@ -1,27 +1,28 @@
-//! The set-up of section 5 of the paper.
+//! The experimental setup from section 5 of the SWIM paper.
 
 use std::time::Duration;
 
 use foca_core::{Config, Detector, Settings};
 
-/// Protocol period T′, section 5.
+/// The protocol period T′ (section 5).
 pub(super) const PERIOD: Duration = Duration::from_secs(2);
 
-/// Members asked to ping indirectly, section 5.
+/// Number of relays per indirect probe: K in section 5.
 const INDIRECT_PROBES: usize = 1;
 
-/// The paper wants the period to be at least three round trips (section 3.1); an `Ack` gets a
-/// quarter of it.
+/// The ack timeout, a quarter of the period. Section 3.1 requires a period of at least three round
+/// trips.
 const PROBE_RTT: Duration = Duration::from_millis(500);
 
-/// `3⌈ln(N + 1)⌉`: periods that a suspicion lasts, and times that an update is sent (section 5).
+/// Returns `3⌈ln(N + 1)⌉`, which section 5 uses as both the suspicion timeout in periods and the
+/// retransmit limit.
 pub(super) fn limit(members: usize) -> u8 {
     let rounds = ((members + 1) as f64).ln().ceil();
     3 * rounds as u8
 }
 
-/// SWIM with infection and suspicion among so many members: nothing but probes, and updates that
-/// ride on them.
+/// Returns the configuration of plain SWIM with suspicion for a group of this size: only probes,
+/// with piggybacked updates.
 pub(super) fn config(members: usize) -> Config {
     let settings = |settings: &mut Settings| {
         settings.probe_period = PERIOD;
@@ -38,10 +39,10 @@ pub(super) fn config(members: usize) -> Config {
     };
     Config::simple()
         .with(settings)
-        .unwrap_or_else(|error| unreachable!("a valid set-up: {error}"))
+        .unwrap_or_else(|error| unreachable!("invalid configuration: {error}"))
 }
 
-/// Protocol periods in this time.
+/// Converts a duration to protocol periods.
 pub(super) fn periods(time: Duration) -> f64 {
     time.as_secs_f64() / PERIOD.as_secs_f64()
 }

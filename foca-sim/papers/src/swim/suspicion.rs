@@ -1,4 +1,4 @@
-//! Measures how long a suspicion lasts.
+//! SWIM figure 3c: the suspicion timeout by group size.
 
 use foca_core::Event;
 
@@ -9,12 +9,12 @@ use crate::{Experiment, Row, Run, Table, Tolerance};
 pub(crate) const EXPERIMENT: Experiment = Experiment {
     name: "swim-suspicion",
     has_plot: false,
-    summary: "SWIM figure 3c: periods that a suspicion lasts",
+    summary: "SWIM figure 3c: suspicion timeout in periods",
     table,
 };
 
-/// Group sizes and the periods that figure 3c draws for them: the ends of its three steps, but for
-/// the two sizes at which its base of the logarithm, about 2.7, and e disagree.
+/// Group size and suspicion timeout in periods at the ends of the three steps in figure 3c. Two
+/// sizes are omitted because the figure's logarithm base, about 2.7, gives a different step than e.
 const FIGURE_3C: [(usize, f64); 6] = [
     (8, 9.0),
     (18, 9.0),
@@ -29,12 +29,12 @@ fn table(run: &Run<'_>) -> Table {
         suspicion_periods(*members)
     });
     let mut rows = Vec::new();
-    for ((members, drawn), measured) in FIGURE_3C.into_iter().zip(measured) {
+    for ((members, published), measured) in FIGURE_3C.into_iter().zip(measured) {
         let formula = format!("3⌈ln(N + 1)⌉, N = {members}");
-        rows.push(Row::equal(formula, drawn, limit(members).into()));
+        rows.push(Row::equal(formula, published, limit(members).into()));
         let measured = Row::new(
             format!("suspected to declared, N = {members}"),
-            drawn,
+            published,
             measured,
         );
         rows.push(measured.within(Tolerance::Absolute(0.001)).digits(2));
@@ -43,28 +43,32 @@ fn table(run: &Run<'_>) -> Table {
         name: EXPERIMENT.name,
         plot: None,
         source: "SWIM (DSN 2002), figure 3c",
-        setup: "One member crashes; the first accuser's time from suspicion to verdict, T' = 2 s".to_owned(),
+        setup: "One member crashes; the first accuser's time from suspicion to verdict, T' = 2 s"
+            .to_owned(),
         rows,
         notes: vec![
-            "With the natural logarithm the steps are behind N = 19 and N = 53; the figure has them behind \
-             18 and 52, as a base of 2.7 gives. N = 19 and N = 53 are therefore not judged."
+            "With the natural logarithm the timeout steps up after N = 19 and N = 53. The \
+             figure steps up after 18 and 52, as with a base of 2.7. N = 19 and N = 53 are \
+             therefore not checked."
                 .to_owned(),
         ],
     }
 }
 
-/// Periods from the first suspicion of a crashed member to the Down declaration of the same observer.
+/// Returns the number of periods from the first suspicion of a crashed member until the same
+/// observer declares it down.
 fn suspicion_periods(members: usize) -> f64 {
     let mut cluster = Cluster::new(members as u64, members, short_link(), |_| config(members));
-    cluster.settle(PERIOD, PERIOD);
+    cluster.warm_up(PERIOD, PERIOD);
     let victim = id(0);
     cluster.network.remove(&victim);
     let deadline = cluster.network.now() + PERIOD * 200;
-    let suspected = cluster.first(deadline, |event| *event == Event::MemberSuspect(victim));
+    let suspected =
+        cluster.run_until_event(deadline, |event| *event == Event::MemberSuspect(victim));
     let Some(suspected) = suspected else {
         return f64::NAN;
     };
-    let declared = cluster.first(deadline, |event| *event == Event::MemberDown(victim));
+    let declared = cluster.run_until_event(deadline, |event| *event == Event::MemberDown(victim));
     declared
         .filter(|declared| declared.observer == suspected.observer)
         .map_or(f64::NAN, |declared| {

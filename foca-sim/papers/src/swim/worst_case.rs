@@ -1,4 +1,4 @@
-//! Measures the longest time between two probes of the same member by another.
+//! SWIM section 4.3: the worst-case interval between two probes of the same member.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,8 +17,8 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Lengths of the list, and enough rounds of probes for the worst case: among n! orders, one in n² has the first member
-/// of one round as the last of the next.
+/// Probe list lengths, each with enough rounds to hit the worst case. That occurs when the first
+/// member of a round is the last of the next, with probability 1/n².
 const LISTS: [(usize, u32); 3] = [(3, 1_000), (7, 4_000), (19, 8_000)];
 
 fn table(run: &Run<'_>) -> Table {
@@ -45,29 +45,27 @@ fn table(run: &Run<'_>) -> Table {
         name: EXPERIMENT.name,
         plot: None,
         source: "SWIM (DSN 2002), section 4.3",
-        setup: "One member probes n others that only answer; T' = 2 s, nobody comes or goes"
+        setup: "One member probes n peers that only ack; T' = 2 s, no membership changes"
             .to_owned(),
         rows: lists.iter().zip(gaps).map(row).collect(),
-        notes: vec![
-            "The bound is reached and never passed: both a longer and a shorter longest gap fail."
-                .to_owned(),
-        ],
+        notes: vec!["The longest interval must equal the bound exactly.".to_owned()],
     }
 }
 
-/// Periods are counted whole; a `Ping` leaves exactly one period after the one before.
+/// Tolerance in periods. Pings are exactly one period apart, so intervals are whole numbers.
 const WHOLE_PERIODS: f64 = 0.001;
 
-/// The longest time between two datagrams from the observer to the same member, in periods.
+/// Returns the longest interval in periods between two probes of the same member by one observer.
 fn longest_gap_periods(list: usize, rounds: u32) -> f64 {
     let members = list + 1;
     let quiet = config(members).with(|settings| {
         settings.probe_period = NEVER;
-        // The number of answers is limited per period, and this period does not end.
+        // Acks are rate-limited per period, and this period never ends.
         settings.replies_max = REPLIES_MAX;
     });
-    let quiet = quiet.unwrap_or_else(|error| unreachable!("a valid set-up: {error}"));
-    let (observer, active) = (id(0), config(members));
+    let quiet = quiet.unwrap_or_else(|error| unreachable!("invalid configuration: {error}"));
+    let observer = id(0);
+    let active = config(members);
     let pick = |number| {
         if number == 0 {
             active.clone()
@@ -79,7 +77,7 @@ fn longest_gap_periods(list: usize, rounds: u32) -> f64 {
     let watch = Rc::new(RefCell::new(Gaps::new(members)));
     let shared = Rc::clone(&watch);
     cluster.network.tap(move |now, from: &Id, to: &Id, _| {
-        // The observer sends only probes, because no other member asks anything.
+        // Only the observer probes, so all its datagrams are pings.
         if *from == observer {
             shared.borrow_mut().probed(now, crate::cluster::number(to));
         }
@@ -89,13 +87,13 @@ fn longest_gap_periods(list: usize, rounds: u32) -> f64 {
     periods(longest)
 }
 
-/// The largest possible value, above the number of rounds.
+/// The highest allowed reply limit, which exceeds the number of rounds.
 const REPLIES_MAX: u16 = 60_000;
 
-/// Longer than any run.
+/// A probe period longer than any run, which disables probing.
 const NEVER: Duration = Duration::from_secs(1 << 40);
 
-/// The last probe of each member, and the longest time between two probes of one.
+/// Tracks when each member was last probed, and the longest interval between probes of one member.
 struct Gaps {
     last: Vec<Option<Instant>>,
     longest: Duration,
