@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""How soon real agents know of a crashed process, what they report about one that lives, and what a start and rest cost.
+"""Measure crash detection, false positives, and startup and idle cost with real agents.
 
     cargo build --release -p foca-agent
     unshare --net benches/crashes.py kill --members 10 --times 50
 
-`unshare --net` gives them a network of their own, and needs root. Each line is one crash or start, and the last one sums up.
+`unshare --net` isolates the agents in a network namespace and needs root.
+The output has one line per trial, followed by a summary.
 """
+
+from __future__ import annotations
 
 import argparse
 import collections
@@ -19,193 +22,291 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+# An agent behind a firewall binds its advertised port plus this offset.
+FIREWALL_PORT_OFFSET = 10000
+
+Result = dict[str, float]
+
+
+class MemberEvent(NamedTuple):
+    """A `member <state> ADDR` line from an agent's log."""
+
+    time: float
+    state: str
+    port: int
+
+
+class Traffic(NamedTuple):
+    """A count of datagrams and their bytes."""
+
+    datagrams: int
+    bytes: int
 
 
 class Agent:
-    """One process after the other at an address."""
+    """A restartable agent process with a fixed address and log file."""
 
-    def __init__(self, arguments, number):
-        self.program, self.log = arguments.agent, open(arguments.logs / f"{number}.log", "ab+", buffering=0)
-        self.port, self.gate, self.process = 8000 + number, None, None
-        self.more = ["--profile", arguments.profile]
-        self.tagged = arguments.tags
+    def __init__(self, args: argparse.Namespace, number: int) -> None:
+        self.executable = args.agent
+        self.log = (args.logs / f"{number}.log").open("ab+", buffering=0)
+        self.port = 8000 + number
+        self.firewall: Firewall | None = None
+        self.process: subprocess.Popen[bytes] | None = None
+        self.profile = args.profile
+        self.tagged = args.tags
 
-    def start(self):
-        bound = self.port + (10000 if self.gate else 0)
-        addresses = [f"127.0.0.1:{bound}", "-i", f"127.0.0.1:{self.port}", "-a", "127.0.0.1:8000", "-a", "127.0.0.1:8001"]
-        tags = ["--tag", f"name=agent-{self.port}", "--tag", "zone=a"] if self.tagged else []
-        command = [self.program, "run", *addresses, *tags, *self.more]
+    def start(self) -> None:
+        bind_port = self.port + (FIREWALL_PORT_OFFSET if self.firewall else 0)
+        command = [self.executable, "run", f"127.0.0.1:{bind_port}", "-i", f"127.0.0.1:{self.port}"]
+        command += ["-a", "127.0.0.1:8000", "-a", "127.0.0.1:8001"]
+        if self.tagged:
+            command += ["--tag", f"name=agent-{self.port}", "--tag", "zone=a"]
+        command += ["--profile", self.profile]
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=self.log)
 
-    def kill(self):
+    def kill(self) -> None:
         self.process.kill()
         self.process.wait()
 
-    def end(self):
-        """Where the log ends."""
+    def log_offset(self) -> int:
+        """Return the offset of the end of the log."""
         return self.log.seek(0, 2)
 
-    def reports(self, since):
-        """(time, "up", port) and so on, from this place of the log."""
-        self.log.seek(since)
+    def events(self, offset: int) -> Iterator[MemberEvent]:
+        """Yield the membership events logged after `offset`."""
+        self.log.seek(offset)
         for line in self.log.read().decode().splitlines():
             words = line.split()
             if words[2:3] == ["member"]:
-                moment = datetime.datetime.fromisoformat(words[0].replace("Z", "+00:00"))
-                yield moment.timestamp(), words[3], int(words[4].split(":")[1])
+                # Before Python 3.11, fromisoformat rejects the "Z" suffix.
+                timestamp = words[0].replace("Z", "+00:00")
+                logged = datetime.datetime.fromisoformat(timestamp)
+                yield MemberEvent(logged.timestamp(), words[3], int(words[4].split(":")[1]))
 
 
-class Gate(threading.Thread):
-    """Stands before an agent like a firewall. While it is closed, the host refuses everything."""
+class Firewall(threading.Thread):
+    """A UDP proxy in front of an agent. While it is closed, senders get ICMP port unreachable."""
 
-    def __init__(self, agent):
+    def __init__(self, agent: Agent) -> None:
         super().__init__(daemon=True)
-        self.port, self.closed_for = agent.port, 0
-        agent.gate = self
+        self.port = agent.port
+        self.closed_for = 0.0
+        agent.firewall = self
         self.start()
 
-    def run(self):
+    def run(self) -> None:
         inner = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        backend = ("127.0.0.1", self.port + FIREWALL_PORT_OFFSET)
         while True:
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as outer:
                 outer.bind(("127.0.0.1", self.port))
                 while not self.closed_for:
                     if select.select([outer], [], [], 0.01)[0]:
-                        inner.sendto(outer.recv(65536), ("127.0.0.1", self.port + 10000))
+                        inner.sendto(outer.recv(65536), backend)
             time.sleep(self.closed_for)
             self.closed_for = 0
 
 
-def wait_until(check, seconds=60):
-    end = time.time() + seconds
-    while not check():
-        if time.time() > end:
-            raise SystemExit("this takes too long")
+def wait_until(condition: Callable[[], bool], seconds: float = 60) -> None:
+    deadline = time.time() + seconds
+    while not condition():
+        if time.time() > deadline:
+            raise SystemExit(f"timed out after {seconds} s")
         time.sleep(0.02)
 
 
-def know(agents, marks, word, ports):
-    """Whether all agents have reported this of all ports since their marks."""
-    return all(ports <= {port for _, what, port in it.reports(marks[it]) if what == word} for it in agents)
+def log_offsets(agents: list[Agent]) -> dict[Agent, int]:
+    return {agent: agent.log_offset() for agent in agents}
 
 
-def kill(arguments, agents):
-    victims = random.sample(agents, arguments.at_once)
-    others, ports = [it for it in agents if it not in victims], {it.port for it in victims}
-    marks, start = {it: it.end() for it in agents}, time.time()
+def has_reported(agent: Agent, offset: int, state: str, ports: set[int]) -> bool:
+    """Return whether the agent has logged `state` for all of `ports` after `offset`."""
+    return ports <= {event.port for event in agent.events(offset) if event.state == state}
+
+
+def measure_kill(args: argparse.Namespace, agents: list[Agent]) -> Result:
+    """Kill agents and measure the seconds until the first and the last Down event."""
+    victims = random.sample(agents, args.at_once)
+    ports = {victim.port for victim in victims}
+    offsets = log_offsets([agent for agent in agents if agent not in victims])
+
+    def all_reported(state: str) -> bool:
+        return all(has_reported(peer, offset, state, ports) for peer, offset in offsets.items())
+
+    start = time.time()
     for victim in victims:
         victim.process.kill()
-    wait_until(lambda: know(others, marks, "down", ports))
-    reports = [(at, port) for it in others for at, what, port in it.reports(marks[it]) if what == "down" and port in ports]
+    wait_until(lambda: all_reported("down"))
+    times = [
+        event.time
+        for peer, offset in offsets.items()
+        for event in peer.events(offset)
+        if event.state == "down" and event.port in ports
+    ]
     for victim in victims:
         victim.process.wait()
         victim.start()
-    wait_until(lambda: know(others, marks, "up", ports))
-    return {"first": min(reports)[0] - start, "all": max(reports)[0] - start}
+    wait_until(lambda: all_reported("up"))
+    return {"first": min(times) - start, "all": max(times) - start}
 
 
-def restart(arguments, agents):
+def measure_restart(args: argparse.Namespace, agents: list[Agent]) -> Result:
+    """Kill an agent, restart it after a delay, and count what its peers report."""
     victim = random.choice(agents)
-    others, marks = [it for it in agents if it is not victim], {it: it.end() for it in agents}
+    offsets = log_offsets([agent for agent in agents if agent is not victim])
     victim.kill()
-    time.sleep(arguments.seconds)
+    time.sleep(args.seconds)
     victim.start()
     time.sleep(4)
-    return count(others, marks, victim)
+    return count_reports(offsets, victim)
 
 
-def refuse(arguments, agents):
+def measure_refuse(args: argparse.Namespace, agents: list[Agent]) -> Result:
+    """Close a live agent's firewall for a while, and count what its peers report."""
     victim = agents[-1]
-    others, marks = agents[:-1], {it: it.end() for it in agents}
-    victim.gate.closed_for = arguments.seconds
-    time.sleep(arguments.seconds + 4)
-    return count(others, marks, victim)
+    offsets = log_offsets(agents[:-1])
+    victim.firewall.closed_for = args.seconds
+    time.sleep(args.seconds + 4)
+    return count_reports(offsets, victim)
 
 
-def count(others, marks, victim):
-    """How many others reported what."""
-    said = collections.Counter()
-    for it in others:
-        said.update({what for _, what, port in it.reports(marks[it]) if port == victim.port})
-    return dict(said)
+def count_reports(offsets: dict[Agent, int], victim: Agent) -> Result:
+    """Return, for each state, how many peers reported the victim in it."""
+    counts: collections.Counter[str] = collections.Counter()
+    for peer, offset in offsets.items():
+        counts.update({event.state for event in peer.events(offset) if event.port == victim.port})
+    return dict(counts)
 
 
-def sent():
-    """Datagrams and bytes on loopback until now."""
-    line = next(it for it in pathlib.Path("/proc/net/dev").read_text().splitlines() if it.strip().startswith("lo:"))
-    return int(line.split()[10]), int(line.split()[9])
+def loopback_traffic() -> Traffic:
+    """Return the total traffic sent on the loopback interface."""
+    lines = pathlib.Path("/proc/net/dev").read_text().splitlines()
+    fields = next(line for line in lines if line.strip().startswith("lo:")).split()
+    return Traffic(datagrams=int(fields[10]), bytes=int(fields[9]))
 
 
-def start(arguments, agents):
-    """What each agent sends in ten seconds if all start at once."""
-    before = sent()
+def measure_start(_args: argparse.Namespace, agents: list[Agent]) -> Result:
+    """Start all agents at once and measure the traffic per agent in the first ten seconds."""
+    before = loopback_traffic()
     for agent in agents:
         agent.start()
     time.sleep(10)
-    datagrams, size = (now - then for now, then in zip(sent(), before))
+    after = loopback_traffic()
     for agent in agents:
         agent.kill()
-    return {"datagrams": datagrams / len(agents), "bytes": size / len(agents)}
+    return {
+        "datagrams": (after.datagrams - before.datagrams) / len(agents),
+        "bytes": (after.bytes - before.bytes) / len(agents),
+    }
 
 
-def used(agent):
-    """Nanoseconds of processor time until now."""
+def cpu_time_ns(agent: Agent) -> int:
+    """Return the CPU time used by all threads of the agent."""
     tasks = pathlib.Path(f"/proc/{agent.process.pid}/task").glob("*/schedstat")
-    return sum(int(it.read_text().split()[0]) for it in tasks)
+    return sum(int(task.read_text().split()[0]) for task in tasks)
 
 
-def idle(arguments, agents):
-    """What an agent costs that has nothing to do."""
-    before = sum(used(it) for it in agents)
-    time.sleep(arguments.seconds)
-    spent = sum(used(it) for it in agents) - before
-    status = [pathlib.Path(f"/proc/{it.process.pid}/status").read_text() for it in agents]
-    mean = lambda key: statistics.mean(int(it.split(f"{key}:")[1].split()[0]) for it in status)
-    return {"ms/s": spent / 1e6 / arguments.seconds / len(agents), "KB": mean("RssAnon"), "threads": mean("Threads")}
+def measure_idle(args: argparse.Namespace, agents: list[Agent]) -> Result:
+    """Measure the CPU time, memory and thread count of an idle agent."""
+    before = sum(map(cpu_time_ns, agents))
+    time.sleep(args.seconds)
+    spent = sum(map(cpu_time_ns, agents)) - before
+    statuses = [pathlib.Path(f"/proc/{agent.process.pid}/status").read_text() for agent in agents]
+
+    def mean(key: str) -> float:
+        return statistics.mean(int(status.split(f"{key}:")[1].split()[0]) for status in statuses)
+
+    return {
+        "ms/s": spent / 1e6 / args.seconds / len(agents),
+        "KB": mean("RssAnon"),
+        "threads": mean("Threads"),
+    }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=["kill", "restart", "refuse", "start", "idle"], help="a crash; one with a restart; a live member whose host refuses everything; all members start; nothing happens")
-    parser.add_argument("--members", type=int, default=10)
-    parser.add_argument("--times", type=int, default=20)
-    parser.add_argument("--at-once", type=int, default=1, help="processes killed at once")
-    parser.add_argument("--seconds", type=float, default=1, help="until the restart, or while the host refuses or nothing happens")
-    parser.add_argument("--profile", default="lan")
-    parser.add_argument("--tags", action="store_true", help="each agent has two short tags")
-    parser.add_argument("--agent", default=ROOT / "target/release/foca-agent")
-    arguments = parser.parse_args()
+SCENARIOS = {
+    "kill": measure_kill,
+    "restart": measure_restart,
+    "refuse": measure_refuse,
+    "start": measure_start,
+    "idle": measure_idle,
+}
+
+
+def parse_args() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument(
+        "scenario",
+        choices=list(SCENARIOS),
+        help="kill: crash detection; restart: crash and restart; refuse: ICMP port unreachable "
+        "from a live member; start: cold start; idle: steady-state cost",
+    )
+    parser.add_argument("--members", type=int, default=10, help="cluster size")
+    parser.add_argument("--times", type=int, default=20, help="number of trials")
+    parser.add_argument("--at-once", type=int, default=1, help="agents killed per trial")
+    parser.add_argument(
+        "--seconds", type=float, default=1, help="duration of the downtime, outage or idle period"
+    )
+    parser.add_argument("--profile", default="lan", help="timing profile of the agents")
+    parser.add_argument("--tags", action="store_true", help="give each agent two short tags")
+    parser.add_argument("--agent", default=ROOT / "target/release/foca-agent", help="agent binary")
+    return parser.parse_args()
+
+
+def start_cluster(agents: list[Agent]) -> None:
+    """Start all agents and wait until each has seen all its peers."""
+    for agent in agents:
+        agent.start()
+    ports = {agent.port for agent in agents}
+    wait_until(lambda: all(has_reported(agent, 0, "up", ports - {agent.port}) for agent in agents))
+
+
+def print_summary(scenario: str, results: list[Result]) -> None:
+    if scenario == "kill":
+        times = [result["all"] for result in results]
+        print(
+            f"detected by all peers: median {statistics.median(times):.1f} s, "
+            f"max {max(times):.1f} s, {len(times)} trials"
+        )
+    elif scenario in ["start", "idle"]:
+        means = {
+            key: round(statistics.mean(result[key] for result in results), 2) for key in results[0]
+        }
+        print(f"per agent: {means}")
+    else:
+        reported = {
+            state: sum(state in result for result in results)
+            for state in ["suspect", "down", "restarted"]
+        }
+        print(f"trials with a report from any peer, of {len(results)}: {reported}")
+
+
+def main() -> None:
+    args = parse_args()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    results = []
     with tempfile.TemporaryDirectory() as logs:
-        arguments.logs = pathlib.Path(logs)
-        agents = [Agent(arguments, number) for number in range(arguments.members)]
-        if arguments.what == "refuse":
-            Gate(agents[-1])
+        args.logs = pathlib.Path(logs)
+        agents = [Agent(args, number) for number in range(args.members)]
+        if args.scenario == "refuse":
+            Firewall(agents[-1])
         try:
-            if arguments.what != "start":
-                for agent in agents:
-                    agent.start()
-                everybody = {it.port for it in agents}
-                wait_until(lambda: all(know([it], {it: 0}, "up", everybody - {it.port}) for it in agents))
-            results = []
-            for _ in range(arguments.times):
+            if args.scenario != "start":
+                start_cluster(agents)
+            for _ in range(args.times):
                 time.sleep(random.uniform(2, 3))
-                results.append({"kill": kill, "restart": restart, "refuse": refuse, "start": start, "idle": idle}[arguments.what](arguments, agents))
-                print({key: round(value, 2) for key, value in results[-1].items()}, flush=True)
+                result = SCENARIOS[args.scenario](args, agents)
+                results.append(result)
+                print({key: round(value, 2) for key, value in result.items()}, flush=True)
         finally:
             for agent in agents:
                 agent.process.kill()
-    if arguments.what == "kill":
-        times = sorted(it["all"] for it in results)
-        print(f"all others know: median {statistics.median(times):.1f} s, longest {times[-1]:.1f} s, of {len(times)}")
-    elif arguments.what in ["start", "idle"]:
-        means = {key: round(statistics.mean(it[key] for it in results), 2) for key in results[0]}
-        print(f"each agent: {means}")
-    else:
-        reported = {what: sum(what in it for it in results) for what in ["suspect", "down", "restarted"]}
-        print(f"reported by anybody, of {len(results)}: {reported}")
+    print_summary(args.scenario, results)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-//! Measures how long it takes to make a ring, and to find the owners of a key.
+//! Benchmarks of hash ring construction and owner lookup.
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use foca_ring::{Place, Ring};

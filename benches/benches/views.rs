@@ -1,4 +1,5 @@
-//! The cost of a listener: time from a datagram that reports a restarted member to the listener.
+//! Benchmarks of the latency from a membership update to a subscriber, and of the same update
+//! without one.
 
 use benches::workload::{WatchedNode, Workload as _, time};
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};

@@ -1,4 +1,4 @@
-//! A single node under test, of any implementation.
+//! The common interface of the node under test, across implementations.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -7,95 +7,96 @@ use foca_core::{Identity, Member, Wire};
 use foca_core_support::wire::{Packet, packet};
 use serde::{Deserialize, Serialize};
 
-use crate::Make;
-use crate::identity::{Id, Name};
+use crate::Implementation;
+use crate::identity::{BenchIdentity, Id};
 
-/// Longest datagram, in bytes: the default of `foca`.
+/// Maximum datagram size in bytes, which is the published crate's default.
 pub(crate) const DATAGRAM_BYTES_MAX: usize = 1_400;
-/// How often an update is sent: as often as possible, so that a backlog lasts.
+/// Retransmit limit, set to the maximum so that the update backlog lasts.
 pub(crate) const TRANSMISSIONS_MAX: u8 = u8::MAX;
-/// Time between two rounds of gossip.
+/// Interval between gossip rounds.
 pub(crate) const GOSSIP_PERIOD: Duration = Duration::from_millis(200);
-/// Members contacted in a round of gossip.
+/// Gossip fanout: the number of peers per round.
 pub(crate) const GOSSIP_MEMBERS: usize = 3;
-/// Longer than any measurement.
+/// An interval longer than any benchmark, used to disable a timer.
 pub(crate) const NEVER: Duration = Duration::from_secs(1 << 30);
 
-/// What a node does besides answering.
+/// What the node under test does besides responding to requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Duty {
-    /// Nothing. Time advances only with datagrams.
-    Answer,
-    /// The same, with updates that are not used up.
-    Tell,
-    /// Rounds of gossip without probes, and updates that are not used up.
+pub(crate) enum Mode {
+    /// Only responds. Time advances only when a datagram arrives.
+    Respond,
+    /// Responds and piggybacks updates from a backlog that does not drain.
+    Piggyback,
+    /// Runs gossip rounds, but no probes, from a backlog that does not drain.
     Gossip,
 }
 
-/// A measured node. Its output is taken, ready to be sent.
-pub(crate) trait Peer<I = Id>: Sized {
-    /// Creates a node that knows no other, for a cluster of about `members`. `room` is the number
-    /// of members that fit into a datagram.
-    fn new(make: Make, members: usize, duty: Duty, room: usize) -> Self;
+/// A node under test. Each operation includes producing all output up to the point of sending.
+pub(crate) trait BenchNode<I = Id>: Sized {
+    /// Creates a node with no peers, configured for a cluster of about `members`. `capacity` is the
+    /// number of member records per datagram.
+    fn new(implementation: Implementation, members: usize, mode: Mode, capacity: usize) -> Self;
 
-    /// A datagram from `from` to this node.
+    /// Encodes a datagram from `from` to this node.
     fn write(&self, from: I, message: Message<I>, updates: &[Member<I>]) -> Vec<u8>;
 
-    /// Reads a datagram of this node.
-    fn read(&self, datagram: &[u8]) -> Seen<I>;
+    /// Decodes a datagram sent by this node.
+    fn read(&self, datagram: &[u8]) -> Decoded<I>;
 
-    /// Adds members without passing them on.
+    /// Adds members without gossiping them.
     fn restore(&mut self, others: &[I], incarnation: u32);
 
-    /// Adds members and passes them on.
+    /// Adds members and queues updates about them.
     fn merge(&mut self, others: &[I], incarnation: u32);
 
-    /// Verifies the addresses of these members to the node.
-    fn trust(&mut self, others: &[I]);
+    /// Completes address validation for these members.
+    fn verify_addresses(&mut self, others: &[I]);
 
-    /// Handles a datagram of a member.
+    /// Handles a datagram from a peer.
     ///
     /// # Panics
     ///
-    /// If it is rejected.
+    /// Panics if the node rejects it.
     fn receive(&mut self, datagram: &[u8]);
 
-    /// Advances time to the next round of gossip.
+    /// Advances time to the next gossip round and runs it.
     fn gossip(&mut self);
 
-    /// Active members.
+    /// Returns the number of active peers.
     fn members(&self) -> usize;
 
-    /// The known incarnation of this member.
+    /// Returns the incarnation that the node has recorded for `id`.
     fn incarnation(&self, id: &I) -> Option<u32>;
 
-    /// A counter that grows with every change of the node's member list.
+    /// Returns a counter that increases with every change to the member list.
     fn changes(&self) -> u64;
 
-    /// What it has sent.
-    fn sent(&self) -> &Sent;
+    /// Returns the counters of sent traffic.
+    fn sent(&self) -> &SendCounter;
 
-    /// The same, mutable.
-    fn sent_mut(&mut self) -> &mut Sent;
+    fn sent_mut(&mut self) -> &mut SendCounter;
 }
 
-/// The contents of a datagram.
+/// A summary of a decoded datagram.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Seen<I = Id> {
+pub(crate) struct Decoded<I = Id> {
     pub(crate) message: Message<I>,
     /// Number of member records.
     pub(crate) members: usize,
 }
 
-/// What a datagram says.
-pub(crate) type Message<I = Id> = foca_core::Message<Peers<I>>;
+/// The message type of benchmark datagrams.
+pub(crate) type Message<I = Id> = foca_core::Message<HarnessId<I>>;
 
-/// An identity in the datagrams that are written and read here, with the bytes of `I`. It is another type, so that only
-/// the measured node uses the codec for `I`, and the compiler builds that as it does in a program.
+/// A wrapper with the same encoding as `I`, used by the harness to encode and decode datagrams.
+///
+/// With a distinct type, only the node under test instantiates the codec for `I`, so the compiler
+/// optimises it as it would in an application.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Peers<I>(I);
+pub(crate) struct HarnessId<I>(I);
 
-impl<I: Name> Identity for Peers<I> {
+impl<I: BenchIdentity> Identity for HarnessId<I> {
     type Addr = I::Addr;
 
     fn addr(&self) -> &I::Addr {
@@ -111,24 +112,24 @@ impl<I: Name> Identity for Peers<I> {
     }
 }
 
-/// A datagram to the measured node, as `foca` writes it on this wire.
-pub(crate) fn write<I: Name>(
+/// Encodes a datagram to the node under test in the given wire format.
+pub(crate) fn write<I: BenchIdentity>(
     wire: Wire,
     from: I,
     message: Message<I>,
     updates: &[Member<I>],
 ) -> Vec<u8> {
-    // The published crate writes the number of updates also if there are none.
+    // The published crate writes the update count even if it is zero.
     let ends_with_number =
         wire == Wire::Foca2 && updates.is_empty() && !matches!(message, Message::Announce { .. });
-    let members = updates.iter().map(|it| Member {
-        id: Peers(it.id.clone()),
-        incarnation: it.incarnation,
-        state: it.state,
+    let members = updates.iter().map(|member| Member {
+        id: HarnessId(member.id.clone()),
+        incarnation: member.incarnation,
+        state: member.state,
     });
-    let mut bytes = packet(Peers(from), Peers(I::numbered(0)), message)
-        // Below the known one, the node would answer with an update.
-        .incarnation(updates.first().map_or(0, |it| it.incarnation))
+    let mut bytes = packet(HarnessId(from), HarnessId(I::numbered(0)), message)
+        // With a stale incarnation, the node would respond with an update.
+        .incarnation(updates.first().map_or(0, |member| member.incarnation))
         .members(members)
         .bytes(wire);
     if ends_with_number {
@@ -137,27 +138,34 @@ pub(crate) fn write<I: Name>(
     bytes
 }
 
-/// Reads a datagram that `foca` wrote on this wire.
-pub(crate) fn read<I: Name>(wire: Wire, datagram: &[u8]) -> Seen<I> {
+/// Decodes a datagram in the given wire format.
+pub(crate) fn read<I: BenchIdentity>(wire: Wire, datagram: &[u8]) -> Decoded<I> {
     let packet = Packet::read(wire, datagram);
-    Seen {
+    Decoded {
         message: packet.header.message,
         members: packet.members.len(),
     }
 }
 
-/// Counts the datagrams that were sent.
+/// A count of datagrams and their bytes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Traffic {
+    pub(crate) datagrams: u64,
+    pub(crate) bytes: u64,
+}
+
+/// A stand-in for a socket that counts sent datagrams.
 #[derive(Debug, Default)]
-pub(crate) struct Sent {
+pub(crate) struct SendCounter {
     datagrams: u64,
     bytes: u64,
-    /// The datagrams themselves, while `observe` runs.
+    /// Copies of the sent datagrams, collected only during [`observe`].
     kept: Option<Vec<Vec<u8>>>,
 }
 
-impl Sent {
-    /// Takes a datagram, as a socket would.
-    pub(crate) fn take(&mut self, datagram: &[u8]) {
+impl SendCounter {
+    /// Counts a sent datagram.
+    pub(crate) fn record(&mut self, datagram: &[u8]) {
         self.datagrams += 1;
         self.bytes += black_box(datagram).len() as u64;
         if let Some(kept) = &mut self.kept {
@@ -165,16 +173,19 @@ impl Sent {
         }
     }
 
-    /// The number of datagrams, and of their bytes.
-    pub(crate) const fn total(&self) -> [u64; 2] {
-        [self.datagrams, self.bytes]
+    /// Returns the traffic counted so far.
+    pub(crate) const fn total(&self) -> Traffic {
+        Traffic {
+            datagrams: self.datagrams,
+            bytes: self.bytes,
+        }
     }
 }
 
-/// Does one step, and returns the contents of all datagrams that it caused.
-pub(crate) fn observe<P: Peer>(peer: &mut P, step: impl FnOnce(&mut P)) -> Vec<Seen> {
-    peer.sent_mut().kept = Some(Vec::new());
-    step(peer);
-    let kept = peer.sent_mut().kept.take().unwrap_or_default();
-    kept.iter().map(|datagram| peer.read(datagram)).collect()
+/// Runs `step` on the node and returns the decoded datagrams that it sent.
+pub(crate) fn observe<P: BenchNode>(node: &mut P, step: impl FnOnce(&mut P)) -> Vec<Decoded> {
+    node.sent_mut().kept = Some(Vec::new());
+    step(node);
+    let kept = node.sent_mut().kept.take().unwrap_or_default();
+    kept.iter().map(|datagram| node.read(datagram)).collect()
 }

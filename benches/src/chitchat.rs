@@ -1,4 +1,4 @@
-//! The same work with chitchat, over its own transport inside one process, which loses nothing.
+//! The metadata benchmark for chitchat, run over its lossless in-process transport.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,19 +11,19 @@ use chitchat::{
 use tokio::time::{Instant, sleep};
 
 use crate::identity::address;
-use crate::metadata::{Changes, Figures, MEASURED, ninety_nine_percent, value};
+use crate::metadata::{Changes, MEASURED, Results, percentile_99, value};
 
-/// The key of the metadata.
+/// The key under which each node stores its metadata.
 const KEY: &str = "meta";
 
-/// Virtual time before measuring begins: by then all members know each other.
-const SETTLE: Duration = Duration::from_secs(60);
+/// Virtual warm-up time, long enough for the cluster to converge.
+const WARM_UP: Duration = Duration::from_secs(60);
 
-/// Time between two looks.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Interval at which the nodes' state is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The longest that a new member is watched.
-const JOINING_MAX: Duration = Duration::from_secs(30);
+/// Time limit for a new node to learn all metadata.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn id(node: usize) -> ChitchatId {
     ChitchatId::new(format!("node-{node:04}"), 0, address(node))
@@ -40,7 +40,7 @@ async fn spawn(node: usize, transport: &ChannelTransport) -> ChitchatHandle {
         marked_for_deletion_grace_period: Duration::from_secs(3_600),
         catchup_callback: None,
         extra_liveness_predicate: None,
-        // The one with the shorter digests.
+        // This version has the shorter digests.
         protocol_version: ProtocolVersion::V1,
     };
     let values = vec![(KEY.to_owned(), value(node, 0))];
@@ -48,8 +48,8 @@ async fn spawn(node: usize, transport: &ChannelTransport) -> ChitchatHandle {
     spawned.expect("a free address of the transport")
 }
 
-/// Runs so many members, of which few change their metadata.
-pub(crate) fn chitchat(nodes: usize) -> Figures {
+/// Measures a chitchat cluster of `nodes` members under [`Changes::Few`].
+pub(crate) fn chitchat(nodes: usize) -> Results {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -57,57 +57,63 @@ pub(crate) fn chitchat(nodes: usize) -> Figures {
     runtime.expect("a runtime").block_on(run(nodes))
 }
 
-async fn run(nodes: usize) -> Figures {
+async fn run(nodes: usize) -> Results {
     let transport = ChannelTransport::default();
     let mut members = Vec::new();
     for node in 0..nodes {
         members.push(spawn(node, &transport).await);
     }
-    sleep(SETTLE).await;
+    sleep(WARM_UP).await;
 
     let before = transport.statistics().num_bytes_total;
     let per_second = Changes::Few.per_second(nodes);
-    let (mut changed, mut delays) = (BTreeMap::new(), Vec::new());
-    let begin = Instant::now();
+    let mut changed = BTreeMap::new();
+    let mut delays = Vec::new();
+    let start = Instant::now();
     let mut change = 0;
-    while begin.elapsed() < MEASURED {
-        let due = begin.elapsed().as_millis() as usize * per_second / 1_000 + 1;
+    while start.elapsed() < MEASURED {
+        let due = start.elapsed().as_millis() as usize * per_second / 1_000 + 1;
         while change < due {
             let node = change * 7 % nodes;
             change += 1;
             let latest = value(node, change);
-            let set = members[node].with_chitchat(|it| it.self_node_state().set(KEY, &latest));
+            let set = members[node]
+                .with_chitchat(|chitchat| chitchat.self_node_state().set(KEY, &latest));
             set.await;
             let unaware: Vec<usize> = (0..nodes).filter(|other| *other != node).collect();
             changed.insert(node, (Instant::now(), latest, unaware));
         }
-        sleep(LOOK_EVERY).await;
-        look(&members, &mut changed, &mut delays).await;
+        sleep(POLL_INTERVAL).await;
+        poll_changes(&members, &mut changed, &mut delays).await;
     }
     let bytes = (transport.statistics().num_bytes_total - before) as f64;
     for _ in 0..100 {
-        sleep(LOOK_EVERY).await;
-        look(&members, &mut changed, &mut delays).await;
+        sleep(POLL_INTERVAL).await;
+        poll_changes(&members, &mut changed, &mut delays).await;
     }
     let missing = changed.values().map(|(_, _, unaware)| unaware.len()).sum();
-    Figures {
+    Results {
         bytes_per_second: bytes / MEASURED.as_secs_f64() / nodes as f64,
-        known_after: ninety_nine_percent(delays, missing),
+        known_after: percentile_99(delays, missing),
         joined_after: joined_after(nodes, &transport).await,
         suspected: 0,
     }
 }
 
-/// By node: when it changed, to what, and who does not know that yet.
+/// For each node, the time and value of its latest change and the peers that have not seen it yet.
 type Changed = BTreeMap<usize, (Instant, String, Vec<usize>)>;
 
-async fn look(members: &[ChitchatHandle], changed: &mut Changed, delays: &mut Vec<Duration>) {
+async fn poll_changes(
+    members: &[ChitchatHandle],
+    changed: &mut Changed,
+    delays: &mut Vec<Duration>,
+) {
     for (node, (since, latest, unaware)) in changed {
         let id = id(*node);
         let mut still = Vec::new();
         for other in std::mem::take(unaware) {
-            let knows = members[other].with_chitchat(|it| {
-                let state = it.node_state(&id);
+            let knows = members[other].with_chitchat(|chitchat| {
+                let state = chitchat.node_state(&id);
                 state.and_then(|state| state.get(KEY)) == Some(latest)
             });
             match knows.await {
@@ -120,16 +126,16 @@ async fn look(members: &[ChitchatHandle], changed: &mut Changed, delays: &mut Ve
 }
 
 async fn joined_after(nodes: usize, transport: &ChannelTransport) -> Option<Duration> {
-    let begin = Instant::now();
+    let start = Instant::now();
     let member = spawn(nodes, transport).await;
-    while begin.elapsed() < JOINING_MAX {
-        sleep(LOOK_EVERY).await;
-        let known = member.with_chitchat(|it| {
-            let states = it.node_states().values();
+    while start.elapsed() < JOIN_TIMEOUT {
+        sleep(POLL_INTERVAL).await;
+        let known = member.with_chitchat(|chitchat| {
+            let states = chitchat.node_states().values();
             states.filter(|state| state.get(KEY).is_some()).count()
         });
         if known.await > nodes {
-            return Some(begin.elapsed());
+            return Some(start.elapsed());
         }
     }
     None

@@ -1,4 +1,4 @@
-//! The identities of a measurement.
+//! Identity types used in benchmarks.
 
 use foca_core::Identity;
 use foca_runtime::NodeId;
@@ -6,46 +6,48 @@ pub(crate) use foca_sim::scenario::{Id, address};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// An identity that members of a measurement can have.
-pub(crate) trait Name:
+/// An identity type that benchmarks can generate.
+pub(crate) trait BenchIdentity:
     Identity<Addr: Serialize + DeserializeOwned> + Serialize + DeserializeOwned
 {
-    /// The first generation of the `n`-th address. The measured node has the address 0.
+    /// Returns the first-generation identity of member `n`. The node under test is member 0.
     fn numbered(n: usize) -> Self;
 }
 
-/// The members beside the measured node.
-pub(crate) fn others<I: Name>(members: usize) -> Vec<I> {
+/// Returns the identities of the peers of the node under test, numbered from 1.
+pub(crate) fn others<I: BenchIdentity>(members: usize) -> Vec<I> {
     (1..=members).map(I::numbered).collect()
 }
 
-/// The identity that every implementation can use.
-impl Name for Id {
+/// The identity type that all implementations support.
+impl BenchIdentity for Id {
     fn numbered(n: usize) -> Self {
         Self::new(n)
     }
 }
 
-/// Milliseconds since the Unix epoch in 2026. Takes six bytes in postcard, until 2109.
+/// A realistic generation: milliseconds since the Unix epoch in 2026. Postcard encodes such values
+/// in six bytes until 2109.
 const GENERATION: u64 = 1_790_000_000_000;
 
-impl Name for NodeId {
+impl BenchIdentity for NodeId {
     fn numbered(n: usize) -> Self {
         Self::new(address(n), GENERATION)
     }
 }
 
-/// The address is a string, so that every copy allocates. The type is of this crate, because `foca::Identity` is not.
+/// An identity whose address is a `String`, so that every clone allocates. It is a newtype because
+/// of the orphan rule for `foca::Identity`.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Named(String);
+pub(crate) struct StringId(String);
 
-impl Name for Named {
+impl BenchIdentity for StringId {
     fn numbered(n: usize) -> Self {
         Self(format!("node-{n:06}.cluster.example:7000"))
     }
 }
 
-impl Identity for Named {
+impl Identity for StringId {
     type Addr = String;
 
     fn addr(&self) -> &String {
@@ -61,7 +63,7 @@ impl Identity for Named {
     }
 }
 
-impl foca::Identity for Named {
+impl foca::Identity for StringId {
     type Addr = String;
 
     fn renew(&self) -> Option<Self> {

@@ -1,20 +1,20 @@
-//! Whose members are measured.
+//! The implementations being compared.
 
-/// The implementation of a member, and its wire format.
+/// A membership library and wire format to benchmark.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
-pub enum Make {
-    /// Ours, on its own wire.
+pub enum Implementation {
+    /// `foca-core` with its native wire format.
     Ours,
-    /// Ours, on the wire and by the rules of the published crate.
+    /// `foca-core` with the wire format and rules of the published crate.
     Foca2,
-    /// The published crate.
+    /// The published `foca` crate.
     Published,
-    /// `kinship-core`.
+    /// The `kinship-core` crate.
     #[cfg(feature = "peers")]
     Kinship,
 }
 
-impl Make {
+impl Implementation {
     /// All implementations, in the order of the report's columns.
     pub const ALL: &[Self] = &[
         Self::Ours,
@@ -24,10 +24,10 @@ impl Make {
         Self::Kinship,
     ];
 
-    /// Those that can do every kind of work.
+    /// The implementations that support every workload.
     pub(crate) const FOCA: [Self; 3] = [Self::Ours, Self::Foca2, Self::Published];
 
-    /// The heading of its column.
+    /// Returns the column heading used in the report.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! A node of `kinship-core`, unencrypted.
+//! Benchmark adapter for `kinship-core`, without encryption.
 
 use std::hint::black_box;
 use std::net::SocketAddr;
@@ -9,38 +9,40 @@ use foca_sim::scenario::number;
 use kinship_core::{Config, Identity, Instant, Node, Security, Transmit};
 use kinship_proto::{Alive, Codec, Limits, Message, NodeId, PacketKind, Ping, WIRE_VERSION};
 
-use crate::Make;
+use crate::Implementation;
+use crate::bench_node::{
+    self, BenchNode, Decoded, GOSSIP_MEMBERS, GOSSIP_PERIOD, Mode, NEVER, SendCounter,
+};
 use crate::identity::Id;
-use crate::bench_node::{self, Duty, GOSSIP_MEMBERS, GOSSIP_PERIOD, NEVER, Peer, Seen, Sent};
 
-/// How often updates are sent while a backlog has to last, in a unit that the crate scales.
+/// Retransmit multiplier that keeps the update backlog from draining during a benchmark.
 const RETRANSMIT_MULT: u32 = 1_000;
 
-/// More members than any node here knows.
+/// A member limit that no benchmark reaches.
 const MEMBERS_MAX: usize = 1 << 20;
 
-/// `Ping`s after which a node stops including its own record, by the default of the crate.
-const OWN_NEWS_MAX: usize = 64;
+/// Number of `Ping`s after which a node with default settings stops piggybacking its own record.
+const OWN_UPDATE_PINGS: usize = 64;
 
-/// The crate's default label of a cluster.
+/// The crate's default cluster label.
 const CLUSTER: &[u8] = b"default";
 
-/// A `kinship_core::Node`, driven as its documentation says.
+/// A `kinship_core::Node`, driven as its documentation prescribes.
 pub(crate) struct Kinship {
     node: Node,
     now: Instant,
-    sent: Sent,
+    sent: SendCounter,
     events: u64,
 }
 
 impl Kinship {
-    /// Takes all output, and asks for the next deadline.
+    /// Drains all datagrams and events, and polls the next deadline.
     fn drain(&mut self) {
         while let Some(transmit) = self.node.poll_transmit() {
             match transmit {
                 Transmit::Datagram { to, payload } => {
                     black_box(to);
-                    self.sent.take(&payload);
+                    self.sent.record(&payload);
                 }
                 other @ (Transmit::Connect { .. }
                 | Transmit::Stream { .. }
@@ -55,10 +57,10 @@ impl Kinship {
     }
 }
 
-impl Peer for Kinship {
-    fn new(_: Make, _members: usize, duty: Duty, room: usize) -> Self {
+impl BenchNode for Kinship {
+    fn new(_: Implementation, _members: usize, mode: Mode, capacity: usize) -> Self {
         let mut config = Config::lan(Security::InsecurePlaintext);
-        config.limits = limits(room);
+        config.limits = limits(capacity);
         config.max_members = MEMBERS_MAX;
         config.max_new_members_per_packet = MEMBERS_MAX;
         config.probe_interval = NEVER;
@@ -67,7 +69,7 @@ impl Peer for Kinship {
         config.push_pull_interval = Duration::ZERO;
         config.push_pull_digest = false;
         config.reconnect_interval = Duration::ZERO;
-        if duty != Duty::Answer {
+        if mode != Mode::Respond {
             config.retransmit_mult = RETRANSMIT_MULT;
         }
         let myself = Id::new(0);
@@ -76,13 +78,14 @@ impl Peer for Kinship {
             node: Node::new(config, identity, Instant::ZERO, 0xF0CA, &[7; 32])
                 .expect("valid settings"),
             now: Instant::ZERO,
-            sent: Sent::default(),
+            sent: SendCounter::default(),
             events: 0,
         }
     }
 
     fn write(&self, from: Id, message: bench_node::Message, updates: &[Member<Id>]) -> Vec<u8> {
-        let (source, target) = (name(from), name(Id::new(0)));
+        let source = name(from);
+        let target = name(Id::new(0));
         let names: Vec<String> = updates.iter().map(|update| name(update.id)).collect();
         let bench_node::Message::Ping { number: seq } = message else {
             panic!("{message:?} has no counterpart");
@@ -101,30 +104,30 @@ impl Peer for Kinship {
         seal(&messages)
     }
 
-    /// It always includes its own record, which counts as a member as well.
-    fn read(&self, datagram: &[u8]) -> Seen {
+    /// The node always includes its own record, which is counted as a member.
+    fn read(&self, datagram: &[u8]) -> Decoded {
         let codec = codec();
         let mut datagram = datagram.to_vec();
         let payload = codec
             .open(PacketKind::Datagram, &mut datagram)
             .expect("a datagram");
-        let mut seen = Seen {
+        let mut decoded = Decoded {
             message: bench_node::Message::Gossip,
             members: 0,
         };
         for message in payload.iter() {
             if let Message::Ack { seq } = message {
-                seen.message = bench_node::Message::Ack { number: seq };
+                decoded.message = bench_node::Message::Ack { number: seq };
             } else if let Message::Alive(_) = message {
-                seen.members += 1;
+                decoded.members += 1;
             } else {
                 panic!("unexpected {message:?}");
             }
         }
-        seen
+        decoded
     }
 
-    /// Members that are added by hand have incarnation 0.
+    /// Members added through the API always have incarnation 0.
     fn restore(&mut self, others: &[Id], incarnation: u32) {
         assert_eq!(incarnation, 0);
         for id in others {
@@ -135,10 +138,10 @@ impl Peer for Kinship {
         self.drain();
     }
 
-    /// In a series of long datagrams, because the crate has no other way.
+    /// Feeds the members in as large datagrams, because the crate has no merge API.
     fn merge(&mut self, others: &[Id], incarnation: u32) {
-        let room = self.node.config().limits.udp_max_payload;
-        let per_datagram = room / alive_bytes() - 2;
+        let capacity = self.node.config().limits.udp_max_payload;
+        let per_datagram = capacity / alive_bytes() - 2;
         for some in others.chunks(per_datagram) {
             let names: Vec<String> = some.iter().map(|id| name(*id)).collect();
             let messages: Vec<Message<'_>> = some
@@ -152,9 +155,10 @@ impl Peer for Kinship {
         self.drain();
     }
 
-    /// It needs no address proof, but includes its own record in the first datagrams.
-    fn trust(&mut self, others: &[Id]) {
-        for id in others.iter().cycle().take(OWN_NEWS_MAX) {
+    /// The crate has no address validation. This only exhausts the retransmissions of the node's
+    /// own record.
+    fn verify_addresses(&mut self, others: &[Id]) {
+        for id in others.iter().cycle().take(OWN_UPDATE_PINGS) {
             self.receive(&self.write(*id, bench_node::Message::Ping { number: 7 }, &[]));
         }
     }
@@ -184,22 +188,25 @@ impl Peer for Kinship {
     }
 
     fn changes(&self) -> u64 {
-        let incarnations = self.node.members().map(|it| u64::from(it.incarnation));
+        let incarnations = self
+            .node
+            .members()
+            .map(|member| u64::from(member.incarnation));
         self.events + incarnations.sum::<u64>()
     }
 
-    fn sent(&self) -> &Sent {
+    fn sent(&self) -> &SendCounter {
         &self.sent
     }
 
-    fn sent_mut(&mut self) -> &mut Sent {
+    fn sent_mut(&mut self) -> &mut SendCounter {
         &mut self.sent
     }
 }
 
-/// All names have the same length.
+/// Returns a fixed-length node name, so that all records have the same size.
 fn name(id: Id) -> String {
-    format!("n{:06}", number(&id.addr).expect("one of ours"))
+    format!("n{:06}", number(&id.addr).expect("a benchmark address"))
 }
 
 fn node_id(name: &str) -> NodeId<'_> {
@@ -223,8 +230,8 @@ fn alive_bytes() -> usize {
     Message::Alive(alive(&name(Id::new(0)), Id::new(0).addr, 0)).encoded_len()
 }
 
-/// Limits such that a datagram holds exactly this many members beside a `Ping` or an `Ack`.
-fn limits(room: usize) -> Limits {
+/// Returns limits under which a `Ping` or `Ack` carries exactly `capacity` member records.
+fn limits(capacity: usize) -> Limits {
     let own_name = name(Id::new(0));
     let ping = Message::Ping(Ping {
         seq: 7,
@@ -233,14 +240,14 @@ fn limits(room: usize) -> Limits {
         source_addr: Id::new(0).addr,
     });
     let count_bytes = 2;
-    let bytes = codec().overhead() + count_bytes + ping.encoded_len() + room * alive_bytes();
+    let bytes = codec().overhead() + count_bytes + ping.encoded_len() + capacity * alive_bytes();
     Limits {
         udp_max_payload: bytes,
         ..Limits::default()
     }
 }
 
-/// With room for everything that is written.
+/// Returns a codec whose size limit admits any datagram.
 fn codec() -> Codec {
     let limits = Limits {
         udp_max_payload: 65_507,

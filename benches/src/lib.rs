@@ -1,16 +1,16 @@
 #![doc = include_str!("../README.md")]
 
+mod bench_node;
 #[cfg(feature = "peers")]
 mod chitchat;
 mod identity;
+mod implementation;
 #[cfg(feature = "peers")]
 mod kinship;
-mod implementation;
 mod metadata;
 mod ours;
-mod bench_node;
 mod published;
 pub mod report;
 pub mod workload;
 
-pub use implementation::Make;
+pub use implementation::Implementation;

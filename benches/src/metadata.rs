@@ -1,4 +1,4 @@
-//! Metadata in whole clusters of ours: what it costs, and how soon all members know it.
+//! Cluster-wide metadata benchmarks: bandwidth and propagation latency.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,38 +8,38 @@ use foca_core::{Event, Instant, Member};
 use foca_runtime::{Node, NodeConfig, NodeId, PostcardCodec};
 use foca_sim::{Link, Machine, Network};
 
-use crate::identity::{Name as _, address};
+use crate::identity::{BenchIdentity as _, address};
 
-/// Bytes of metadata of each member.
+/// Size of each member's metadata in bytes.
 const VALUE_BYTES: usize = 200;
 
-/// Virtual time before measuring begins.
-const SETTLE: Duration = Duration::from_secs(30);
+/// Virtual warm-up time before a measurement.
+const WARM_UP: Duration = Duration::from_secs(30);
 
-/// Virtual time of each measurement.
+/// Virtual duration of each measurement.
 pub(crate) const MEASURED: Duration = Duration::from_secs(20);
 
-/// The longest that a new member is watched.
-const JOINING_MAX: Duration = Duration::from_secs(30);
+/// Time limit for a new node to learn all metadata.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time between two looks at it.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// Interval at which a new node's state is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How long members that start at once are watched, and the time between two looks at them.
-const START_WATCHED: Duration = Duration::from_secs(10);
-const START_LOOK_EVERY: Duration = Duration::from_millis(20);
+/// Duration and polling interval of the cold start benchmark.
+const START_DURATION: Duration = Duration::from_secs(10);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Which members change their metadata.
+/// The rate at which members change their metadata.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Changes {
-    /// One member in a hundred every second, in turns.
+    /// Each second, 1 % of the members (at least one) change their metadata, in rotation.
     Few,
-    /// Every member every second.
+    /// Each second, every member changes its metadata.
     All,
 }
 
 impl Changes {
-    /// Changes per second among so many members.
+    /// Returns the number of changes per second in a cluster of `nodes` members.
     pub(crate) const fn per_second(self, nodes: usize) -> usize {
         match self {
             Self::Few if nodes < 100 => 1,
@@ -49,21 +49,22 @@ impl Changes {
     }
 }
 
-/// What was measured.
+/// The results of one metadata benchmark.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Figures {
-    /// Bytes per member and second, those of the membership included.
+pub(crate) struct Results {
+    /// Bytes sent per member and second, including membership traffic.
     pub(crate) bytes_per_second: f64,
-    /// How long after a change 99 % of the members know it.
+    /// The 99th percentile of the time for a change to reach a member.
     pub(crate) known_after: Option<Duration>,
-    /// How long after its start a new member knows the metadata of all others.
+    /// Time for a new member to learn the metadata of all peers.
     pub(crate) joined_after: Option<Duration>,
-    /// Members that were suspected although all of them ran.
+    /// Number of suspicion events, all of which are false because no member fails.
     pub(crate) suspected: usize,
 }
 
-/// The time within which 99 % of all members know a change. `missing` never did.
-pub(crate) fn ninety_nine_percent(mut delays: Vec<Duration>, missing: usize) -> Option<Duration> {
+/// Returns the 99th percentile of `delays` plus `missing` infinite delays, or `None` if it is
+/// infinite.
+pub(crate) fn percentile_99(mut delays: Vec<Duration>, missing: usize) -> Option<Duration> {
     delays.sort_unstable();
     let all = delays.len() + missing;
     delays
@@ -71,15 +72,15 @@ pub(crate) fn ninety_nine_percent(mut delays: Vec<Duration>, missing: usize) -> 
         .copied()
 }
 
-/// The metadata of a member after so many changes.
+/// Returns the metadata value of `node` for the given change number.
 pub(crate) fn value(node: usize, changes: usize) -> String {
     let mut value = format!("{node:08}{changes:08}");
     value.extend(std::iter::repeat_n('x', VALUE_BYTES - value.len()));
     value
 }
 
-/// Runs so many members that know each other. One datagram in a hundred is lost.
-pub(crate) fn ours(nodes: usize, changes: Changes) -> Figures {
+/// Measures a converged cluster of `nodes` members with 1 % packet loss.
+pub(crate) fn ours(nodes: usize, changes: Changes) -> Results {
     let link = Link {
         loss_per_million: 10_000,
         ..Link::default()
@@ -90,19 +91,19 @@ pub(crate) fn ours(nodes: usize, changes: Changes) -> Figures {
         let host = Host::new(node, network.now(), others, Some(value(node, 0)));
         network.insert(address(node), host);
     }
-    network.run_for(SETTLE);
+    network.run_for(WARM_UP);
 
     let before = network.stats().bytes_sent;
     let per_second = changes.per_second(nodes);
     let mut changed = BTreeMap::new();
     for change in 0..per_second * MEASURED.as_secs() as usize {
-        // Neighbours in the order of addresses do not change one after the other.
+        // Stride through the members so that adjacent addresses do not change consecutively.
         let node = change * 7 % nodes;
         let addr = address(node);
         network.with(&addr, |host, now| {
             let set = host.node.set_meta(now, &value(node, change + 1));
             set.expect("it is short");
-            host.take_note(now);
+            host.record_events(now);
         });
         changed.insert(addr, network.now());
         network.run_for(Duration::from_secs(1) / per_second as u32);
@@ -110,7 +111,7 @@ pub(crate) fn ours(nodes: usize, changes: Changes) -> Figures {
     let bytes = (network.stats().bytes_sent - before) as f64;
     let known_after = (changes == Changes::Few).then(|| known_after(&mut network, &changed));
     let joined_after = (changes == Changes::Few).then(|| joined_after(&mut network, nodes));
-    Figures {
+    Results {
         bytes_per_second: bytes / MEASURED.as_secs_f64() / nodes as f64,
         known_after: known_after.flatten(),
         joined_after: joined_after.flatten(),
@@ -136,35 +137,35 @@ fn known_after(
     }
     let pairs = changed.len() * (network.machines().count() - 1);
     let missing = pairs - delays.len();
-    ninety_nine_percent(delays, missing)
+    percentile_99(delays, missing)
 }
 
 fn joined_after(network: &mut Network<Host>, nodes: usize) -> Option<Duration> {
-    let begin = network.now();
-    let newcomer = Host::new(nodes, begin, std::iter::empty(), Some(value(nodes, 0)));
+    let started = network.now();
+    let newcomer = Host::new(nodes, started, std::iter::empty(), Some(value(nodes, 0)));
     network.insert(address(nodes), newcomer);
-    while network.now() < begin + JOINING_MAX {
-        network.run_for(LOOK_EVERY);
+    while network.now() < started + JOIN_TIMEOUT {
+        network.run_for(POLL_INTERVAL);
         if network.machine(&address(nodes))?.knows_all(nodes) {
-            return Some(network.now().duration_since(begin));
+            return Some(network.now().duration_since(started));
         }
     }
     None
 }
 
-/// What a start costs.
+/// The results of a cold start, in which all members start simultaneously.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Start {
-    /// Datagrams that a member sends, on average.
+    /// Mean number of datagrams sent per member.
     pub(crate) datagrams: f64,
-    /// Bytes that a member sends, on average.
+    /// Mean number of bytes sent per member.
     pub(crate) bytes: f64,
-    /// When every member knew the metadata of all others, if ever.
+    /// Time until every member had all metadata, or `None` if that did not happen.
     pub(crate) known_after: Option<Duration>,
 }
 
-/// Starts so many members at once, which join through the same seed, each with a value of `value_bytes`, or with none if
-/// that is 0.
+/// Measures a cold start of `nodes` members that join through one seed. Each has `value_bytes`
+/// bytes of metadata, or none if that is 0.
 pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
     let mut network = Network::new(1);
     for node in 0..nodes {
@@ -173,8 +174,8 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
         network.insert(address(node), host);
     }
     let mut known_after = None;
-    while network.now() < Instant::ZERO + START_WATCHED {
-        network.run_for(START_LOOK_EVERY);
+    while network.now() < Instant::ZERO + START_DURATION {
+        network.run_for(START_POLL_INTERVAL);
         if known_after.is_none() && network.machines().all(|(_, host)| host.knows_all(nodes)) {
             known_after = Some(network.now().duration_since(Instant::ZERO));
         }
@@ -187,16 +188,16 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
     }
 }
 
-/// A member of ours that notes when it learns something.
+/// A node that records when metadata changes arrive.
 struct Host {
     node: Node<NodeId, PostcardCodec>,
-    /// Whose metadata it learnt, and when.
+    /// The owner and arrival time of each metadata change.
     learnt: Vec<(SocketAddr, Instant)>,
     suspected: usize,
 }
 
 impl Host {
-    /// A node that knows `others`. It joins through the first member unless it knows that one.
+    /// Creates a node that already knows `others` and uses member 0 as its seed.
     fn new(
         node: usize,
         now: Instant,
@@ -205,7 +206,7 @@ impl Host {
     ) -> Self {
         let mut config = NodeConfig::new(NodeId::numbered(node), PostcardCodec)
             .seeds([address(0)])
-            .saved(others.map(|it| Member::alive(NodeId::numbered(it))))
+            .saved(others.map(|other| Member::alive(NodeId::numbered(other))))
             .random_seed(node as u64 + 1);
         if let Some(value) = value {
             config = config.meta(&value);
@@ -217,12 +218,12 @@ impl Host {
         }
     }
 
-    /// Whether it has the metadata of the first so many members.
+    /// Returns whether the node has the metadata of members `0..nodes`.
     fn knows_all(&self, nodes: usize) -> bool {
         (0..nodes).all(|node| self.node.meta_bytes(&address(node)).is_some())
     }
 
-    fn take_note(&mut self, now: Instant) {
+    fn record_events(&mut self, now: Instant) {
         while let Some(event) = self.node.poll_event() {
             self.suspected += usize::from(matches!(event, Event::MemberSuspect(_)));
         }
@@ -237,12 +238,12 @@ impl Machine for Host {
 
     fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) {
         Machine::handle_datagram(&mut self.node, now, datagram);
-        self.take_note(now);
+        self.record_events(now);
     }
 
     fn handle_timeout(&mut self, now: Instant) {
         Machine::handle_timeout(&mut self.node, now);
-        self.take_note(now);
+        self.record_events(now);
     }
 
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {

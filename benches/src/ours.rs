@@ -1,4 +1,4 @@
-//! A node of ours.
+//! Benchmark adapter for `foca-core`.
 
 use std::collections::BTreeSet;
 use std::hint::black_box;
@@ -9,30 +9,30 @@ use foca_core::{
     Config, Foca, Instant, Member, NoBroadcasts, Periodic, Settings, Setup, Timer, Wire,
 };
 
-use crate::Make;
-use crate::identity::{Id, Name};
-use crate::bench_node::{self, Duty, Message, Peer, Seen, Sent};
+use crate::Implementation;
+use crate::bench_node::{self, BenchNode, Decoded, Message, Mode, SendCounter};
+use crate::identity::{BenchIdentity, Id};
 
-/// Time between two datagrams, so long that no member reaches a limit on replies.
+/// Virtual time between datagrams, long enough to stay below the reply rate limit.
 const PACE: Duration = Duration::from_millis(50);
 
-/// Extra length of a datagram on `Wire::Native`, so that it holds as many members.
+/// Extra datagram size that lets `Wire::Native` hold as many members as `Wire::Foca2`.
 const NATIVE_EXTRA_BYTES: usize = 15;
 
-/// A `Foca` of this workspace, driven as its contract says.
-pub(crate) struct Ours<I: Name = Id> {
+/// A `foca_core::Foca`, driven as its documentation prescribes.
+pub(crate) struct Ours<I: BenchIdentity = Id> {
     foca: Foca<I, PostcardCodec>,
     now: Instant,
     out: [u8; bench_node::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES],
-    sent: Sent,
+    sent: SendCounter,
 }
 
-impl<I: Name> Ours<I> {
-    /// Takes all output, and asks for the next deadline.
+impl<I: BenchIdentity> Ours<I> {
+    /// Drains all datagrams and events, and polls the next deadline.
     fn drain(&mut self) {
         while let Some(transmit) = self.foca.poll_transmit(self.now, &mut self.out) {
             black_box(transmit.to);
-            self.sent.take(&self.out[..transmit.len]);
+            self.sent.record(&self.out[..transmit.len]);
         }
         while let Some(event) = self.foca.poll_event() {
             black_box(event);
@@ -41,11 +41,11 @@ impl<I: Name> Ours<I> {
     }
 }
 
-impl<I: Name> Peer<I> for Ours<I> {
-    fn new(make: Make, _members: usize, duty: Duty, _room: usize) -> Self {
+impl<I: BenchIdentity> BenchNode<I> for Ours<I> {
+    fn new(implementation: Implementation, _members: usize, mode: Mode, _room: usize) -> Self {
         let setup = Setup {
             identity: I::numbered(0),
-            config: config(make, duty),
+            config: config(implementation, mode),
             codec: PostcardCodec,
             broadcasts: NoBroadcasts,
             envelope: Box::new(CheckedEnvelope::default()),
@@ -55,7 +55,7 @@ impl<I: Name> Peer<I> for Ours<I> {
             foca: Foca::new(setup, Instant::ZERO).expect("an identity that fits"),
             now: Instant::ZERO,
             out: [0; bench_node::DATAGRAM_BYTES_MAX + NATIVE_EXTRA_BYTES],
-            sent: Sent::default(),
+            sent: SendCounter::default(),
         }
     }
 
@@ -63,7 +63,7 @@ impl<I: Name> Peer<I> for Ours<I> {
         bench_node::write(self.foca.config().wire, from, message, updates)
     }
 
-    fn read(&self, datagram: &[u8]) -> Seen<I> {
+    fn read(&self, datagram: &[u8]) -> Decoded<I> {
         bench_node::read(self.foca.config().wire, datagram)
     }
 
@@ -77,9 +77,9 @@ impl<I: Name> Peer<I> for Ours<I> {
         self.drain();
     }
 
-    /// Answers the node's probes of these members. Every member is probed within two rounds; some
-    /// periods are used for anti-entropy instead.
-    fn trust(&mut self, others: &[I]) {
+    /// Acks the node's probes until all of `others` are verified. Every member is probed within two
+    /// rounds, but some periods go to anti-entropy instead.
+    fn verify_addresses(&mut self, others: &[I]) {
         let mut wanted: BTreeSet<I::Addr> = others.iter().map(|id| id.addr().clone()).collect();
         let timers_max = self.members() * 4 + 100;
         for _ in 0..timers_max {
@@ -89,7 +89,8 @@ impl<I: Name> Peer<I> for Ours<I> {
             self.now = self.foca.poll_timeout().expect("a probe that is due");
             self.foca.handle_timeout(self.now);
             while let Some(transmit) = self.foca.poll_transmit(self.now, &mut self.out) {
-                let (to, len) = (transmit.to.clone(), transmit.len);
+                let to = transmit.to.clone();
+                let len = transmit.len;
                 let Message::Ping { number } = self.read(&self.out[..len]).message else {
                     continue;
                 };
@@ -112,7 +113,7 @@ impl<I: Name> Peer<I> for Ours<I> {
     fn gossip(&mut self) {
         let due = self.foca.next_timer();
         let Some((at, Timer::Gossip)) = due else {
-            panic!("gossip comes next, not {due:?}");
+            panic!("expected the gossip timer, got {due:?}");
         };
         self.now = at;
         self.foca.handle_timeout(at);
@@ -131,24 +132,24 @@ impl<I: Name> Peer<I> for Ours<I> {
         self.foca.stats().updates_applied
     }
 
-    fn sent(&self) -> &Sent {
+    fn sent(&self) -> &SendCounter {
         &self.sent
     }
 
-    fn sent_mut(&mut self) -> &mut Sent {
+    fn sent_mut(&mut self) -> &mut SendCounter {
         &mut self.sent
     }
 }
 
-fn alive<I: Name>(others: &[I], incarnation: u32) -> impl Iterator<Item = Member<I>> {
+fn alive<I: BenchIdentity>(others: &[I], incarnation: u32) -> impl Iterator<Item = Member<I>> {
     others.iter().map(move |id| Member {
         incarnation,
         ..Member::alive(id.clone())
     })
 }
 
-fn config(make: Make, duty: Duty) -> Config {
-    let lan = match make == Make::Foca2 {
+fn config(implementation: Implementation, mode: Mode) -> Config {
+    let lan = match implementation == Implementation::Foca2 {
         true => Config::lan().foca2(),
         false => Config::lan(),
     };
@@ -164,7 +165,7 @@ fn config(make: Make, duty: Duty) -> Config {
         settings.periodic_announce = None;
         settings.periodic_announce_to_down = None;
         settings.periodic_gossip = None;
-        if duty == Duty::Gossip {
+        if mode == Mode::Gossip {
             settings.probe_period = bench_node::NEVER;
             settings.periodic_gossip = Some(Periodic {
                 every: bench_node::GOSSIP_PERIOD,

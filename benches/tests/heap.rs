@@ -1,4 +1,4 @@
-//! The allocator counts allocations.
+//! Tests of the counting allocator.
 
 use foca_core_support::counting::{Counting, measure};
 

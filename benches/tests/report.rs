@@ -1,4 +1,4 @@
-//! The program `report` as its user sees it.
+//! End-to-end tests of the `report` binary.
 
 use std::fs;
 use std::process::Command;
@@ -12,27 +12,27 @@ fn measured_table_is_kept_without_valgrind() {
     report
         .args(["--only", "instructions", "--write"])
         .arg(&path);
-    let output = report.env("PATH", "").output().expect("the program starts");
+    let output = report.env("PATH", "").output().expect("report starts");
     let after = fs::read_to_string(&path).expect("the same file");
     fs::remove_file(&path).expect("the same file");
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        !output.status.success() && said.contains("needs valgrind"),
-        "{said}"
+        !output.status.success() && stderr.contains("needs valgrind"),
+        "{stderr}"
     );
     assert_eq!(after, document);
 }
 
 #[test]
 #[cfg(unix)]
-fn failure_of_valgrind_stops_no_other_section() {
+fn valgrind_failure_does_not_stop_other_sections() {
     use std::os::unix::fs::PermissionsExt as _;
 
-    let folder = std::env::temp_dir().join(format!("foca-benches-path-{}", std::process::id()));
-    let valgrind = folder.join("valgrind");
-    fs::create_dir(&folder).expect("a temporary folder");
-    fs::write(&valgrind, "#!/bin/sh\n[ \"$1\" = --version ]\n").expect("a program");
-    fs::set_permissions(&valgrind, fs::Permissions::from_mode(0o700)).expect("a program");
+    let dir = std::env::temp_dir().join(format!("foca-benches-path-{}", std::process::id()));
+    let valgrind = dir.join("valgrind");
+    fs::create_dir(&dir).expect("a temporary directory");
+    fs::write(&valgrind, "#!/bin/sh\n[ \"$1\" = --version ]\n").expect("a mock valgrind");
+    fs::set_permissions(&valgrind, fs::Permissions::from_mode(0o700)).expect("a mock valgrind");
     let mut report = Command::new(env!("CARGO_BIN_EXE_report"));
     report.args([
         "--effort",
@@ -42,15 +42,12 @@ fn failure_of_valgrind_stops_no_other_section() {
         "--only",
         "memory",
     ]);
-    let output = report
-        .env("PATH", &folder)
-        .output()
-        .expect("the program starts");
-    fs::remove_dir_all(&folder).expect("the same folder");
-    let said = String::from_utf8_lossy(&output.stderr);
+    let output = report.env("PATH", &dir).output().expect("report starts");
+    fs::remove_dir_all(&dir).expect("the same directory");
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(
-        !output.status.success() && said.contains("valgrind ended with"),
-        "{said}"
+        !output.status.success() && stderr.contains("valgrind failed with"),
+        "{stderr}"
     );
     assert!(String::from_utf8_lossy(&output.stdout).contains("bytes of heap per member"));
 }

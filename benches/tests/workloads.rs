@@ -1,12 +1,12 @@
-//! Every workload does what its name says, for every implementation.
+//! Checks that every workload does its stated work on every implementation.
 
-use benches::Make;
+use benches::Implementation;
 use benches::workload::{Work, time};
 
-/// Enough to reach a limit on replies, if a workload ran into one.
+/// Enough runs to hit the reply rate limit, if a workload were subject to it.
 const RUNS: u64 = 600;
 
-/// Enough for workloads without answers.
+/// Number of runs for workloads that send no responses.
 const RUNS_BULK: u64 = 8;
 
 #[test]
@@ -20,7 +20,7 @@ fn known_updates_change_nothing() {
 }
 
 #[test]
-fn new_updates_are_applied_and_passed_on() {
+fn new_updates_are_applied_and_gossiped() {
     run_all(Work::AppliedUpdates, &[1_000], RUNS);
 }
 
@@ -43,8 +43,12 @@ fn all_members_are_added() {
 
 fn run_all(work: Work, sizes: &[usize], runs: u64) {
     for members in sizes {
-        for make in Make::ALL.iter().copied().filter(|make| work.suits(*make)) {
-            let mut workload = work.prepare(make, *members);
+        for implementation in Implementation::ALL
+            .iter()
+            .copied()
+            .filter(|implementation| work.is_supported_by(*implementation))
+        {
+            let mut workload = work.prepare(implementation, *members);
             time(workload.as_mut(), runs);
             workload.verify();
         }

@@ -1,55 +1,56 @@
-//! Measures everything and prints Markdown, or writes it into a document.
+//! Command-line tool that runs the measurements and prints Markdown tables or updates a document.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benches::Make;
-use benches::report::{Effort, Rows, Section, count_here, insert, valgrind_works};
+use benches::Implementation;
+use benches::report::{Effort, Rows, Section, insert, run_counted, valgrind_works};
 use clap::{Parser, ValueEnum as _};
 use foca_core_support::counting::Counting;
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// Measures ours beside the published foca crate and prints tables of Markdown.
+/// Compare foca-core with the published foca crate and print Markdown tables
 #[derive(Parser)]
 struct Options {
-    /// The document whose sections are replaced, between lines like `<!-- times begin -->`.
+    /// Update this document in place, between markers such as `<!-- times begin -->`
     #[arg(long)]
     write: Option<PathBuf>,
-    /// These sections alone.
+    /// Run only this section (repeatable)
     #[arg(long, value_enum)]
     only: Vec<Section>,
-    /// Only workloads with this in their names: `Ping`, `gossip`, `restore`.
+    /// Run only workloads whose name contains this string, such as `Ping`, `gossip` or `restore`
     #[arg(long, default_value = "", conflicts_with = "write")]
     rows: String,
+    /// How long to measure
     #[arg(long, value_enum, default_value = "full")]
     effort: Effort,
-    /// What the program asks of itself inside of valgrind.
+    /// Internal: run the workloads of one implementation under valgrind
     #[arg(long, value_enum, hide = true)]
-    count_instructions: Option<Make>,
+    count_instructions: Option<Implementation>,
 }
 
 fn main() -> ExitCode {
     let options = Options::parse();
-    if let Some(make) = options.count_instructions {
-        count_here(make, &Rows::named(&options.rows));
+    if let Some(implementation) = options.count_instructions {
+        run_counted(implementation, &Rows::named(&options.rows));
         return ExitCode::SUCCESS;
     }
     match run(&options) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("{why}");
+        Err(error) => {
+            eprintln!("{error}");
             ExitCode::FAILURE
         }
     }
 }
 
 fn run(options: &Options) -> Result<(), String> {
-    let is_wanted = |it: &&Section| options.only.is_empty() || options.only.contains(it);
+    let is_wanted = |section: &&Section| options.only.is_empty() || options.only.contains(section);
     let sections: Vec<_> = Section::value_variants().iter().filter(is_wanted).collect();
     if let Some(path) = &options.write {
-        // Before minutes of measuring.
+        // Fail early, because measuring takes minutes.
         let document = read(path)?;
         for section in &sections {
             insert(&document, **section, "")?;
@@ -60,10 +61,10 @@ fn run(options: &Options) -> Result<(), String> {
     }
     let mut result = Ok(());
     for section in sections {
-        let text = match section.make(options.effort, &Rows::named(&options.rows)) {
+        let text = match section.measure(options.effort, &Rows::named(&options.rows)) {
             Ok(text) => text,
-            Err(why) => {
-                result = Err(why);
+            Err(error) => {
+                result = Err(error);
                 continue;
             }
         };

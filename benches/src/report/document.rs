@@ -1,16 +1,16 @@
-//! Replaces sections between the markers of a document.
+//! In-place replacement of marked sections in a Markdown document.
 
 use super::{Section, name};
 
-/// Returns the document with `text` between the markers of the section.
+/// Returns `document` with the content between the section's markers replaced by `text`.
 ///
 /// # Errors
 ///
-/// The missing marker.
+/// Fails with a message that names the marker if one is missing.
 pub fn insert(document: &str, section: Section, text: &str) -> Result<String, String> {
     let name = name(section);
     let [begin, end] = ["begin", "end"].map(|what| format!("<!-- {name} {what} -->"));
-    let missing = |marker: &str| format!("there is no line {marker}");
+    let missing = |marker: &str| format!("missing marker {marker}");
     let (before, rest) = document.split_once(&begin).ok_or_else(|| missing(&begin))?;
     let (_, after) = rest.split_once(&end).ok_or_else(|| missing(&end))?;
     Ok(format!("{before}{begin}\n\n{text}\n\n{end}{after}"))
@@ -37,7 +37,7 @@ mod tests {
         let error = insert(DOCUMENT, Section::Memory, "new");
         assert_eq!(
             error,
-            Err("there is no line <!-- memory begin -->".to_owned())
+            Err("missing marker <!-- memory begin -->".to_owned())
         );
     }
 }

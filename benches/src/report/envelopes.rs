@@ -1,14 +1,14 @@
-//! Time to seal and to open a datagram.
+//! Report section on the time to seal and open a datagram.
 
 use super::Effort;
+use super::sampler::time_interleaved;
 use super::table::{Table, digits, factor, judge, thousands, time};
-use super::sampler::in_turns;
-use crate::workload::{Enveloping, Workload};
+use crate::workload::{EnvelopeKind, EnvelopeWorkload, Operation, Workload};
 
-/// Lengths of payloads: of a `Ping`, and of a full datagram.
+/// Payload sizes in bytes: a `Ping` and a full datagram.
 const PAYLOADS: [usize; 2] = [64, 1_200];
 
-/// Goal for the shorter one, in seconds.
+/// Target time in seconds to seal or open the smaller payload.
 const GOAL: f64 = 2.5e-6;
 
 pub(super) fn section(effort: Effort) -> String {
@@ -22,18 +22,19 @@ pub(super) fn section(effort: Effort) -> String {
         "",
     ]);
     for payload in PAYLOADS {
-        for opens in [false, true] {
+        for (name, operation) in [("seal", Operation::Seal), ("open", Operation::Open)] {
             eprintln!("envelopes: {payload} bytes");
-            let mut workloads = [false, true].map(|is_sealed| {
-                Box::new(Enveloping::new(is_sealed, opens, payload)) as Box<dyn Workload>
+            let mut workloads = [EnvelopeKind::Checked, EnvelopeKind::Sealed].map(|kind| {
+                Box::new(EnvelopeWorkload::new(kind, operation, payload)) as Box<dyn Workload>
             });
-            let medians = in_turns(&mut workloads, effort.patience());
-            let (checked, sealed) = (medians[0], medians[1]);
+            let medians = time_interleaved(&mut workloads, effort.budget());
+            let checked = medians[0];
+            let sealed = medians[1];
             let goal = format!("at most {} µs", digits(GOAL * 1e6));
             let goal = (payload == PAYLOADS[0]).then_some((goal, Some(sealed <= GOAL)));
             let [goal, met] = judge(goal);
             table.row([
-                if opens { "open" } else { "seal" }.to_owned(),
+                name.to_owned(),
                 format!("{} B", thousands(payload as u64)),
                 time(checked),
                 time(sealed),

@@ -1,8 +1,8 @@
-//! Describes the machine.
+//! Description of the benchmark host.
 
 use std::process::Command;
 
-/// Processor, compiler and profile, in one line.
+/// Returns a one-line description of the CPU, compiler and build profile.
 pub(super) fn describe() -> String {
     let processor = std::fs::read_to_string("/proc/cpuinfo")
         .ok()
@@ -27,7 +27,7 @@ fn field(text: &str, name: &str) -> Option<String> {
     Some(line.split_once(':')?.1.trim().to_owned())
 }
 
-/// Drops the compiler's date.
+/// Strips the commit hash and date from the output of `rustc --version`.
 fn version(text: &str) -> String {
     text.split_whitespace()
         .take(2)

@@ -1,14 +1,15 @@
-//! Instructions per workload, counted by valgrind in a separate process for each implementation.
+//! Report section on instructions per workload, counted by valgrind in one process per
+//! implementation.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use super::table::{Table, digits, factor, thousands};
 use super::{Rows, name};
-use crate::Make;
+use crate::Implementation;
 use crate::workload::{Work, Workload, time};
 
-/// Uncounted runs first, so that every buffer has reached its size, then counted ones.
+/// Number of uncounted runs that let all buffers reach their final size.
 const WARM_UP_RUNS: u64 = 64;
 const COUNTED_RUNS: u64 = 64;
 
@@ -28,10 +29,11 @@ const ROWS: &[(Work, usize)] = &[
     (Work::Merge, 10),
 ];
 
-/// Runs the workloads inside valgrind, in the order of the rows, for `report --count-instructions`.
-pub fn count_here(make: Make, rows: &Rows) {
+/// Runs the selected workloads in row order and prints each run count. This is the child process
+/// that valgrind runs as `report --count-instructions`.
+pub fn run_counted(implementation: Implementation, rows: &Rows) {
     for (work, members) in wanted(rows) {
-        let mut workload = work.prepare(make, *members);
+        let mut workload = work.prepare(implementation, *members);
         time(workload.as_mut(), WARM_UP_RUNS);
         workload.replenish();
         let runs = COUNTED_RUNS.min(workload.runs_left());
@@ -42,10 +44,10 @@ pub fn count_here(make: Make, rows: &Rows) {
 }
 
 fn wanted(rows: &Rows) -> impl Iterator<Item = &'static (Work, usize)> {
-    ROWS.iter().filter(|(work, _)| rows.want(*work))
+    ROWS.iter().filter(|(work, _)| rows.matches(*work))
 }
 
-/// Valgrind counts only inside this function, which it knows by name.
+/// Valgrind counts only inside this function, which it finds by name.
 #[inline(never)]
 fn benches_counted_runs(workload: &mut dyn Workload, runs: u64) {
     workload.run(runs);
@@ -55,21 +57,21 @@ pub(super) fn section(rows: &Rows) -> Result<String, String> {
     if !valgrind_works() {
         return Ok("Not counted: valgrind is not installed.".to_owned());
     }
-    let columns: Result<Vec<Vec<f64>>, String> = Make::FOCA
+    let columns: Result<Vec<Vec<f64>>, String> = Implementation::FOCA
         .into_iter()
-        .map(|make| {
-            eprintln!("instructions: {}", make.as_str());
-            count(make, rows)
+        .map(|implementation| {
+            eprintln!("instructions: {}", implementation.as_str());
+            count(implementation, rows)
         })
         .collect();
     Ok(table(rows, &columns?))
 }
 
 fn table(rows: &Rows, columns: &[Vec<f64>]) -> String {
-    let mut heads = vec!["instructions per run".to_owned(), "N".to_owned()];
-    heads.extend(Make::FOCA.map(|make| make.as_str().to_owned()));
-    heads.push(format!("{} / ours", Make::Published.as_str()));
-    let mut table = Table::new(heads);
+    let mut headers = vec!["instructions per run".to_owned(), "N".to_owned()];
+    headers.extend(Implementation::FOCA.map(|implementation| implementation.as_str().to_owned()));
+    headers.push(format!("{} / ours", Implementation::Published.as_str()));
+    let mut table = Table::new(headers);
     for (index, (work, members)) in wanted(rows).enumerate() {
         let figures: Vec<f64> = columns.iter().map(|column| column[index]).collect();
         let mut cells = vec![work.as_str().to_owned(), thousands(*members as u64)];
@@ -81,7 +83,7 @@ fn table(rows: &Rows, columns: &[Vec<f64>]) -> String {
     table.finish()
 }
 
-/// Whether instructions can be counted.
+/// Returns whether valgrind is installed and runs.
 #[must_use]
 pub fn valgrind_works() -> bool {
     let mut command = Command::new("valgrind");
@@ -89,34 +91,44 @@ pub fn valgrind_works() -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-/// Runs this program under valgrind and reads its output, one file per row.
-fn count(make: Make, rows: &Rows) -> Result<Vec<f64>, String> {
+/// Runs this executable under valgrind and returns the instructions per run for each row.
+fn count(implementation: Implementation, rows: &Rows) -> Result<Vec<f64>, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
-    let folder = std::env::temp_dir().join(format!("foca-benches-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
-    let figures = count_in(&program, &folder, make, rows);
-    // A leftover temporary folder does no harm.
-    let _ = std::fs::remove_dir_all(&folder);
+    let dir = std::env::temp_dir().join(format!("foca-benches-{}", std::process::id()));
+    std::fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
+    let figures = count_in(&program, &dir, implementation, rows);
+    // A leftover temporary directory is harmless.
+    let _ = std::fs::remove_dir_all(&dir);
     figures
 }
 
-fn count_in(program: &Path, folder: &Path, make: Make, rows: &Rows) -> Result<Vec<f64>, String> {
-    let file = folder.join("out");
+fn count_in(
+    program: &Path,
+    dir: &Path,
+    implementation: Implementation,
+    rows: &Rows,
+) -> Result<Vec<f64>, String> {
+    let file = dir.join("out");
     let output = Command::new("valgrind")
         .args([
             "--tool=callgrind",
             "--toggle-collect=*benches_counted_runs*",
         ])
-        // Another pattern than above, because valgrind ignores the second of two equal ones.
+        // The pattern must differ from the previous one, or valgrind ignores it.
         .arg("--dump-after=*counted_runs")
         .arg(format!("--callgrind-out-file={}", file.display()))
         .arg(program)
-        .args(["--count-instructions", &name(make), "--rows", &rows.0])
+        .args([
+            "--count-instructions",
+            &name(implementation),
+            "--rows",
+            &rows.0,
+        ])
         .stderr(Stdio::null())
         .output()
         .map_err(|error| error.to_string())?;
     if !output.status.success() {
-        return Err(format!("valgrind ended with {}", output.status));
+        return Err(format!("valgrind failed with {}", output.status));
     }
     let text = String::from_utf8_lossy(&output.stdout);
     let runs: Vec<f64> = text.lines().filter_map(|line| line.parse().ok()).collect();
@@ -127,15 +139,15 @@ fn count_in(program: &Path, folder: &Path, make: Make, rows: &Rows) -> Result<Ve
     runs.iter()
         .enumerate()
         .map(|(index, runs)| {
-            let dump = folder.join(format!("out.{}", index + 1));
+            let dump = dir.join(format!("out.{}", index + 1));
             let text = std::fs::read_to_string(&dump).map_err(|error| error.to_string())?;
-            let total = total(&text).ok_or("a file of valgrind has no total")?;
+            let total = total(&text).ok_or("callgrind dump has no total")?;
             Ok(total / runs)
         })
         .collect()
 }
 
-/// The number of instructions in a dump of callgrind.
+/// Parses the total instruction count from a callgrind dump.
 fn total(dump: &str) -> Option<f64> {
     let line = dump.lines().find_map(|line| line.strip_prefix("totals:"))?;
     line.trim().parse().ok()

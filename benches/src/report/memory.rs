@@ -1,47 +1,50 @@
-//! Heap per member, and allocations per workload.
+//! Report sections on heap usage per member and allocations per workload.
 
 use foca_core_support::counting::measure;
 
 use super::table::{Table, digits, judge, thousands};
 use super::{Effort, Rows};
-use crate::Make;
-use crate::identity::{Id, Name as _, Named, others};
+use crate::Implementation;
+use crate::bench_node::{BenchNode, Message, Mode};
+use crate::identity::{BenchIdentity as _, Id, StringId, others};
 use crate::ours::Ours;
-use crate::bench_node::{Duty, Message, Peer};
 use crate::published::Published;
 use crate::workload::{Work, time};
 
-/// The smallest number of members in the figure for the worst case.
+/// Smallest cluster size considered for the worst-case heap usage.
 const MEMBERS_MIN: usize = 10;
 
-/// Members in a datagram.
-const ROOM: usize = 137;
+/// Number of member records per datagram.
+const DATAGRAM_CAPACITY: usize = 137;
 
-/// Bytes of heap per member of one node.
+/// A node's heap usage in bytes per member.
 struct Footprint {
-    /// Of a node that has added members one by one.
+    /// Usage after adding members one at a time.
     one_by_one: f64,
-    /// The maximum on the way, and the number of members at it.
+    /// The highest usage while adding members one at a time, and the member count at which it
+    /// occurred.
     worst: (f64, usize),
-    /// After adding all at once, without pending updates.
+    /// Usage after adding all members at once, with no pending updates.
     quiet: f64,
-    /// The same with pending updates about all of them.
+    /// Usage after adding all members at once, with a pending update for each.
     backlog: f64,
 }
 
-fn footprint<P: Peer>(make: Make, members: usize) -> Footprint {
-    eprintln!("memory: {}", make.as_str());
+fn footprint<P: BenchNode>(implementation: Implementation, members: usize) -> Footprint {
+    eprintln!("memory: {}", implementation.as_str());
     let per_member = |add_members: fn(&mut P, &[Id], u32)| {
-        let mut peer = P::new(make, members, Duty::Answer, ROOM);
+        let mut node = P::new(implementation, members, Mode::Respond, DATAGRAM_CAPACITY);
         let others = others(members);
-        let ((), heap) = measure(|| add_members(&mut peer, &others, 0));
-        assert_eq!(peer.members(), members);
+        let ((), heap) = measure(|| add_members(&mut node, &others, 0));
+        assert_eq!(node.members(), members);
         heap.kept_bytes as f64 / members as f64
     };
-    let mut peer = P::new(make, members, Duty::Answer, ROOM);
-    let (mut kept_bytes, mut one_by_one, mut worst) = (0, 0.0, (0.0, 0));
+    let mut node = P::new(implementation, members, Mode::Respond, DATAGRAM_CAPACITY);
+    let mut kept_bytes = 0;
+    let mut one_by_one = 0.0;
+    let mut worst = (0.0, 0);
     for known in 1..=members {
-        kept_bytes += measure(|| peer.restore(&[Id::new(known)], 0)).1.kept_bytes;
+        kept_bytes += measure(|| node.restore(&[Id::new(known)], 0)).1.kept_bytes;
         one_by_one = kept_bytes as f64 / known as f64;
         if known >= MEMBERS_MIN && one_by_one > worst.0 {
             worst = (one_by_one, known);
@@ -58,9 +61,9 @@ fn footprint<P: Peer>(make: Make, members: usize) -> Footprint {
 pub(super) fn heap_section(effort: Effort) -> String {
     let members = effort.members_max();
     let figures = [
-        footprint::<Ours>(Make::Ours, members),
-        footprint::<Ours>(Make::Foca2, members),
-        footprint::<Published>(Make::Published, members),
+        footprint::<Ours>(Implementation::Ours, members),
+        footprint::<Ours>(Implementation::Foca2, members),
+        footprint::<Published>(Implementation::Published, members),
     ];
     let exactly = |bytes: f64| format!("{bytes:.1}");
     let row = |what: &str, figure: fn(&Footprint) -> f64, goal| {
@@ -69,27 +72,35 @@ pub(super) fn heap_section(effort: Effort) -> String {
         cells(&[name], figures.map(exactly), figures[0], goal)
     };
     let mut table = table(&["bytes of heap per member"]);
-    table.row(row("quiet, added one by one", |it| it.one_by_one, 96.0));
-    table.row(row("quiet, restored at once", |it| it.quiet, 96.0));
+    table.row(row(
+        "quiet, added one by one",
+        |footprint| footprint.one_by_one,
+        96.0,
+    ));
+    table.row(row(
+        "quiet, restored at once",
+        |footprint| footprint.quiet,
+        96.0,
+    ));
     let name = format!("quiet, one by one, worst of all N from {MEMBERS_MIN} on");
-    let worst = figures.each_ref().map(|it| {
-        let (bytes, members) = it.worst;
+    let worst = figures.each_ref().map(|footprint| {
+        let (bytes, members) = footprint.worst;
         format!("{} (N={})", exactly(bytes), thousands(members as u64))
     });
     table.row(cells(&[name], worst, figures[0].worst.0, 140.0));
     table.row(row(
         "all in the backlog, merged at once",
-        |it| it.backlog,
+        |footprint| footprint.backlog,
         180.0,
     ));
     table.finish()
 }
 
-/// Uncounted runs first, so that every buffer has reached its size, then counted ones.
+/// Number of uncounted runs that let all buffers reach their final size.
 const WARM_UP_RUNS: u64 = 300;
 const COUNTED_RUNS: u64 = 200;
 
-/// Workloads that must not allocate once they run steadily.
+/// Workloads that must not allocate in steady state.
 const ROWS: [Work; 5] = [
     Work::Ping,
     Work::KnownUpdates,
@@ -98,14 +109,15 @@ const ROWS: [Work; 5] = [
     Work::Announce,
 ];
 
-/// Number of members in these rows, and in the one where addresses are strings.
+/// Cluster size for the allocation counts. The row with string addresses uses `NAMED_MEMBERS`.
 const MEMBERS: usize = 1_000;
 const NAMED_MEMBERS: usize = 10_000;
 
-/// Those of the larger number that send a `Ping` each, evenly spread over all.
+/// Number of evenly spaced members that send a `Ping` in the row with string addresses.
 const SENDERS: usize = 50;
 
-/// Identities in a `Ping`, source and destination. Decoding them must allocate if addresses are strings.
+/// Unavoidable allocations per `Ping` with string addresses: one each to decode the source and
+/// destination.
 const NAMED_IDS: f64 = 2.0;
 
 pub(super) fn allocations_section(effort: Effort, rows: &Rows) -> String {
@@ -114,18 +126,18 @@ pub(super) fn allocations_section(effort: Effort, rows: &Rows) -> String {
         let names = [name.to_owned(), thousands(members as u64)];
         table.row(cells(&names, figures.map(digits), figures[0], goal));
     };
-    for work in ROWS.into_iter().filter(|work| rows.want(*work)) {
+    for work in ROWS.into_iter().filter(|work| rows.matches(*work)) {
         eprintln!("allocations: {}", work.as_str());
-        let figures = Make::FOCA.map(|make| allocations(work, make));
+        let figures = Implementation::FOCA.map(|implementation| allocations(work, implementation));
         row(work.as_str(), MEMBERS, figures, 0.0);
     }
-    if rows.want(Work::Ping) {
+    if rows.matches(Work::Ping) {
         eprintln!("allocations: addresses that are strings");
         let members = NAMED_MEMBERS.min(effort.members_max());
         let figures = [
-            named_ping_allocations::<Ours<_>>(Make::Ours, members),
-            named_ping_allocations::<Ours<_>>(Make::Foca2, members),
-            named_ping_allocations::<Published<_>>(Make::Published, members),
+            named_ping_allocations::<Ours<_>>(Implementation::Ours, members),
+            named_ping_allocations::<Ours<_>>(Implementation::Foca2, members),
+            named_ping_allocations::<Published<_>>(Implementation::Published, members),
         ];
         let name = "`Ping` to `Ack`, addresses are `String`s";
         row(name, members, figures, NAMED_IDS);
@@ -133,8 +145,8 @@ pub(super) fn allocations_section(effort: Effort, rows: &Rows) -> String {
     table.finish()
 }
 
-fn allocations(work: Work, make: Make) -> f64 {
-    let mut workload = work.prepare(make, MEMBERS);
+fn allocations(work: Work, implementation: Implementation) -> f64 {
+    let mut workload = work.prepare(implementation, MEMBERS);
     time(workload.as_mut(), WARM_UP_RUNS);
     let mut allocations = 0;
     for _ in 0..COUNTED_RUNS {
@@ -146,25 +158,29 @@ fn allocations(work: Work, make: Make) -> f64 {
     allocations as f64 / COUNTED_RUNS as f64
 }
 
-/// Has a node answer a `Ping` of each sender twice, and counts the second time.
-fn named_ping_allocations<P: Peer<Named>>(make: Make, members: usize) -> f64 {
-    let mut peer = P::new(make, members, Duty::Answer, ROOM);
-    peer.restore(&others(members), 0);
+/// Returns the allocations per `Ping` with string addresses, after one warm-up `Ping` per sender.
+fn named_ping_allocations<P: BenchNode<StringId>>(
+    implementation: Implementation,
+    members: usize,
+) -> f64 {
+    let mut node = P::new(implementation, members, Mode::Respond, DATAGRAM_CAPACITY);
+    node.restore(&others(members), 0);
     let senders = (1..=members).step_by(members.div_ceil(SENDERS));
-    let ping = |n| peer.write(Named::numbered(n), Message::Ping { number: 7 }, &[]);
+    let ping = |n| node.write(StringId::numbered(n), Message::Ping { number: 7 }, &[]);
     let pings: Vec<Vec<u8>> = senders.map(ping).collect();
-    let answer_all = |peer: &mut P| pings.iter().for_each(|ping| peer.receive(ping));
-    answer_all(&mut peer);
-    let [before, _] = peer.sent().total();
-    let ((), heap) = measure(|| answer_all(&mut peer));
-    assert_eq!(peer.sent().total()[0] - before, pings.len() as u64);
+    let respond_to_all = |node: &mut P| pings.iter().for_each(|ping| node.receive(ping));
+    respond_to_all(&mut node);
+    let before = node.sent().total().datagrams;
+    let ((), heap) = measure(|| respond_to_all(&mut node));
+    assert_eq!(node.sent().total().datagrams - before, pings.len() as u64);
     heap.allocations as f64 / pings.len() as f64
 }
 
-/// A table with these columns, one for each `foca`, and the goals of ours.
-fn table(heads: &[&str]) -> Table {
-    let figures = Make::FOCA.map(Make::as_str);
-    Table::new([heads, &figures, &["goal", ""]].concat())
+/// Creates a table with the given leading columns, one column per `foca` implementation, and the
+/// goal columns.
+fn table(headers: &[&str]) -> Table {
+    let figures = Implementation::FOCA.map(Implementation::as_str);
+    Table::new([headers, &figures, &["goal", ""]].concat())
 }
 
 fn cells(names: &[String], figures: [String; 3], ours: f64, goal: f64) -> Vec<String> {

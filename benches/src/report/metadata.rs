@@ -1,17 +1,18 @@
-//! Metadata of members.
+//! Report section on metadata propagation.
 
 use std::time::Duration;
 
 use super::Effort;
 use super::table::{Table, digits, judge, thousands};
-use crate::metadata::{Changes, Figures, ours, start};
+use crate::metadata::{Changes, Results, ours, start};
 
-/// Goals among 1,000 members.
+/// Targets for a cluster of 1,000 members.
 const GOAL_BYTES: f64 = 6_000.0;
 const GOAL_KNOWN: Duration = Duration::from_secs(1);
 const GOAL_JOINED: Duration = Duration::from_secs(2);
 
-/// `spread_bytes_per_second`, and a quarter for what is not counted exactly.
+/// The default `spread_bytes_per_second`, plus a quarter for traffic that it does not count
+/// exactly.
 const GOAL_BYTES_ALL: f64 = 32_768.0 * 1.25;
 
 pub(super) fn section(effort: Effort) -> String {
@@ -41,9 +42,9 @@ pub(super) fn section(effort: Effort) -> String {
         ));
         #[cfg(feature = "peers")]
         {
-            let peer = crate::chitchat::chitchat(*nodes);
+            let results = crate::chitchat::chitchat(*nodes);
             let name = "chitchat 0.13";
-            table.row(cells(*nodes, "1 % a second", name, &peer, judge([])));
+            table.row(cells(*nodes, "1 % a second", name, &results, judge([])));
         }
         let all = ours(*nodes, Changes::All);
         table.row(cells(
@@ -57,7 +58,7 @@ pub(super) fn section(effort: Effort) -> String {
     format!("{}\n\n{}", table.finish(), starts(sizes))
 }
 
-/// Members that start at the same moment.
+/// Returns the table of cold starts, in which all members start simultaneously.
 fn starts(sizes: &[usize]) -> String {
     let mut table = Table::new([
         "start together",
@@ -92,7 +93,7 @@ fn cells(
     nodes: usize,
     changes: &str,
     whose: &str,
-    figures: &Figures,
+    figures: &Results,
     [goal, met]: [String; 2],
 ) -> Vec<String> {
     vec![
@@ -111,7 +112,7 @@ fn cells(
     ]
 }
 
-fn few_goal(nodes: usize, figures: &Figures) -> [String; 2] {
+fn few_goal(nodes: usize, figures: &Results) -> [String; 2] {
     let within = |time: Option<Duration>, goal| time.is_some_and(|time| time <= goal);
     let goals = [
         ("6,000", figures.bytes_per_second <= GOAL_BYTES),
@@ -121,7 +122,7 @@ fn few_goal(nodes: usize, figures: &Figures) -> [String; 2] {
     among_1_000(nodes, goals)
 }
 
-fn all_goal(nodes: usize, figures: &Figures) -> [String; 2] {
+fn all_goal(nodes: usize, figures: &Results) -> [String; 2] {
     let goals = [
         ("40,960", figures.bytes_per_second <= GOAL_BYTES_ALL),
         ("none suspected", figures.suspected == 0),
@@ -129,7 +130,7 @@ fn all_goal(nodes: usize, figures: &Figures) -> [String; 2] {
     among_1_000(nodes, goals)
 }
 
-/// Only this number of members has goals.
+/// Returns the goal cells, which are empty unless the cluster has 1,000 members.
 fn among_1_000<const N: usize>(nodes: usize, goals: [(&str, bool); N]) -> [String; 2] {
     let goals = goals.into_iter().filter(|_| nodes == 1_000);
     judge(goals.map(|(goal, is_met)| (goal.to_owned(), Some(is_met))))

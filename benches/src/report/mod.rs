@@ -1,17 +1,17 @@
-//! The report: all measurements as Markdown tables, with their goals.
+//! The performance report: Markdown tables of all measurements and their goals.
 
 mod document;
 mod envelopes;
-mod instructions;
 mod host_info;
+mod instructions;
 mod memory;
 mod metadata;
+mod sampler;
 mod table;
 mod times;
-mod sampler;
 
 pub use document::insert;
-pub use instructions::{count_here, valgrind_works};
+pub use instructions::{run_counted, valgrind_works};
 
 use std::time::Duration;
 
@@ -19,30 +19,31 @@ use clap::ValueEnum;
 
 use crate::workload::Work;
 
-/// A part of the report that can be made on its own.
+/// A section of the report that can be generated on its own.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
 pub enum Section {
-    /// Time of every workload.
+    /// Wall time per workload.
     Times,
-    /// Time to seal and to open a datagram.
+    /// Time to seal and open a datagram.
     Envelopes,
-    /// Instructions of every workload, as valgrind counts them.
+    /// Instructions per workload, counted by valgrind.
     Instructions,
-    /// Bytes of heap a member.
+    /// Heap bytes per member.
     Memory,
-    /// Allocations of every workload.
+    /// Allocations per workload.
     Allocations,
-    /// Metadata in whole clusters in virtual time.
+    /// Metadata propagation in simulated clusters.
     Metadata,
 }
 
 impl Section {
-    /// Measures the section, which takes minutes, and reports progress on standard error.
+    /// Runs the section's measurements and returns its Markdown. This can take minutes, and
+    /// progress goes to standard error.
     ///
     /// # Errors
     ///
-    /// If valgrind fails.
-    pub fn make(self, effort: Effort, rows: &Rows) -> Result<String, String> {
+    /// Fails if valgrind fails.
+    pub fn measure(self, effort: Effort, rows: &Rows) -> Result<String, String> {
         let tables = match self {
             Self::Times => times::section(effort, rows),
             Self::Envelopes => envelopes::section(effort),
@@ -55,39 +56,39 @@ impl Section {
     }
 }
 
-/// The name of a value on the command line, and in the markers of a document.
+/// Returns a value's command-line name, which is also used in document markers.
 fn name(value: impl ValueEnum) -> String {
     let possible = value.to_possible_value();
-    possible.map_or_else(String::new, |it| it.get_name().to_owned())
+    possible.map_or_else(String::new, |value| value.get_name().to_owned())
 }
 
-/// Selects rows in the tables that have one per workload.
+/// A filter that selects workloads by name.
 #[derive(Clone, Debug, Default)]
 pub struct Rows(String);
 
 impl Rows {
-    /// Selects rows whose workload has this in its name; all if it is empty.
+    /// Selects the workloads whose name contains `part`. An empty string selects all.
     #[must_use]
     pub fn named(part: &str) -> Self {
         Self(part.to_owned())
     }
 
-    fn want(&self, work: Work) -> bool {
+    fn matches(&self, work: Work) -> bool {
         work.as_str().contains(&self.0)
     }
 }
 
-/// How much is measured.
+/// The trade-off between measurement time and accuracy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
 pub enum Effort {
-    /// No more than 1,000 members, and hardly long enough to believe: is it still in order?
+    /// A quick smoke test with at most 1,000 members.
     Short,
-    /// Everything.
+    /// Full-length measurements at all cluster sizes.
     Full,
 }
 
 impl Effort {
-    /// The largest number of members of a single node.
+    /// Returns the largest cluster size for single-node measurements.
     const fn members_max(self) -> usize {
         match self {
             Self::Short => 1_000,
@@ -95,8 +96,8 @@ impl Effort {
         }
     }
 
-    /// Time limit for measuring one implementation in one row.
-    const fn patience(self) -> Duration {
+    /// Returns the time budget for one implementation in one row.
+    const fn budget(self) -> Duration {
         match self {
             Self::Short => Duration::from_millis(50),
             Self::Full => Duration::from_millis(600),

@@ -1,35 +1,41 @@
-//! Times implementations in turns, batch by batch, so that noise affects all of them.
+//! Interleaved timing of several implementations, so that noise affects all of them equally.
 
 use std::time::Duration;
 
 use crate::workload::{Workload, time};
 
-/// Minimum time of a batch. Short batches are rarely interrupted; long ones refill the caches that
-/// another implementation has used.
+/// Minimum duration of a batch. Short batches are rarely interrupted, while long batches amortise
+/// refilling the caches after another implementation ran.
 const BATCH_MIN: Duration = Duration::from_millis(1);
 
-/// A workload with runs this long needs no warm-up.
+/// A workload whose runs take at least this long needs no warm-up.
 const RUN_LONG: Duration = Duration::from_secs(1);
 
 /// Minimum and maximum number of batches per implementation.
 const BATCHES_MIN: usize = 3;
 const BATCHES_MAX: usize = 201;
 
-/// Times workloads in turns, each for about `patience`. Returns the median seconds per run of each.
-pub(super) fn in_turns(workloads: &mut [Box<dyn Workload>], patience: Duration) -> Vec<f64> {
+/// Times the workloads in alternating batches, each for about `budget` in total. Returns the median
+/// seconds per run of each.
+pub(super) fn time_interleaved(workloads: &mut [Box<dyn Workload>], budget: Duration) -> Vec<f64> {
     let mut contenders: Vec<Contender<'_>> = workloads
         .iter_mut()
         .map(|workload| Contender::new(workload.as_mut()))
         .collect();
-    while contenders.iter().any(|it| it.wants_more(patience)) {
-        let wanting = contenders.iter_mut().filter(|it| it.wants_more(patience));
+    while contenders
+        .iter()
+        .any(|contender| contender.wants_more(budget))
+    {
+        let wanting = contenders
+            .iter_mut()
+            .filter(|contender| contender.wants_more(budget));
         wanting.for_each(Contender::batch);
     }
     contenders
         .into_iter()
-        .map(|it| {
-            it.workload.verify();
-            median(it.samples)
+        .map(|contender| {
+            contender.workload.verify();
+            median(contender.samples)
         })
         .collect()
 }
@@ -47,7 +53,7 @@ struct Contender<'a> {
 }
 
 impl<'a> Contender<'a> {
-    /// Warms up, and determines the number of runs per batch.
+    /// Warms up the workload and calibrates the number of runs per batch.
     fn new(workload: &'a mut dyn Workload) -> Self {
         let mut runs = 1;
         let mut elapsed = time(workload, runs);
@@ -67,9 +73,9 @@ impl<'a> Contender<'a> {
         }
     }
 
-    fn wants_more(&self, patience: Duration) -> bool {
+    fn wants_more(&self, budget: Duration) -> bool {
         let batches = self.samples.len();
-        batches < BATCHES_MIN || (batches < BATCHES_MAX && self.spent < patience)
+        batches < BATCHES_MIN || (batches < BATCHES_MAX && self.spent < budget)
     }
 
     fn batch(&mut self) {

@@ -1,17 +1,17 @@
-//! Markdown tables and readable numbers.
+//! Markdown table and number formatting.
 
-/// A table. All columns but the first are numbers.
+/// A Markdown table builder. All columns but the first are right-aligned.
 pub(super) struct Table {
     lines: Vec<String>,
 }
 
 impl Table {
-    pub(super) fn new<S: AsRef<str>>(heads: impl IntoIterator<Item = S>) -> Self {
-        let heads: Vec<S> = heads.into_iter().collect();
+    pub(super) fn new<S: AsRef<str>>(headers: impl IntoIterator<Item = S>) -> Self {
+        let headers: Vec<S> = headers.into_iter().collect();
         let mut rule = "|---|".to_owned();
-        rule.push_str(&"---:|".repeat(heads.len() - 1));
+        rule.push_str(&"---:|".repeat(headers.len() - 1));
         let mut table = Self { lines: Vec::new() };
-        table.row(heads);
+        table.row(headers);
         table.lines.push(rule);
         table
     }
@@ -31,7 +31,7 @@ impl Table {
     }
 }
 
-/// The cells for the goals of a row, and for whether they are met: `None` if that was not measured.
+/// Returns two cells: a row's goals, and whether each was met. `None` means not measured.
 pub(super) fn judge(goals: impl IntoIterator<Item = (String, Option<bool>)>) -> [String; 2] {
     let word = |is_met| match is_met {
         Some(true) => "met",
@@ -43,7 +43,7 @@ pub(super) fn judge(goals: impl IntoIterator<Item = (String, Option<bool>)>) -> 
     [goals.join("; "), words.join("; ")]
 }
 
-/// Formats seconds in a unit that leaves three digits.
+/// Formats seconds with three significant digits and a suitable unit.
 pub(super) fn time(seconds: f64) -> String {
     let (value, unit) = match seconds {
         s if s < 1e-6 => (s * 1e9, "ns"),
@@ -54,12 +54,12 @@ pub(super) fn time(seconds: f64) -> String {
     format!("{} {unit}", digits(value))
 }
 
-/// Formats a ratio.
+/// Formats a ratio, such as `2.5×`.
 pub(super) fn factor(times: f64) -> String {
     format!("{}×", digits(times))
 }
 
-/// Formats three significant digits, with thousands separators.
+/// Formats a number with about three significant digits and thousands separators.
 pub(super) fn digits(value: f64) -> String {
     match value {
         v if v >= 100.0 => thousands(v.round() as u64),
@@ -69,7 +69,7 @@ pub(super) fn digits(value: f64) -> String {
     }
 }
 
-/// Formats a whole number with thousands separators.
+/// Formats an integer with thousands separators.
 pub(super) fn thousands(number: u64) -> String {
     let plain = number.to_string();
     let mut text = String::new();

@@ -1,19 +1,19 @@
-//! Time per workload.
+//! Report section on wall time per workload.
 
+use super::sampler::time_interleaved;
 use super::table::{Table, factor, judge, thousands, time};
-use super::sampler::in_turns;
 use super::{Effort, Rows};
-use crate::Make;
+use crate::Implementation;
 use crate::workload::Work;
 
-/// A goal for ours on `Wire::Native`.
+/// A performance target for `foca-core` with `Wire::Native`.
 #[derive(Clone, Copy)]
 enum Goal {
-    /// This many times faster than the published crate.
+    /// At least this many times faster than the published crate.
     Faster(f64),
-    /// At most this many seconds.
+    /// At most this many seconds per run.
     Within(f64),
-    /// At most this many times the time of ours with this number of members.
+    /// At most this multiple of our own time at the given cluster size.
     AtMostOwn(f64, usize),
 }
 
@@ -28,7 +28,7 @@ impl Goal {
     }
 }
 
-/// The work, the number of members, and the goals.
+/// A workload, its cluster size and its goals.
 type Row = (Work, usize, &'static [Goal]);
 
 const ROWS: &[Row] = &[
@@ -57,33 +57,40 @@ const ROWS: &[Row] = &[
     (Work::Merge, 100_000, &[Goal::Within(0.05)]),
 ];
 
-/// The medians of a row, for each implementation that can do the work.
+/// The median seconds per run of each implementation that supports a workload.
 struct Measured {
     work: Work,
     members: usize,
-    medians: Vec<(Make, f64)>,
+    medians: Vec<(Implementation, f64)>,
 }
 
 impl Measured {
-    fn median(&self, make: Make) -> Option<f64> {
-        let found = self.medians.iter().find(|(other, _)| *other == make);
+    fn median(&self, implementation: Implementation) -> Option<f64> {
+        let found = self
+            .medians
+            .iter()
+            .find(|(other, _)| *other == implementation);
         found.map(|(_, median)| *median)
     }
 }
 
-/// The implementations of others.
-const OTHERS: &[Make] = Make::ALL.split_at(2).1;
+/// The third-party implementations.
+const OTHERS: &[Implementation] = Implementation::ALL.split_at(2).1;
 
 pub(super) fn section(effort: Effort, rows: &Rows) -> String {
-    let published = Make::Published.as_str();
-    let mut heads = vec!["work".to_owned(), "N".to_owned(), "ours".to_owned()];
-    heads.extend(OTHERS.iter().map(|it| format!("{} / ours", it.as_str())));
-    heads.push(format!("{published} / ours, foca2 wire"));
-    heads.extend(["goal".to_owned(), String::new()]);
-    let mut table = Table::new(heads);
+    let published = Implementation::Published.as_str();
+    let mut headers = vec!["work".to_owned(), "N".to_owned(), "ours".to_owned()];
+    headers.extend(
+        OTHERS
+            .iter()
+            .map(|implementation| format!("{} / ours", implementation.as_str())),
+    );
+    headers.push(format!("{published} / ours, foca2 wire"));
+    headers.extend(["goal".to_owned(), String::new()]);
+    let mut table = Table::new(headers);
     let mut measured: Vec<Measured> = Vec::new();
     for (work, members, goals) in ROWS {
-        if *members > effort.members_max() || !rows.want(*work) {
+        if *members > effort.members_max() || !rows.matches(*work) {
             continue;
         }
         eprintln!("times: {}, N={members}", work.as_str());
@@ -95,9 +102,13 @@ pub(super) fn section(effort: Effort, rows: &Rows) -> String {
 }
 
 fn measure(work: Work, members: usize, effort: Effort) -> Measured {
-    let suited = Make::ALL.iter().filter(|make| work.suits(**make));
-    let prepared = suited.clone().map(|make| work.prepare(*make, members));
-    let medians = in_turns(&mut prepared.collect::<Vec<_>>(), effort.patience());
+    let suited = Implementation::ALL
+        .iter()
+        .filter(|implementation| work.is_supported_by(**implementation));
+    let prepared = suited
+        .clone()
+        .map(|implementation| work.prepare(*implementation, members));
+    let medians = time_interleaved(&mut prepared.collect::<Vec<_>>(), effort.budget());
     Measured {
         work,
         members,
@@ -106,24 +117,32 @@ fn measure(work: Work, members: usize, effort: Effort) -> Measured {
 }
 
 fn cells(goals: &[Goal], latest: &Measured, earlier: &[Measured]) -> Vec<String> {
-    let ratio = |theirs: Make, ours: Make| Some(latest.median(theirs)? / latest.median(ours)?);
-    let ours = latest.median(Make::Ours);
+    let ratio = |theirs: Implementation, ours: Implementation| {
+        Some(latest.median(theirs)? / latest.median(ours)?)
+    };
+    let ours = latest.median(Implementation::Ours);
     let is_met = |goal| match goal {
-        Goal::Faster(times) => Some(ratio(Make::Published, Make::Ours)? >= times),
+        Goal::Faster(times) => {
+            Some(ratio(Implementation::Published, Implementation::Ours)? >= times)
+        }
         Goal::Within(seconds) => Some(ours? <= seconds),
         Goal::AtMostOwn(factor, members) => {
             let mut earlier = earlier.iter();
-            let base = earlier.find(|it| it.work == latest.work && it.members == members)?;
-            Some(ours? <= base.median(Make::Ours)? * factor)
+            let base = earlier.find(|row| row.work == latest.work && row.members == members)?;
+            Some(ours? <= base.median(Implementation::Ours)? * factor)
         }
     };
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "–".to_owned());
     let members = thousands(latest.members as u64);
     let mut cells = vec![latest.work.as_str().to_owned(), members];
     cells.push(or_dash(ours.map(time)));
-    let ratios = OTHERS.iter().map(|make| ratio(*make, Make::Ours));
-    cells.extend(ratios.map(|it| or_dash(it.map(factor))));
-    cells.push(or_dash(ratio(Make::Published, Make::Foca2).map(factor)));
-    cells.extend(judge(goals.iter().map(|it| (it.text(), is_met(*it)))));
+    let ratios = OTHERS
+        .iter()
+        .map(|implementation| ratio(*implementation, Implementation::Ours));
+    cells.extend(ratios.map(|ratio| or_dash(ratio.map(factor))));
+    cells.push(or_dash(
+        ratio(Implementation::Published, Implementation::Foca2).map(factor),
+    ));
+    cells.extend(judge(goals.iter().map(|goal| (goal.text(), is_met(*goal)))));
     cells
 }

@@ -1,73 +1,77 @@
-//! A new node learns of all members at once.
+//! Workloads in which a new node adds all members at once.
 
 use super::{MEMBERS_SHORT, Workload};
-use crate::Make;
+use crate::Implementation;
+use crate::bench_node::{BenchNode, Mode};
 use crate::identity::{Id, others};
-use crate::bench_node::{Duty, Peer};
 
-/// Approximate number of members added by all nodes of one preparation.
+/// Approximate total number of members added by the nodes of one batch.
 const MEMBERS_PER_BATCH: usize = 4_000;
 
-/// Adds all members at once. Each is reported to the application.
+/// Each run adds all members to a fresh node, which reports each of them as an event.
 pub(super) struct Bulk<P> {
-    make: Make,
+    implementation: Implementation,
     add_members: fn(&mut P, &[Id], u32),
     others: Vec<Id>,
-    peers: Vec<P>,
-    /// Nodes that know all members already.
-    full: usize,
+    nodes: Vec<P>,
+    /// Number of nodes in the batch that have been used.
+    used: usize,
 }
 
-impl<P: Peer> Bulk<P> {
-    /// Without passing them on.
-    pub(super) fn restore(make: Make, members: usize) -> Self {
-        Self::new(make, members, P::restore)
+impl<P: BenchNode> Bulk<P> {
+    /// Creates a workload that adds members without gossiping them.
+    pub(super) fn restore(implementation: Implementation, members: usize) -> Self {
+        Self::new(implementation, members, P::restore)
     }
 
-    /// With pending updates about all of them.
-    pub(super) fn merge(make: Make, members: usize) -> Self {
-        Self::new(make, members, P::merge)
+    /// Creates a workload that adds members and queues an update for each.
+    pub(super) fn merge(implementation: Implementation, members: usize) -> Self {
+        Self::new(implementation, members, P::merge)
     }
 
-    fn new(make: Make, members: usize, add_members: fn(&mut P, &[Id], u32)) -> Self {
-        let nodes = (MEMBERS_PER_BATCH / members).max(1);
-        let node = |_| P::new(make, members, Duty::Answer, MEMBERS_SHORT);
+    fn new(
+        implementation: Implementation,
+        members: usize,
+        add_members: fn(&mut P, &[Id], u32),
+    ) -> Self {
+        let count = (MEMBERS_PER_BATCH / members).max(1);
+        let node = |_| P::new(implementation, members, Mode::Respond, MEMBERS_SHORT);
         Self {
-            make,
+            implementation,
             add_members,
             others: others(members),
-            peers: (0..nodes).map(node).collect(),
-            full: 0,
+            nodes: (0..count).map(node).collect(),
+            used: 0,
         }
     }
 }
 
-impl<P: Peer> Workload for Bulk<P> {
+impl<P: BenchNode> Workload for Bulk<P> {
     fn runs_left(&self) -> u64 {
-        (self.peers.len() - self.full) as u64
+        (self.nodes.len() - self.used) as u64
     }
 
     fn replenish(&mut self) {
         self.verify();
-        *self = Self::new(self.make, self.others.len(), self.add_members);
+        *self = Self::new(self.implementation, self.others.len(), self.add_members);
     }
 
     fn run(&mut self, runs: u64) {
         for _ in 0..runs {
-            (self.add_members)(&mut self.peers[self.full], &self.others, 0);
-            self.full += 1;
+            (self.add_members)(&mut self.nodes[self.used], &self.others, 0);
+            self.used += 1;
         }
     }
 
     fn verify(&self) {
-        for (index, peer) in self.peers.iter().enumerate() {
-            let members = if index < self.full {
+        for (index, node) in self.nodes.iter().enumerate() {
+            let members = if index < self.used {
                 self.others.len()
             } else {
                 0
             };
-            assert_eq!(peer.members(), members);
-            assert!(peer.changes() >= members as u64);
+            assert_eq!(node.members(), members);
+            assert!(node.changes() >= members as u64);
         }
     }
 }

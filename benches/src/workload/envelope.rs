@@ -1,4 +1,4 @@
-//! Closes or opens the envelope of a datagram.
+//! Workloads that seal or open datagram envelopes.
 
 use std::hint::black_box;
 
@@ -7,11 +7,25 @@ use foca_core::{Envelope, Instant};
 
 use super::Workload;
 
-/// Datagrams that are prepared at a time, because a sealed one can be opened only once.
+/// Number of datagrams prepared per batch, because replay protection lets each be opened only once.
 const PREPARED: usize = 4_096;
 
-/// Opens datagrams with a payload of this length, or closes them.
-pub(crate) struct Enveloping {
+/// Whether an envelope only checksums its payload or also encrypts it.
+#[derive(Clone, Copy)]
+pub(crate) enum EnvelopeKind {
+    Checked,
+    Sealed,
+}
+
+/// The envelope operation to measure.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Operation {
+    Seal,
+    Open,
+}
+
+/// Each run seals or opens one datagram with a fixed payload size.
+pub(crate) struct EnvelopeWorkload {
     opens: bool,
     sender: Box<dyn Envelope>,
     receiver: Box<dyn Envelope>,
@@ -21,18 +35,18 @@ pub(crate) struct Enveloping {
     runs: u64,
 }
 
-impl Enveloping {
-    pub(crate) fn new(is_sealed: bool, opens: bool, payload_bytes: usize) -> Self {
-        let [sender, receiver] = [1, 2].map(|random| match is_sealed {
-            true => sealed(random),
-            false => Box::new(CheckedEnvelope::default()),
+impl EnvelopeWorkload {
+    pub(crate) fn new(kind: EnvelopeKind, operation: Operation, payload_bytes: usize) -> Self {
+        let [sender, receiver] = [1, 2].map(|random| match kind {
+            EnvelopeKind::Sealed => sealed(random),
+            EnvelopeKind::Checked => Box::new(CheckedEnvelope::default()),
         });
-        let around = sender.prefix_bytes() + sender.suffix_bytes();
+        let overhead = sender.prefix_bytes() + sender.suffix_bytes();
         Self {
-            opens,
+            opens: operation == Operation::Open,
             sender,
             receiver,
-            datagram: vec![7; around + payload_bytes],
+            datagram: vec![7; overhead + payload_bytes],
             prepared: Vec::new(),
             opened: 0,
             runs: 0,
@@ -40,7 +54,7 @@ impl Enveloping {
     }
 }
 
-/// An envelope with a secret. Senders need different random numbers.
+/// Creates an encrypting envelope. Each sender needs a different `random` value.
 fn sealed(random: u64) -> Box<dyn Envelope> {
     let key = SealingKey::new(&[7; 32], ClusterTag::DEFAULT);
     let mut number = [0; 12];
@@ -48,7 +62,7 @@ fn sealed(random: u64) -> Box<dyn Envelope> {
     Box::new(SealedEnvelope::new([key], Instant::ZERO, 0, number).expect("a key"))
 }
 
-impl Workload for Enveloping {
+impl Workload for EnvelopeWorkload {
     fn runs_left(&self) -> u64 {
         match self.opens {
             true => self.prepared.len() as u64,
@@ -68,7 +82,7 @@ impl Workload for Enveloping {
         self.runs += runs;
         for _ in 0..runs {
             if self.opens {
-                let datagram = self.prepared.pop().expect("one is left");
+                let datagram = self.prepared.pop().expect("a prepared datagram");
                 let opened = self.receiver.open_at(Instant::ZERO, &datagram);
                 self.opened += u64::from(black_box(opened).is_ok());
             } else {
@@ -79,6 +93,9 @@ impl Workload for Enveloping {
     }
 
     fn verify(&self) {
-        assert!(!self.opens || self.opened == self.runs, "each is opened");
+        assert!(
+            !self.opens || self.opened == self.runs,
+            "a datagram failed to open"
+        );
     }
 }

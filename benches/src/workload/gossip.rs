@@ -1,66 +1,69 @@
-//! A round of gossip while updates about every member are pending.
+//! Workload of gossip rounds with a pending update about every member.
 
-use super::{INCARNATION_LONG, MEMBERS_LONG, Steady, Workload};
-use crate::Make;
+use super::{INCARNATION_LONG, MEMBERS_LONG, TrafficCheck, Workload};
+use crate::Implementation;
+use crate::bench_node::{
+    BenchNode, Decoded, GOSSIP_MEMBERS, Message, Mode, TRANSMISSIONS_MAX, observe,
+};
 use crate::identity::others;
-use crate::bench_node::{Duty, GOSSIP_MEMBERS, Message, Peer, Seen, TRANSMISSIONS_MAX, observe};
 
-/// Sends as many updates as fit to a few random members. None is used up.
+/// Each run sends full datagrams to a few random peers. No update reaches its retransmit limit.
 pub(super) struct GossipRound<P> {
-    make: Make,
+    implementation: Implementation,
     members: usize,
-    peer: P,
+    node: P,
     runs_max: u64,
-    steady: Steady,
+    traffic_check: TrafficCheck,
 }
 
-impl<P: Peer> GossipRound<P> {
-    pub(super) fn new(make: Make, members: usize) -> Self {
-        let mut peer = P::new(make, members, Duty::Gossip, MEMBERS_LONG);
-        // An update about many new members is sent three times only.
-        peer.restore(&others(members), 0);
-        peer.merge(&others(members), INCARNATION_LONG);
-        let told = members.min(MEMBERS_LONG);
-        // `kinship-core` includes its own record as well.
-        let told_max = told + usize::from(!Make::FOCA.contains(&make));
-        let is_full = |seen: &Seen| {
-            seen.message == Message::Gossip && (told..=told_max).contains(&seen.members)
+impl<P: BenchNode> GossipRound<P> {
+    pub(super) fn new(implementation: Implementation, members: usize) -> Self {
+        let mut node = P::new(implementation, members, Mode::Gossip, MEMBERS_LONG);
+        // Restore first, because updates from a bulk merge of new members are sent only three
+        // times.
+        node.restore(&others(members), 0);
+        node.merge(&others(members), INCARNATION_LONG);
+        let records = members.min(MEMBERS_LONG);
+        // `kinship-core` also includes its own record.
+        let records_max = records + usize::from(!Implementation::FOCA.contains(&implementation));
+        let is_full = |decoded: &Decoded| {
+            decoded.message == Message::Gossip && (records..=records_max).contains(&decoded.members)
         };
-        let before = peer.sent().total();
-        let round = observe(&mut peer, P::gossip);
+        let before = node.sent().total();
+        let round = observe(&mut node, P::gossip);
         assert_eq!(round.len(), GOSSIP_MEMBERS);
         assert!(round.iter().all(is_full), "{round:?}");
-        // After the first round, and with all updates still pending in the last one.
+        // Exclude the round above, and stop before any update reaches its retransmit limit.
         let sends = members * usize::from(TRANSMISSIONS_MAX - 1);
-        let rounds = sends / (told * GOSSIP_MEMBERS);
+        let rounds = sends / (records * GOSSIP_MEMBERS);
         Self {
-            make,
+            implementation,
             members,
             runs_max: rounds as u64 - 1,
-            steady: Steady::new(before, peer.sent(), 1),
-            peer,
+            traffic_check: TrafficCheck::new(before, node.sent(), 1),
+            node,
         }
     }
 }
 
-impl<P: Peer> Workload for GossipRound<P> {
+impl<P: BenchNode> Workload for GossipRound<P> {
     fn runs_left(&self) -> u64 {
-        self.runs_max - self.steady.runs
+        self.runs_max - self.traffic_check.runs
     }
 
     fn replenish(&mut self) {
         self.verify();
-        *self = Self::new(self.make, self.members);
+        *self = Self::new(self.implementation, self.members);
     }
 
     fn run(&mut self, runs: u64) {
         for _ in 0..runs {
-            self.peer.gossip();
+            self.node.gossip();
         }
-        self.steady.runs += runs;
+        self.traffic_check.runs += runs;
     }
 
     fn verify(&self) {
-        self.steady.verify(self.peer.sent());
+        self.traffic_check.verify(self.node.sent());
     }
 }

@@ -1,60 +1,60 @@
-//! The workloads: the same work for a node of each implementation.
+//! Benchmark workloads, identical for every implementation.
 //!
-//! Every workload checks on creation that it does what its name says, and
-//! [`verify`](Workload::verify) checks that all of it was done.
+//! Each workload checks its output when it is created, and [`verify`](Workload::verify) checks
+//! afterwards that every run did the full work.
 
-mod new_updates;
 mod bulk_insert;
 mod envelope;
-mod request_response;
 mod gossip;
+mod new_updates;
+mod request_response;
 mod subscriber;
 
-pub(crate) use envelope::Enveloping;
+pub(crate) use envelope::{EnvelopeKind, EnvelopeWorkload, Operation};
 pub use subscriber::WatchedNode;
 
 use std::time::{Duration, Instant};
 
-use crate::Make;
+use crate::Implementation;
+use crate::bench_node::{BenchNode, SendCounter, Traffic};
 #[cfg(feature = "peers")]
 use crate::kinship::Kinship;
 use crate::ours::Ours;
-use crate::bench_node::{Peer, Sent};
 use crate::published::Published;
 
-/// Members in a full datagram at incarnations below 128, with ten bytes each. A few bytes are left,
-/// as usual; in a datagram that is full to the last byte the published crate would search less of
-/// its backlog.
+/// Member records per full datagram at incarnations below 128 (ten bytes each).
+///
+/// A few bytes stay free, as is typical. With an exactly full datagram, the published crate would
+/// scan less of its backlog.
 const MEMBERS_SHORT: usize = 137;
 
-/// The same at incarnations from 128 on, with eleven bytes each.
+/// Member records per full datagram at incarnations of 128 and above (eleven bytes each).
 const MEMBERS_LONG: usize = 125;
 
-/// An incarnation that takes two bytes.
+/// An incarnation that encodes to two bytes.
 const INCARNATION_LONG: u32 = 200;
 
-/// Kinds of work.
+/// A single-node workload to benchmark.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Work {
-    /// A `Ping` without updates is answered by an `Ack` without updates.
+    /// Responds to a `Ping` with an `Ack`, both without updates.
     Ping,
-    /// The same with 137 updates in the `Ping`, all of them known.
+    /// Responds to a `Ping` that carries 137 already known updates.
     KnownUpdates,
-    /// The same with 125 updates, all of them new, while updates about every member are pending.
+    /// Responds to a `Ping` that carries 125 new updates, with a pending update about every member.
     AppliedUpdates,
-    /// As many updates as fit are sent to three random members, while updates about every member
-    /// are pending.
+    /// Gossips full datagrams to three random peers, with a pending update about every member.
     GossipRound,
-    /// An `Announce` is answered by a `Feed`.
+    /// Responds to an `Announce` with a `Feed`.
     Announce,
-    /// A new node adds all members without passing them on.
+    /// Adds all members to a new node without gossiping them.
     Restore,
-    /// A new node adds all members, with pending updates about them.
+    /// Adds all members to a new node and queues an update for each.
     Merge,
 }
 
 impl Work {
-    /// All of them.
+    /// All workloads.
     pub const ALL: [Self; 7] = [
         Self::Ping,
         Self::KnownUpdates,
@@ -65,7 +65,7 @@ impl Work {
         Self::Merge,
     ];
 
-    /// Its name in the first column of a table.
+    /// Returns the row label used in the report.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -79,7 +79,7 @@ impl Work {
         }
     }
 
-    /// The name of its group on the command line of `cargo bench`.
+    /// Returns the benchmark group name used with `cargo bench`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -93,7 +93,7 @@ impl Work {
         }
     }
 
-    /// The smallest number of members for this work.
+    /// Returns the smallest cluster size that this workload supports.
     #[must_use]
     pub const fn members_min(self) -> usize {
         if matches!(self, Self::AppliedUpdates) {
@@ -103,57 +103,70 @@ impl Work {
         }
     }
 
-    /// Prepares a node that knows this many members, at least two.
+    /// Sets up the workload on a node with `members` peers, which must be at least two.
     #[must_use]
-    pub fn prepare(self, make: Make, members: usize) -> Box<dyn Workload> {
-        match make {
-            Make::Ours | Make::Foca2 => self.prepare_node::<Ours>(make, members),
-            Make::Published => self.prepare_node::<Published>(make, members),
+    pub fn prepare(self, implementation: Implementation, members: usize) -> Box<dyn Workload> {
+        match implementation {
+            Implementation::Ours | Implementation::Foca2 => {
+                self.prepare_node::<Ours>(implementation, members)
+            }
+            Implementation::Published => self.prepare_node::<Published>(implementation, members),
             #[cfg(feature = "peers")]
-            Make::Kinship => self.prepare_node::<Kinship>(make, members),
+            Implementation::Kinship => self.prepare_node::<Kinship>(implementation, members),
         }
     }
 
-    /// Whether the implementation can do this work.
+    /// Returns whether the implementation supports this workload.
     #[must_use]
-    pub fn suits(self, make: Make) -> bool {
-        // `kinship-core` has no datagram that asks for members, and does not pass on added lists.
-        Make::FOCA.contains(&make) || !matches!(self, Self::Announce | Self::Merge)
+    pub fn is_supported_by(self, implementation: Implementation) -> bool {
+        // `kinship-core` has no datagram that requests members, and does not gossip added members.
+        Implementation::FOCA.contains(&implementation)
+            || !matches!(self, Self::Announce | Self::Merge)
     }
 
-    fn prepare_node<P: Peer + 'static>(self, make: Make, members: usize) -> Box<dyn Workload> {
+    fn prepare_node<P: BenchNode + 'static>(
+        self,
+        implementation: Implementation,
+        members: usize,
+    ) -> Box<dyn Workload> {
         match self {
-            Self::Ping => Box::new(request_response::ping::<P>(make, members)),
-            Self::KnownUpdates => Box::new(request_response::known_updates::<P>(make, members)),
-            Self::AppliedUpdates => Box::new(new_updates::AppliedUpdates::<P>::new(make, members)),
-            Self::GossipRound => Box::new(gossip::GossipRound::<P>::new(make, members)),
-            Self::Announce => Box::new(request_response::announce::<P>(make, members)),
-            Self::Restore => Box::new(bulk_insert::Bulk::<P>::restore(make, members)),
-            Self::Merge => Box::new(bulk_insert::Bulk::<P>::merge(make, members)),
+            Self::Ping => Box::new(request_response::ping::<P>(implementation, members)),
+            Self::KnownUpdates => Box::new(request_response::known_updates::<P>(
+                implementation,
+                members,
+            )),
+            Self::AppliedUpdates => Box::new(new_updates::AppliedUpdates::<P>::new(
+                implementation,
+                members,
+            )),
+            Self::GossipRound => Box::new(gossip::GossipRound::<P>::new(implementation, members)),
+            Self::Announce => Box::new(request_response::announce::<P>(implementation, members)),
+            Self::Restore => Box::new(bulk_insert::Bulk::<P>::restore(implementation, members)),
+            Self::Merge => Box::new(bulk_insert::Bulk::<P>::merge(implementation, members)),
         }
     }
 }
 
-/// Work that can be repeated.
+/// A prepared, repeatable benchmark operation.
 pub trait Workload {
-    /// Number of runs until [`replenish`](Self::replenish) is needed.
+    /// Returns how many runs remain before [`replenish`](Self::replenish) must be called.
     fn runs_left(&self) -> u64;
 
-    /// Prepares further runs, and verifies the earlier ones.
+    /// Verifies the completed runs and prepares more.
     fn replenish(&mut self);
 
-    /// Does the work this many times, at most [`runs_left`](Self::runs_left).
+    /// Performs `runs` runs, which must not exceed [`runs_left`](Self::runs_left).
     fn run(&mut self, runs: u64);
 
-    /// Checks that every run since the last preparation did all of the work.
+    /// Checks that every run since the last preparation did the full work.
     ///
     /// # Panics
     ///
-    /// If one did not.
+    /// Panics if a run did not.
     fn verify(&self);
 }
 
-/// The time of this many runs, without the preparations in between.
+/// Returns the time taken by `runs` runs, excluding any replenishing in between.
 pub fn time(workload: &mut dyn Workload, mut runs: u64) -> Duration {
     let mut elapsed = Duration::ZERO;
     while runs > 0 {
@@ -169,28 +182,34 @@ pub fn time(workload: &mut dyn Workload, mut runs: u64) -> Duration {
     elapsed
 }
 
-/// Checks that every run sends as much as the first ones did.
-struct Steady {
-    /// Datagrams and bytes that were sent before the first run.
-    before: [u64; 2],
-    /// The same for each run.
-    each: [u64; 2],
+/// A check that every run sends as much traffic as the calibration runs did.
+struct TrafficCheck {
+    /// Traffic sent before the first measured run.
+    before: Traffic,
+    /// Expected traffic per run.
+    each: Traffic,
     runs: u64,
 }
 
-impl Steady {
-    /// Everything sent since `before` came from this many `tries`.
-    fn new(before: [u64; 2], sent: &Sent, tries: u64) -> Self {
-        let [datagrams, bytes] = sent.total();
+impl TrafficCheck {
+    /// Calibrates from the traffic sent since `before`, which `tries` runs produced.
+    fn new(before: Traffic, sent: &SendCounter, tries: u64) -> Self {
+        let total = sent.total();
         Self {
-            before: [datagrams, bytes],
-            each: [(datagrams - before[0]) / tries, (bytes - before[1]) / tries],
+            before: total,
+            each: Traffic {
+                datagrams: (total.datagrams - before.datagrams) / tries,
+                bytes: (total.bytes - before.bytes) / tries,
+            },
             runs: 0,
         }
     }
 
-    fn verify(&self, sent: &Sent) {
-        let expected = [0, 1].map(|it| self.before[it] + self.runs * self.each[it]);
+    fn verify(&self, sent: &SendCounter) {
+        let expected = Traffic {
+            datagrams: self.before.datagrams + self.runs * self.each.datagrams,
+            bytes: self.before.bytes + self.runs * self.each.bytes,
+        };
         assert_eq!(sent.total(), expected);
     }
 }

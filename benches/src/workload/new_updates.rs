@@ -1,74 +1,80 @@
-//! A `Ping` full of new updates, answered by an `Ack` full of updates.
+//! Workload in which a `Ping` full of new updates gets an `Ack` full of updates.
 
 use foca_core::Member;
 
 use super::request_response::{PING, senders, spread};
-use super::{MEMBERS_LONG, Steady, Workload};
-use crate::Make;
+use super::{MEMBERS_LONG, TrafficCheck, Workload};
+use crate::Implementation;
+use crate::bench_node::{BenchNode, Decoded, Message, Mode, observe};
 use crate::identity::{Id, others};
-use crate::bench_node::{Duty, Message, Peer, Seen, observe};
 
-/// Requests prepared at a time.
+/// Number of requests prepared per batch.
 const REQUESTS: usize = 256;
 
-/// The range of incarnations that take two bytes.
+/// Bounds of the incarnations that encode to two bytes.
 const INCARNATION_MIN: u32 = 128;
 const INCARNATION_MAX: u32 = (1 << 14) - 1;
 
-/// Each request raises the incarnations of members, so updates about every member are always
-/// pending.
+/// Each request raises members' incarnations, so an update about every member is always pending.
 pub(super) struct AppliedUpdates<P> {
-    make: Make,
+    implementation: Implementation,
     members: usize,
-    peer: P,
+    node: P,
     requests: Vec<Vec<u8>>,
-    /// The incarnation in the first request.
+    /// The incarnation used in the batch's first request.
     incarnation: u32,
     next: usize,
-    steady: Steady,
+    traffic_check: TrafficCheck,
 }
 
-impl<P: Peer> AppliedUpdates<P> {
-    pub(super) fn new(make: Make, members: usize) -> Self {
-        assert!(members >= MEMBERS_LONG, "no member twice in a datagram");
-        let mut peer = P::new(make, members, Duty::Tell, MEMBERS_LONG);
-        peer.restore(&others(members), 0);
-        peer.trust(&senders(members));
-        // Only now do updates become pending, so that verifying addresses has used none.
-        peer.merge(&others(members), INCARNATION_MIN);
+impl<P: BenchNode> AppliedUpdates<P> {
+    pub(super) fn new(implementation: Implementation, members: usize) -> Self {
+        assert!(
+            members >= MEMBERS_LONG,
+            "too few members to fill a datagram"
+        );
+        let mut node = P::new(implementation, members, Mode::Piggyback, MEMBERS_LONG);
+        node.restore(&others(members), 0);
+        node.verify_addresses(&senders(members));
+        // Queue the updates only now, so that address validation does not consume them.
+        node.merge(&others(members), INCARNATION_MIN);
         let incarnation = INCARNATION_MIN + 1;
-        let requests = requests(&peer, members, incarnation);
+        let requests = requests(&node, members, incarnation);
 
-        let before = peer.sent().total();
-        let answers = observe(&mut peer, |peer| peer.receive(&requests[0]));
-        let full = Seen {
+        let before = node.sent().total();
+        let responses = observe(&mut node, |node| node.receive(&requests[0]));
+        let full = Decoded {
             message: Message::Ack { number: 7 },
             members: MEMBERS_LONG,
         };
-        assert_eq!(answers, [full]);
+        assert_eq!(responses, [full]);
         let applied = Self {
-            make,
+            implementation,
             members,
             requests,
             incarnation,
             next: 1,
-            steady: Steady::new(before, peer.sent(), 1),
-            peer,
+            traffic_check: TrafficCheck::new(before, node.sent(), 1),
+            node,
         };
         applied.verify();
         applied
     }
 }
 
-fn requests<P: Peer>(peer: &P, members: usize, incarnation: u32) -> Vec<Vec<u8>> {
+fn requests<P: BenchNode>(node: &P, members: usize, incarnation: u32) -> Vec<Vec<u8>> {
     let senders: Vec<Id> = senders(members);
     let request = |from: &Id, incarnation| {
         let updates: Vec<_> = updates(members, incarnation).collect();
-        peer.write(*from, PING, &updates)
+        node.write(*from, PING, &updates)
     };
     let incarnations = incarnation..incarnation + REQUESTS as u32;
-    let requests = senders.iter().cycle().zip(incarnations);
-    requests.map(|(from, it)| request(from, it)).collect()
+    senders
+        .iter()
+        .cycle()
+        .zip(incarnations)
+        .map(|(from, incarnation)| request(from, incarnation))
+        .collect()
 }
 
 fn updates(members: usize, incarnation: u32) -> impl Iterator<Item = Member<Id>> {
@@ -79,7 +85,7 @@ fn updates(members: usize, incarnation: u32) -> impl Iterator<Item = Member<Id>>
     })
 }
 
-impl<P: Peer> Workload for AppliedUpdates<P> {
+impl<P: BenchNode> Workload for AppliedUpdates<P> {
     fn runs_left(&self) -> u64 {
         (REQUESTS - self.next) as u64
     }
@@ -88,27 +94,27 @@ impl<P: Peer> Workload for AppliedUpdates<P> {
         self.verify();
         self.incarnation += REQUESTS as u32;
         if self.incarnation + REQUESTS as u32 > INCARNATION_MAX {
-            *self = Self::new(self.make, self.members);
+            *self = Self::new(self.implementation, self.members);
         } else {
-            self.requests = requests(&self.peer, self.members, self.incarnation);
+            self.requests = requests(&self.node, self.members, self.incarnation);
             self.next = 0;
         }
     }
 
     fn run(&mut self, runs: u64) {
         for _ in 0..runs {
-            self.peer.receive(&self.requests[self.next]);
+            self.node.receive(&self.requests[self.next]);
             self.next += 1;
         }
-        self.steady.runs += runs;
+        self.traffic_check.runs += runs;
     }
 
     fn verify(&self) {
-        self.steady.verify(self.peer.sent());
+        self.traffic_check.verify(self.node.sent());
         if let Some(last) = self.next.checked_sub(1) {
             let incarnation = self.incarnation + last as u32;
             let mut latest = updates(self.members, incarnation);
-            assert!(latest.all(|it| self.peer.incarnation(&it.id) == Some(incarnation)));
+            assert!(latest.all(|member| self.node.incarnation(&member.id) == Some(incarnation)));
         }
     }
 }

@@ -1,114 +1,126 @@
-//! A known member sends a datagram and gets an answer, without any change.
+//! Workloads in which a known peer sends a request and gets a response, with no state change.
 
 use foca_core::Member;
 
-use super::{INCARNATION_LONG, MEMBERS_LONG, MEMBERS_SHORT, Steady, Workload};
-use crate::Make;
+use super::{INCARNATION_LONG, MEMBERS_LONG, MEMBERS_SHORT, TrafficCheck, Workload};
+use crate::Implementation;
+use crate::bench_node::{BenchNode, Decoded, Message, Mode, observe};
 use crate::identity::{Id, others};
-use crate::bench_node::{Duty, Message, Peer, Seen, observe};
 
-/// Members that take turns in sending, evenly spread over all.
+/// Maximum number of evenly spaced members that send in rotation.
 const SENDERS_MAX: usize = 256;
 
-/// Above this number, finding a single change in a node takes the published crate too long.
+/// Largest cluster in which setup checks that a whole datagram is read. Beyond it, the check is too
+/// slow for the published crate.
 const CHECKED_MEMBERS_MAX: usize = 1_000;
 
 pub(super) const PING: Message = Message::Ping { number: 7 };
 
-/// A `Ping` without updates, answered by an `Ack` without updates.
-pub(super) fn ping<P: Peer>(make: Make, members: usize) -> Exchange<P> {
-    let peer = knowing(make, members, 0, MEMBERS_SHORT);
-    Exchange::new(peer, &PING, &[], is_ack)
+/// Creates a workload of `Ping` and `Ack`, both without updates.
+pub(super) fn ping<P: BenchNode>(implementation: Implementation, members: usize) -> Exchange<P> {
+    let node = node_with_members(implementation, members, 0, MEMBERS_SHORT);
+    Exchange::new(node, &PING, &[], is_ack)
 }
 
-/// A `Ping` full of known updates, answered by an `Ack` without updates.
-pub(super) fn known_updates<P: Peer>(make: Make, members: usize) -> Exchange<P> {
+/// Creates a workload in which a `Ping` full of known updates gets an `Ack` without updates.
+pub(super) fn known_updates<P: BenchNode>(
+    implementation: Implementation,
+    members: usize,
+) -> Exchange<P> {
     let known: Vec<_> = spread(0, MEMBERS_SHORT, members)
         .map(Member::alive)
         .collect();
     if members <= CHECKED_MEMBERS_MAX {
-        // With a new update at the very end there is a change, so all of the datagram is read.
+        // Prove that the whole datagram is read: a new update in last position must be applied.
         let mut updates = known.clone();
         updates.last_mut().expect("a full packet").incarnation = 1;
-        let mut other: P = knowing(make, members, 0, MEMBERS_SHORT);
+        let mut other: P = node_with_members(implementation, members, 0, MEMBERS_SHORT);
         let before = other.changes();
         other.receive(&other.write(Id::new(1), PING, &updates));
         assert_eq!(other.changes(), before + 1, "the last update is applied");
     }
-    let peer = knowing(make, members, 0, MEMBERS_SHORT);
-    Exchange::new(peer, &PING, &known, is_ack)
+    let node = node_with_members(implementation, members, 0, MEMBERS_SHORT);
+    Exchange::new(node, &PING, &known, is_ack)
 }
 
-/// An `Announce` from a verified address, answered by a `Feed`: a full one on `Wire::Foca2`, one of
-/// the node's choice on `Wire::Native`.
-pub(super) fn announce<P: Peer>(make: Make, members: usize) -> Exchange<P> {
+/// Creates a workload in which an `Announce` from a verified address gets a `Feed`. The `Feed` is
+/// full with `Wire::Foca2`, while with `Wire::Native` the node chooses its size.
+pub(super) fn announce<P: BenchNode>(
+    implementation: Implementation,
+    members: usize,
+) -> Exchange<P> {
     let full = (members - 1).min(MEMBERS_LONG);
-    let expected = match make == Make::Ours {
+    let expected = match implementation == Implementation::Ours {
         true => 1..=full,
         false => full..=full,
     };
-    let is_feed = |seen: &Seen| {
-        matches!(seen.message, Message::Feed { .. }) && expected.contains(&seen.members)
+    let is_feed = |decoded: &Decoded| {
+        matches!(decoded.message, Message::Feed { .. }) && expected.contains(&decoded.members)
     };
-    let peer = knowing(make, members, INCARNATION_LONG, MEMBERS_LONG);
+    let node = node_with_members(implementation, members, INCARNATION_LONG, MEMBERS_LONG);
     Exchange::new(
-        peer,
+        node,
         &Message::Announce { nonce: 1, proof: 0 },
         &[],
         is_feed,
     )
 }
 
-/// Members that take turns in sending.
+/// Returns the evenly spaced members that send in rotation.
 pub(super) fn senders(members: usize) -> Vec<Id> {
     let step = members.div_ceil(SENDERS_MAX);
     others(members).into_iter().step_by(step).collect()
 }
 
-/// So many members from the `first` on, spread over all; repeated if there are fewer.
+/// Returns `count` members scattered over the cluster, starting at position `first`. Members repeat
+/// if the cluster is smaller than `count`.
 pub(super) fn spread(first: usize, count: usize, members: usize) -> impl Iterator<Item = Id> {
-    // The multiplier is coprime to every number of members.
+    // The multiplier is coprime to every cluster size used.
     (first..first + count).map(move |n| Id::new(1 + n * 7_919 % members))
 }
 
-/// A node, and the requests that it gets in turn.
+/// A node and the requests that it receives in rotation.
 pub(super) struct Exchange<P> {
-    peer: P,
+    node: P,
     requests: Vec<Vec<u8>>,
     next: usize,
-    /// The node's counter of changes before the first run.
+    /// The node's change counter before the first run.
     changes: u64,
-    steady: Steady,
+    traffic_check: TrafficCheck,
 }
 
-impl<P: Peer> Exchange<P> {
-    /// Checks that each sender gets the expected answer and nothing else.
+impl<P: BenchNode> Exchange<P> {
+    /// Prepares the requests and checks that each gets exactly one response, which `is_response`
+    /// accepts.
     fn new(
-        mut peer: P,
+        mut node: P,
         message: &Message,
         updates: &[Member<Id>],
-        is_answer: impl Fn(&Seen) -> bool,
+        is_response: impl Fn(&Decoded) -> bool,
     ) -> Self {
-        let senders = senders(peer.members());
-        peer.trust(&senders);
-        let request = |id| peer.write(id, message.clone(), updates);
+        let senders = senders(node.members());
+        node.verify_addresses(&senders);
+        let request = |id| node.write(id, message.clone(), updates);
         let requests: Vec<Vec<u8>> = senders.into_iter().map(request).collect();
-        let before = peer.sent().total();
+        let before = node.sent().total();
         for request in &requests {
-            let answers = observe(&mut peer, |peer| peer.receive(request));
-            assert!(answers.len() == 1 && is_answer(&answers[0]), "{answers:?}");
+            let responses = observe(&mut node, |node| node.receive(request));
+            assert!(
+                responses.len() == 1 && is_response(&responses[0]),
+                "{responses:?}"
+            );
         }
         Self {
             next: 0,
-            changes: peer.changes(),
-            steady: Steady::new(before, peer.sent(), requests.len() as u64),
+            changes: node.changes(),
+            traffic_check: TrafficCheck::new(before, node.sent(), requests.len() as u64),
             requests,
-            peer,
+            node,
         }
     }
 }
 
-impl<P: Peer> Workload for Exchange<P> {
+impl<P: BenchNode> Workload for Exchange<P> {
     fn runs_left(&self) -> u64 {
         u64::MAX
     }
@@ -117,28 +129,33 @@ impl<P: Peer> Workload for Exchange<P> {
 
     fn run(&mut self, runs: u64) {
         for _ in 0..runs {
-            self.peer.receive(&self.requests[self.next]);
+            self.node.receive(&self.requests[self.next]);
             self.next += 1;
             if self.next == self.requests.len() {
                 self.next = 0;
             }
         }
-        self.steady.runs += runs;
+        self.traffic_check.runs += runs;
     }
 
     fn verify(&self) {
-        self.steady.verify(self.peer.sent());
-        assert_eq!(self.peer.changes(), self.changes, "nothing was new");
+        self.traffic_check.verify(self.node.sent());
+        assert_eq!(self.node.changes(), self.changes, "the member list changed");
     }
 }
 
-fn knowing<P: Peer>(make: Make, members: usize, incarnation: u32, room: usize) -> P {
-    let mut peer = P::new(make, members, Duty::Answer, room);
-    peer.restore(&others(members), incarnation);
-    assert_eq!(peer.members(), members);
-    peer
+fn node_with_members<P: BenchNode>(
+    implementation: Implementation,
+    members: usize,
+    incarnation: u32,
+    capacity: usize,
+) -> P {
+    let mut node = P::new(implementation, members, Mode::Respond, capacity);
+    node.restore(&others(members), incarnation);
+    assert_eq!(node.members(), members);
+    node
 }
 
-fn is_ack(seen: &Seen) -> bool {
-    seen.message == Message::Ack { number: 7 } && seen.members == 0
+fn is_ack(decoded: &Decoded) -> bool {
+    decoded.message == Message::Ack { number: 7 } && decoded.members == 0
 }

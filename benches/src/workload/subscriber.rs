@@ -1,4 +1,4 @@
-//! An update about one member, from the socket of a driver to a listener of the application.
+//! Workload that carries one membership update from a driver's socket to a subscriber.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,29 +10,29 @@ use foca_core::{Instant, Member, Wire};
 use foca_runtime::{Driver, Handle, Io, NodeConfig, PostcardCodec, Updates, start};
 
 use super::Workload;
-use crate::identity::{Id, others};
 use crate::bench_node::{Message, write};
+use crate::identity::{Id, others};
 
-/// Datagrams prepared at a time.
+/// Number of datagrams prepared per batch.
 const DATAGRAMS: usize = 256;
 
-/// A running member that repeatedly learns that another one has restarted.
+/// A running node that receives one peer restart per run.
 pub struct WatchedNode {
     members: Vec<Id>,
-    /// The member that restarts next.
+    /// Index of the most recently restarted peer.
     next: usize,
     datagrams: Vec<Vec<u8>>,
     socket: Socket,
     driver: Driver<Socket, Id>,
     handle: Handle<Id>,
-    /// `None` without a listener.
-    listener: Option<Updates<Id>>,
+    /// The subscription to membership updates, if any.
+    subscriber: Option<Updates<Id>>,
     changes: usize,
     runs: usize,
 }
 
 impl WatchedNode {
-    /// Creates a node that knows this many members, with or without a listener.
+    /// Creates a node with `members` peers, and with a subscriber if `is_watched` is set.
     #[must_use]
     pub fn new(members: usize, is_watched: bool) -> Self {
         let members: Vec<Id> = others(members);
@@ -40,9 +40,9 @@ impl WatchedNode {
         let config = NodeConfig::new(Id::new(0), PostcardCodec)
             .saved(members.iter().map(|id| Member::alive(*id)));
         let (handle, driver) = start(config, socket.clone()).expect("a valid configuration");
-        let mut listener = is_watched.then(|| handle.watch());
-        if let Some(listener) = &mut listener {
-            let first = listener.try_next().expect("the first update");
+        let mut subscriber = is_watched.then(|| handle.watch());
+        if let Some(subscriber) = &mut subscriber {
+            let first = subscriber.try_next().expect("the first update");
             assert_eq!(first.changes.len(), members.len() + 1);
         }
         let mut node = Self {
@@ -52,7 +52,7 @@ impl WatchedNode {
             socket,
             driver,
             handle,
-            listener,
+            subscriber,
             changes: 0,
             runs: 0,
         };
@@ -63,7 +63,7 @@ impl WatchedNode {
     fn write_datagrams(&mut self) {
         let from = self.members[0];
         for _ in 0..DATAGRAMS {
-            // Skips the sender, which does not restart.
+            // Skip the sender, which never restarts.
             self.next = self.next % (self.members.len() - 1) + 1;
             let member = &mut self.members[self.next];
             member.generation += 1;
@@ -83,7 +83,7 @@ impl Workload for WatchedNode {
     fn replenish(&mut self) {
         self.verify();
         if self.members[self.next].generation > u16::MAX - DATAGRAMS as u16 {
-            *self = Self::new(self.members.len(), self.listener.is_some());
+            *self = Self::new(self.members.len(), self.subscriber.is_some());
         } else {
             self.write_datagrams();
         }
@@ -95,7 +95,7 @@ impl Workload for WatchedNode {
                 .deliver(self.datagrams.pop().expect("runs are left"));
             let polled = Pin::new(&mut self.driver).poll(&mut Context::from_waker(Waker::noop()));
             assert!(polled.is_pending());
-            if let Some(update) = self.listener.as_mut().and_then(Updates::try_next) {
+            if let Some(update) = self.subscriber.as_mut().and_then(Updates::try_next) {
                 self.changes += update.changes.len();
             }
             while self.handle.try_event().is_some() {}
@@ -108,23 +108,23 @@ impl Workload for WatchedNode {
             self.handle.stats().updates_applied as usize,
             self.members.len() + self.runs
         );
-        if self.listener.is_some() {
+        if self.subscriber.is_some() {
             assert_eq!(
                 self.changes,
                 2 * self.runs,
-                "each time one is gone and one is up"
+                "each restart must cause one departure and one join"
             );
         }
     }
 }
 
-/// Delivers one datagram at a time; its clock stands still.
+/// A mock socket that holds one inbound datagram and has a frozen clock.
 #[derive(Clone, Default)]
 struct Socket(Arc<Mutex<Option<Vec<u8>>>>);
 
 impl Socket {
     fn inbox(&self) -> std::sync::MutexGuard<'_, Option<Vec<u8>>> {
-        self.0.lock().expect("nobody panicked")
+        self.0.lock().expect("lock is not poisoned")
     }
 
     fn deliver(&self, datagram: Vec<u8>) {
