@@ -1,4 +1,4 @@
-//! The same as that of the firmware.
+//! Build script that passes the memory layout to the linker.
 
 fn main() {
     let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");

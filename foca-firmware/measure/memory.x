@@ -1,4 +1,4 @@
-/* Room for a hundred members in one program: the largest memory of the board. */
+/* Uses the board's largest RAM region, to hold 100 members in one binary. */
 MEMORY
 {
   FLASH : ORIGIN = 0x00000000, LENGTH = 4M

@@ -1,27 +1,28 @@
-//! The envelope around datagrams: sealed if the firmware is built with a secret.
+//! Datagram envelope selection: encrypted if the firmware is built with a secret, checksummed
+//! otherwise.
 
 use alloc::boxed::Box;
 
 use foca_codec::{CheckedEnvelope, ClusterTag, SealedEnvelope, SealingKey};
 use foca_core::{Envelope, Instant};
 
-/// The secret of the cluster, from the environment of the build.
+/// The cluster secret, read from `FOCA_SECRET` at build time.
 const SECRET: Option<[u8; 32]> = match option_env!("FOCA_SECRET") {
-    Some(text) => Some(key(text.trim_ascii().as_bytes())),
+    Some(hex) => Some(key(hex.trim_ascii().as_bytes())),
     None => None,
 };
 
-/// Datagrams of the last minutes that are remembered, so that they cannot be played back.
+/// Maximum number of recent datagrams remembered for replay protection.
 const RECENT_MAX: usize = 512;
 
-/// What they take of the heap at most.
+/// Maximum heap usage of replay protection, in bytes.
 pub const HEAP_BYTES: usize = match SECRET {
     Some(_) => 16 * 1_024,
     None => 0,
 };
 
-/// Makes the envelope. `random` must not be known before, nor come from the seed of the protocol: every
-/// datagram shows it.
+/// Creates the envelope. `random` must be unpredictable, and independent of the protocol's seed
+/// because every datagram exposes it.
 pub fn new(now: Instant, random: u64) -> Box<dyn Envelope> {
     let Some(secret) = SECRET else {
         return Box::new(CheckedEnvelope::default());
@@ -29,21 +30,21 @@ pub fn new(now: Instant, random: u64) -> Box<dyn Envelope> {
     let key = SealingKey::new(&secret, ClusterTag::DEFAULT);
     let mut number = [0; 12];
     number[..8].copy_from_slice(&random.to_be_bytes());
-    // Without a clock the minute is 0. The first answer of the cluster brings the right one.
+    // Without a wall clock, start at minute 0. The cluster's first response corrects it.
     let envelope = SealedEnvelope::new([key], now, 0, number).expect("one key");
     Box::new(envelope.with_recent_max(RECENT_MAX))
 }
 
-/// The key in hexadecimal digits. A mistake in them ends the build.
-const fn key(text: &[u8]) -> [u8; 32] {
+/// Parses a hexadecimal key at compile time. Invalid input fails the build.
+const fn key(hex: &[u8]) -> [u8; 32] {
     assert!(
-        text.len() == 64,
+        hex.len() == 64,
         "FOCA_SECRET must have 64 hexadecimal digits"
     );
     let mut key = [0; 32];
     let mut index = 0;
-    while index < text.len() {
-        let digit = match text[index] {
+    while index < hex.len() {
+        let digit = match hex[index] {
             digit @ b'0'..=b'9' => digit - b'0',
             digit @ b'a'..=b'f' => digit - b'a' + 10,
             digit @ b'A'..=b'F' => digit - b'A' + 10,

@@ -1,4 +1,4 @@
-//! The heap, with a count of its peak use.
+//! A global allocator that tracks peak heap usage.
 
 use core::alloc::{GlobalAlloc, Layout};
 use core::ptr::addr_of_mut;
@@ -8,10 +8,10 @@ use embedded_alloc::LlffHeap;
 
 use crate::envelope;
 
-/// Maximum number of remembered members, down ones included. Others are refused.
+/// Maximum number of member records, including down members. Further members are rejected.
 pub const MEMBERS_MAX: usize = 100;
 
-/// Enough for that many members. Ten need 16 KiB.
+/// Heap size, sufficient for [`MEMBERS_MAX`] members. Ten members need 16 KiB.
 const HEAP_BYTES: usize = 48 * 1_024 + envelope::HEAP_BYTES;
 
 struct Heap {
@@ -28,7 +28,7 @@ static HEAP: Heap = Heap {
 // SAFETY: every call is forwarded to the inner allocator.
 unsafe impl GlobalAlloc for Heap {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: the caller's obligations are the same.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::alloc`.
         let memory = unsafe { self.heap.alloc(layout) };
         self.peak_bytes
             .fetch_max(self.heap.used(), Ordering::Relaxed);
@@ -36,20 +36,19 @@ unsafe impl GlobalAlloc for Heap {
     }
 
     unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
-        // SAFETY: the caller's obligations are the same.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::dealloc`.
         unsafe { self.heap.dealloc(memory, layout) }
     }
 }
 
 /// Initialises the allocator. Call it once, before the first allocation.
-pub fn start() {
+pub fn init() {
     static mut MEMORY: [u8; HEAP_BYTES] = [0; HEAP_BYTES];
-    // SAFETY: nothing else refers to this memory, and the allocator refuses a second
-    // initialisation.
+    // SAFETY: nothing else refers to this memory, and the allocator panics if initialised twice.
     unsafe { HEAP.heap.init(addr_of_mut!(MEMORY) as usize, HEAP_BYTES) }
 }
 
-/// Peak use of the heap in bytes.
+/// Returns the peak heap usage in bytes.
 pub fn peak_bytes() -> usize {
     HEAP.peak_bytes.load(Ordering::Relaxed)
 }

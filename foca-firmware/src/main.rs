@@ -1,7 +1,7 @@
-//! A microcontroller that is a member of a cluster of `foca-agent`s.
+//! Example firmware that joins a cluster of `foca-agent`s from a microcontroller.
 //!
-//! The protocol is the state machine `Foca`. This file passes it datagrams and the time, sends its
-//! datagrams and prints its view. Everything specific to the board is in `board`.
+//! The main loop feeds datagrams and the time to the `Foca` state machine, sends its output and
+//! prints the member list. All board-specific code is in `board`.
 
 #![no_std]
 #![no_main]
@@ -24,30 +24,31 @@ use foca_core::{Config, Foca, Identity, Instant, NoBroadcasts, Setup, State, Sta
 use board::{print, println};
 use udp::{DATAGRAM_BYTES_MAX, Udp};
 
-/// Pause between two attempts to join.
-const RETRY: Duration = Duration::from_secs(1);
+/// Interval between join attempts.
+const JOIN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Datagrams read in a row, so that a flood does not block everything else.
+/// Maximum number of datagrams read per loop iteration, so that a flood cannot starve timers and
+/// output.
 const READ_MAX: usize = 64;
 
-/// Maximum number of datagrams that wait to be sent.
+/// Maximum number of queued outbound datagrams.
 const OUTBOX_MAX: usize = 128;
 
 foca_codec::node_id!();
 
 #[entry]
 fn main() -> ! {
-    heap::start();
-    let (mut board, card) = board::start();
-    let mut socket = Udp::bind(card, board.address.port(), board.now());
-    // The timing of `foca-agent --profile local`. Use `Config::lan()` across hosts.
+    heap::init();
+    let (mut board, nic) = board::start();
+    let mut socket = Udp::bind(nic, board.address.port(), board.now());
+    // Matches `foca-agent --profile local`. Use `Config::lan()` across hosts.
     let config = Config::local().with(|settings| {
         settings.members_max = heap::MEMBERS_MAX;
         settings.outbox_max = OUTBOX_MAX;
     });
     let setup = Setup {
-        // A board without clock and storage always starts with generation 1. If others remember a
-        // higher one, `Foca` continues with the next.
+        // Without a wall clock or storage, always start at generation 1. If peers remember a higher
+        // generation, `Foca` moves past it.
         identity: NodeId::new(board.address, 1),
         config: config.expect("limits that fit together"),
         codec: PostcardCodec,
@@ -60,30 +61,31 @@ fn main() -> ! {
     let mut next_attempt = Instant::ZERO;
 
     loop {
-        // Datagrams before deadlines, so that an answer that has arrived still counts.
+        // Read datagrams before handling timers, so that an ack that has arrived still counts.
         let now = board.now();
         for _ in 0..READ_MAX {
             let Some(datagram) = socket.receive(now) else {
                 break;
             };
-            // A bad datagram is counted and ignored.
+            // `Foca` counts and drops invalid datagrams.
             let _ = foca.handle_datagram(now, datagram);
         }
         foca.handle_timeout(now);
 
-        // `Foca` announces to an address once, so seeds that did not answer are tried again here.
+        // `Foca` sends each join request only once, so retry the seeds here.
         if foca.status() == Status::Alone && now >= next_attempt {
-            next_attempt = now + RETRY;
+            next_attempt = now + JOIN_RETRY_INTERVAL;
             for seed in &board.seeds {
                 let _ = foca.announce(now, seed);
             }
         }
 
-        // Output: datagrams, each when the last one has left, then events.
+        // Send datagrams while the socket has room, then drain events.
         while socket.can_send(now)
             && let Some(transmit) = foca.poll_transmit(now, &mut buffer)
         {
-            let (to, len) = (*transmit.to, transmit.len);
+            let to = *transmit.to;
+            let len = transmit.len;
             if socket.send(now, &buffer[..len], to).is_err() {
                 foca.handle_unsent(now, Unsent::Failed);
             }
@@ -99,7 +101,7 @@ fn main() -> ! {
     }
 }
 
-/// Prints the other active members, suspected ones with a question mark, and the peak memory use.
+/// Prints the active peers, marking suspects with `?`, and the peak memory usage.
 fn print_view(foca: &Foca<NodeId, PostcardCodec>, now: Instant) {
     let mut members: Vec<_> = foca.members().collect();
     members.sort_unstable_by_key(|member| member.id.addr());
@@ -113,6 +115,7 @@ fn print_view(foca: &Foca<NodeId, PostcardCodec>, now: Instant) {
         };
         print!(" {}{}", member.id.addr(), mark);
     }
-    let (heap, stack) = (heap::peak_bytes(), stack::peak_bytes());
+    let heap = heap::peak_bytes();
+    let stack = stack::peak_bytes();
     println!(" (heap {} B, stack {} B at most)", heap, stack);
 }

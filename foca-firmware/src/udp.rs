@@ -1,4 +1,4 @@
-//! One UDP socket on smoltcp.
+//! A UDP socket on top of smoltcp.
 
 use alloc::vec;
 use core::net::SocketAddr;
@@ -8,35 +8,36 @@ use foca_core::Instant;
 use smoltcp::iface::{Config, Interface, PollIngressSingleResult, SocketHandle, SocketSet};
 use smoltcp::socket::udp::{PacketBuffer, PacketMetadata, SendError, Socket};
 
-use crate::board::{self, Card};
+use crate::board::{self, Nic};
 
-/// Longest datagram of members with a default configuration.
+/// Maximum datagram size of members that use the default configuration.
 pub const DATAGRAM_BYTES_MAX: usize = 1_232;
 
-/// How long a datagram waits for an ARP reply. Hosts that are down send none.
-const ADDRESS_WAIT: Duration = Duration::from_millis(20);
+/// How long a datagram waits for an ARP reply, which never comes if the host is down.
+const ARP_TIMEOUT: Duration = Duration::from_millis(20);
 
-/// Has room for one datagram in each direction. Others wait in the card, or in `Foca`.
+/// A UDP socket that buffers one datagram in each direction. Further datagrams wait in the network
+/// controller or in `Foca`.
 pub struct Udp {
-    card: Card,
+    nic: Nic,
     interface: Interface,
     sockets: SocketSet<'static>,
     socket: SocketHandle,
     port: u16,
-    /// When the last datagram was queued.
+    /// When the last outbound datagram was queued.
     sent: Instant,
 }
 
 impl Udp {
-    pub fn bind(mut card: Card, port: u16, now: Instant) -> Self {
-        let config = Config::new(card.address().into());
-        let mut interface = Interface::new(config, &mut card, moment(now));
+    pub fn bind(mut nic: Nic, port: u16, now: Instant) -> Self {
+        let config = Config::new(nic.address().into());
+        let mut interface = Interface::new(config, &mut nic, to_smoltcp(now));
         interface.update_ip_addrs(|addrs| {
             addrs.push(board::NETWORK.into()).expect("room for one");
         });
         let mut sockets = SocketSet::new(vec![]);
         Self {
-            card,
+            nic,
             interface,
             socket: sockets.add(open(port)),
             sockets,
@@ -48,9 +49,11 @@ impl Udp {
     /// Returns the next received datagram.
     pub fn receive(&mut self, now: Instant) -> Option<&[u8]> {
         while !self.socket().can_recv() {
-            let frame =
-                self.interface
-                    .poll_ingress_single(moment(now), &mut self.card, &mut self.sockets);
+            let frame = self.interface.poll_ingress_single(
+                to_smoltcp(now),
+                &mut self.nic,
+                &mut self.sockets,
+            );
             if matches!(frame, PollIngressSingleResult::None) {
                 return None;
             }
@@ -59,12 +62,13 @@ impl Udp {
         Some(datagram)
     }
 
-    /// Whether the last datagram has left, or was given up.
+    /// Flushes the socket and returns whether it can accept a datagram. Drops a queued datagram
+    /// after [`ARP_TIMEOUT`].
     pub fn can_send(&mut self, now: Instant) -> bool {
         self.interface
-            .poll_egress(moment(now), &mut self.card, &mut self.sockets);
-        if !self.socket().can_send() && now.duration_since(self.sent) >= ADDRESS_WAIT {
-            // smoltcp would keep the datagram for ever and block all others.
+            .poll_egress(to_smoltcp(now), &mut self.nic, &mut self.sockets);
+        if !self.socket().can_send() && now.duration_since(self.sent) >= ARP_TIMEOUT {
+            // Recreate the socket, or smoltcp would keep the datagram forever and block all others.
             self.sockets.remove(self.socket);
             self.socket = self.sockets.add(open(self.port));
         }
@@ -83,12 +87,12 @@ impl Udp {
 }
 
 fn open(port: u16) -> Socket<'static> {
-    let room = || PacketBuffer::new(vec![PacketMetadata::EMPTY], vec![0; DATAGRAM_BYTES_MAX]);
-    let mut socket = Socket::new(room(), room());
+    let buffer = || PacketBuffer::new(vec![PacketMetadata::EMPTY], vec![0; DATAGRAM_BYTES_MAX]);
+    let mut socket = Socket::new(buffer(), buffer());
     socket.bind(port).expect("a port other than 0");
     socket
 }
 
-fn moment(now: Instant) -> smoltcp::time::Instant {
+fn to_smoltcp(now: Instant) -> smoltcp::time::Instant {
     smoltcp::time::Instant::from_micros(now.as_micros() as i64)
 }

@@ -1,42 +1,43 @@
-//! The cluster: members in one program, datagrams in a queue, and a virtual clock.
+//! An in-process cluster with a datagram queue and a virtual clock.
 
 use alloc::vec::Vec;
 use core::net::{Ipv4Addr, SocketAddr};
 
-use crate::heap::{counted, take_peak_bytes};
+use crate::heap::{take_peak_bytes, with_tracking};
 
-/// Length of the phase before other members fail, and of the phase after.
+/// Duration of each phase: cluster formation, join, and failure detection.
 const PHASE_MICROS: u64 = 60_000_000;
 
-/// Latency of a datagram.
+/// Time step of the simulation, which is also the latency of every datagram.
 const STEP_MICROS: u64 = 10_000;
 
-/// The port of the measured member. The others count from one.
+/// Port of the measured member. Its peers use ports from 1 upwards.
 const MEASURED: u16 = 1_000;
 
-/// A member of any protocol. Times are in microseconds.
+/// A cluster member of any implementation. Times are in microseconds.
 pub trait Member {
-    /// Creates a member without others, for a cluster of this size.
+    /// Creates a member with no peers, configured for a cluster of the given size.
     fn new(addr: SocketAddr, members: u16) -> Self;
-    fn join(&mut self, now: u64, through: SocketAddr, network: &mut Network);
+    fn join(&mut self, now: u64, seed: SocketAddr, network: &mut Network);
     fn receive(&mut self, now: u64, datagram: &[u8], network: &mut Network);
-    /// Handles what is due.
+    /// Handles expired timers.
     fn tick(&mut self, now: u64, network: &mut Network);
-    /// Whether it lists exactly this number of other active members.
-    fn lists(&self, others: usize) -> bool;
+    /// Returns whether the member lists exactly `others` active peers.
+    fn has_peers(&self, others: usize) -> bool;
 }
 
-/// Datagrams on their way, with their destination ports.
+/// Datagrams in transit, each with its destination port.
 #[derive(Default)]
 pub struct Network(Vec<(u16, Vec<u8>)>);
 
 impl Network {
     pub fn send(&mut self, to: SocketAddr, datagram: &[u8]) {
-        counted(false, || self.0.push((to.port(), datagram.to_vec())));
+        with_tracking(false, || self.0.push((to.port(), datagram.to_vec())));
     }
 }
 
-/// Returns the peak heap of a member that joins a cluster, and then sees one member in ten fail.
+/// Returns the peak heap usage in bytes of a member that joins a cluster in which 10 % of the
+/// members later fail.
 pub fn measure<M: Member>(members: u16) -> usize {
     let mut network = Network::default();
     let mut others: Vec<M> = (1..members)
@@ -47,18 +48,18 @@ pub fn measure<M: Member>(members: u16) -> usize {
     }
     let mut now = run(0, None, &mut others, &mut network);
 
-    let mut measured = counted(true, || M::new(addr(MEASURED), members));
-    counted(true, || measured.join(now, addr(1), &mut network));
+    let mut measured = with_tracking(true, || M::new(addr(MEASURED), members));
+    with_tracking(true, || measured.join(now, addr(1), &mut network));
     now = run(now, Some(&mut measured), &mut others, &mut network);
-    assert!(measured.lists(others.len()));
+    assert!(measured.has_peers(others.len()));
 
     others.truncate(others.len() - usize::from(members / 10));
     run(now, Some(&mut measured), &mut others, &mut network);
-    assert!(measured.lists(others.len()));
+    assert!(measured.has_peers(others.len()));
     take_peak_bytes()
 }
 
-/// Runs a phase. Returns the time of its end.
+/// Runs one phase and returns its end time.
 fn run<M: Member>(
     mut now: u64,
     mut measured: Option<&mut M>,
@@ -72,14 +73,14 @@ fn run<M: Member>(
             if let Some(other) = others.get_mut(usize::from(port) - 1) {
                 other.receive(now, &datagram, network);
             } else if let (MEASURED, Some(measured)) = (port, &mut measured) {
-                counted(true, || measured.receive(now, &datagram, network));
+                with_tracking(true, || measured.receive(now, &datagram, network));
             }
         }
         for other in &mut *others {
             other.tick(now, network);
         }
         if let Some(measured) = &mut measured {
-            counted(true, || measured.tick(now, network));
+            with_tracking(true, || measured.tick(now, network));
         }
     }
     end

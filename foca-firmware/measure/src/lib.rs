@@ -1,6 +1,7 @@
-//! A cluster in one program and in virtual time, with one measured member.
+//! A harness that measures one member's flash, heap and stack usage in a simulated cluster.
 //!
-//! The programs in `bin` differ only in the protocol. `foca-firmware/sizes` compares their output.
+//! The binaries in `bin` differ only in the protocol implementation. `foca-firmware/sizes` compares
+//! their output.
 
 #![no_std]
 
@@ -17,13 +18,14 @@ use cortex_m_semihosting::{debug, hprintln};
 
 pub use cluster::{Member, Network};
 
-/// Prints bytes of flash, then peak heap and stack in clusters of ten and of a hundred.
+/// Prints the flash size, then the peak heap and stack usage in clusters of 10 and 100 members, all
+/// in bytes.
 pub fn report<M: Member>() -> ! {
-    heap::start();
+    heap::init();
     let mut columns = [flash_bytes(), 0, 0, 0, 0];
     for (members, columns) in [10, 100].into_iter().zip(columns[1..].chunks_exact_mut(2)) {
         columns[0] = cluster::measure::<M>(members);
-        // The larger cluster needs more stack.
+        // The stack peak is never reset, so the smaller cluster must run first.
         columns[1] = stack::peak_bytes();
     }
     let [flash, small_heap, small_stack, large_heap, large_stack] = columns;
@@ -40,7 +42,7 @@ pub fn report<M: Member>() -> ! {
     }
 }
 
-/// Everything that is written to the chip.
+/// Returns the size of the flash image.
 fn flash_bytes() -> usize {
     unsafe extern "C" {
         static __sidata: u32;
@@ -48,7 +50,7 @@ fn flash_bytes() -> usize {
         static __edata: u32;
     }
     let variables = &raw const __edata as usize - &raw const __sdata as usize;
-    // Initial values of variables come last, and flash begins at zero.
+    // Flash starts at address zero and ends with the initial values of `.data`.
     &raw const __sidata as usize + variables
 }
 

@@ -1,4 +1,4 @@
-//! The network card, a LAN9118, polled without interrupts.
+//! A polling driver for the LAN9118 Ethernet controller.
 
 use smoltcp::phy::{Device, DeviceCapabilities, Medium, RxToken, TxToken};
 use smoltcp::time::Instant;
@@ -6,7 +6,7 @@ use smoltcp::wire::EthernetAddress;
 
 const BASE: usize = 0x4020_0000;
 
-/// Registers, as offsets from `BASE` in bytes.
+/// Register offsets from `BASE`, in bytes.
 const RX_DATA: usize = 0x00;
 const TX_DATA: usize = 0x20;
 const RX_STATUS: usize = 0x40;
@@ -18,17 +18,17 @@ const TX_FIFO_INF: usize = 0x80;
 const MAC_CSR_CMD: usize = 0xA4;
 const MAC_CSR_DATA: usize = 0xA8;
 
-/// Registers accessed through `MAC_CSR_CMD`.
+/// MAC registers, accessed indirectly through `MAC_CSR_CMD`.
 const MAC_CR: u32 = 1;
 const ADDRH: u32 = 2;
 const ADDRL: u32 = 3;
 
-/// Without checksum.
+/// Maximum Ethernet frame size, excluding the checksum.
 const FRAME_BYTES_MAX: usize = 1_514;
 const CHECKSUM_BYTES: usize = 4;
 
 pub struct Lan9118 {
-    /// Has room for the checksum as well, in whole words.
+    /// Receive buffer for one frame and its checksum, rounded up to whole words.
     received: [u8; (FRAME_BYTES_MAX + CHECKSUM_BYTES).next_multiple_of(4)],
 }
 
@@ -37,10 +37,10 @@ impl Lan9118 {
         while read(BYTE_TEST) != 0x8765_4321 {}
         write(HW_CFG, 1);
         while read(HW_CFG) & 1 != 0 {}
-        // 5 KiB for sending. Status words of sent frames are not read and may be overwritten.
+        // Use a 5 KiB TX FIFO. TX status words are never read, so allow them to overrun.
         write(HW_CFG, 1 << 20 | 5 << 16);
         write(TX_CFG, 0b110);
-        // Full duplex, transmitter and receiver on.
+        // Enable full duplex, the transmitter and the receiver.
         mac_write(MAC_CR, 1 << 20 | 1 << 3 | 1 << 2);
         Self {
             received: [0; (FRAME_BYTES_MAX + CHECKSUM_BYTES).next_multiple_of(4)],
@@ -55,28 +55,28 @@ impl Lan9118 {
 }
 
 impl Device for Lan9118 {
-    type RxToken<'a> = Received<'a>;
-    type TxToken<'a> = Room;
+    type RxToken<'a> = RxFrame<'a>;
+    type TxToken<'a> = TxSlot;
 
-    fn receive(&mut self, _: Instant) -> Option<(Received<'_>, Room)> {
+    fn receive(&mut self, _: Instant) -> Option<(RxFrame<'_>, TxSlot)> {
         if read(RX_FIFO_INF) >> 16 & 0xFF == 0 {
             return None;
         }
         let bytes = (read(RX_STATUS) >> 16 & 0x3FFF) as usize;
         for at in (0..bytes).step_by(4) {
             let word = read(RX_DATA).to_le_bytes();
-            if let Some(room) = self.received.get_mut(at..at + 4) {
-                room.copy_from_slice(&word);
+            if let Some(buffer) = self.received.get_mut(at..at + 4) {
+                buffer.copy_from_slice(&word);
             }
         }
         let frame = self.received.get(..bytes.checked_sub(CHECKSUM_BYTES)?)?;
-        Some((Received(frame), Room))
+        Some((RxFrame(frame), TxSlot))
     }
 
-    fn transmit(&mut self, _: Instant) -> Option<Room> {
+    fn transmit(&mut self, _: Instant) -> Option<TxSlot> {
         let free = read(TX_FIFO_INF) as usize & 0xFFFF;
-        // Two command words come first.
-        (free >= FRAME_BYTES_MAX + 12).then_some(Room)
+        // Each frame is preceded by two command words.
+        (free >= FRAME_BYTES_MAX + 12).then_some(TxSlot)
     }
 
     fn capabilities(&self) -> DeviceCapabilities {
@@ -88,22 +88,22 @@ impl Device for Lan9118 {
 }
 
 /// A received frame.
-pub struct Received<'a>(&'a [u8]);
+pub struct RxFrame<'a>(&'a [u8]);
 
-impl RxToken for Received<'_> {
+impl RxToken for RxFrame<'_> {
     fn consume<R, F: FnOnce(&[u8]) -> R>(self, f: F) -> R {
         f(self.0)
     }
 }
 
-/// Permission to send one frame.
-pub struct Room;
+/// A token that permits sending one frame.
+pub struct TxSlot;
 
-impl TxToken for Room {
+impl TxToken for TxSlot {
     fn consume<R, F: FnOnce(&mut [u8]) -> R>(self, len: usize, f: F) -> R {
         let mut frame = [0; FRAME_BYTES_MAX.next_multiple_of(4)];
         let result = f(&mut frame[..len]);
-        // First and last segment of a frame with this length.
+        // Mark the buffer as both the first and the last segment of the frame.
         write(TX_DATA, 1 << 13 | 1 << 12 | len as u32);
         write(TX_DATA, len as u32);
         for word in frame[..len.next_multiple_of(4)].chunks_exact(4) {
@@ -133,11 +133,11 @@ fn mac_command(command: u32) {
 }
 
 fn read(register: usize) -> u32 {
-    // SAFETY: the card is at this address, and its registers are 32 bits wide.
+    // SAFETY: the controller is mapped at `BASE`, and its registers are 32 bits wide.
     unsafe { ((BASE + register) as *const u32).read_volatile() }
 }
 
 fn write(register: usize, value: u32) {
-    // SAFETY: as for `read`. The card writes to no memory of the program.
+    // SAFETY: as in `read`. The controller performs no DMA.
     unsafe { ((BASE + register) as *mut u32).write_volatile(value) }
 }

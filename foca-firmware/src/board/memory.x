@@ -1,4 +1,4 @@
-/* The board has 4 MiB of each. This is what a small Cortex-M3 has. */
+/* Sized like a small Cortex-M3, although the board has 4 MiB of each. */
 MEMORY
 {
   FLASH : ORIGIN = 0x00000000, LENGTH = 256K

@@ -1,6 +1,6 @@
-//! Everything specific to this board: QEMU's `mps2-an385`, a Cortex-M3 with a LAN9118.
+//! Board support for QEMU's `mps2-an385`, a Cortex-M3 with a LAN9118 Ethernet controller.
 //!
-//! For another board, write a folder like this one with the same `pub` items.
+//! To port the firmware, replace this module with one that has the same `pub` items.
 
 mod lan9118;
 
@@ -17,43 +17,44 @@ use cortex_m_semihosting::{debug, nr, syscall1};
 use foca_core::Instant;
 use smoltcp::wire::Ipv4Cidr;
 
-/// Printing goes through the debugger.
+/// Console output, through semihosting.
 pub use cortex_m_semihosting::{hprint as print, hprintln as println};
-/// The network card.
-pub use lan9118::Lan9118 as Card;
+/// The board's network interface controller.
+pub use lan9118::Lan9118 as Nic;
 
-/// The address of the card, as QEMU assigns it to its guest.
+/// The IP address and subnet that QEMU assigns to its guest.
 pub const NETWORK: Ipv4Cidr = Ipv4Cidr::new(Ipv4Addr::new(10, 0, 2, 15), 24);
 
-/// The host's 127.0.0.1 as the guest sees it.
+/// The address at which the guest reaches the host's 127.0.0.1.
 const HOST: Ipv4Addr = Ipv4Addr::new(10, 0, 2, 2);
 
 const CLOCK_HZ: u32 = 25_000_000;
 
-/// A free-running counter of the board, and its clock divider less one.
+/// Registers of the board's free-running counter and of its prescaler (the divisor minus one).
 const COUNTER: *const u32 = 0x4002_8018 as _;
 const PRESCALER: *mut u32 = 0x4002_801C as _;
 
 pub struct Board {
-    /// Must be unpredictable, and differ at each start. Use the TRNG on a real board.
+    /// Random seeds, which must be unpredictable and differ on every boot. Use the TRNG on real
+    /// hardware.
     pub random: [u64; 2],
-    /// The address that other members send to.
+    /// The address that this node advertises to its peers.
     pub address: SocketAddr,
-    /// Members to join through.
+    /// Addresses of the seed nodes to join through.
     pub seeds: Vec<SocketAddr>,
     micros: u64,
 }
 
-/// Starts the clock and the card. Reads the configuration from the command line: `RANDOM RANDOM
-/// OWN_PORT SEED_PORT...`.
-pub fn start() -> (Board, Card) {
+/// Initialises the clock and the network controller, and reads the configuration from the
+/// semihosting command line: `RANDOM RANDOM OWN_PORT SEED_PORT...`.
+pub fn start() -> (Board, Nic) {
     let mut timer = Peripherals::take().expect("called once").SYST;
     timer.set_clock_source(SystClkSource::Core);
     timer.set_reload(CLOCK_HZ / 1_000 - 1);
     timer.clear_current();
     timer.enable_interrupt();
     timer.enable_counter();
-    // SAFETY: the register exists on this board and divides a counter that nothing else uses.
+    // SAFETY: the register exists on this board, and nothing else uses the counter it scales.
     unsafe { PRESCALER.write_volatile(CLOCK_HZ / 1_000_000 - 1) };
 
     let line = command_line();
@@ -71,11 +72,12 @@ pub fn start() -> (Board, Card) {
         seeds: addrs.collect(),
         micros: 0,
     };
-    (board, Card::start())
+    (board, Nic::start())
 }
 
 impl Board {
-    /// Time since the start. Call it at least every 71 minutes, because the counter wraps.
+    /// Returns the time since boot. Must be called at least every 71 minutes, because the hardware
+    /// counter wraps.
     pub fn now(&mut self) -> Instant {
         // SAFETY: reading this register has no side effects.
         let count = unsafe { COUNTER.read_volatile() };
@@ -83,21 +85,21 @@ impl Board {
         Instant::from_micros(self.micros)
     }
 
-    /// Sleeps for a millisecond at most.
+    /// Sleeps until the next interrupt, at most one millisecond.
     pub fn sleep(&self) {
         cortex_m::asm::wfi();
     }
 }
 
-/// The destination on the wire of a datagram for `to`. All members are on the host, under
+/// Maps a peer's address to its address as seen from the guest. All peers run on the host's
 /// 127.0.0.1.
 ///
-/// `None` for any other address, because QEMU would send such datagrams out of the host.
+/// Returns `None` for any other address, because QEMU would forward such datagrams beyond the host.
 pub fn route(to: SocketAddr) -> Option<SocketAddrV4> {
     (to.ip() == Ipv4Addr::LOCALHOST).then(|| SocketAddrV4::new(HOST, to.port()))
 }
 
-/// Ends `sleep` every millisecond.
+/// Wakes the CPU from `sleep` every millisecond.
 #[exception]
 fn SysTick() {}
 
@@ -109,7 +111,7 @@ fn panic(info: &PanicInfo<'_>) -> ! {
     }
 }
 
-/// The value of `-semihosting-config arg=` of QEMU.
+/// Returns the arguments passed to QEMU with `-semihosting-config arg=`.
 fn command_line() -> String {
     let mut line = vec![0_u8; 1_024];
     let mut request = [line.as_mut_ptr() as usize, line.len()];

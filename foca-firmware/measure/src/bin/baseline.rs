@@ -1,4 +1,5 @@
-//! No protocol: the common parts of the other programs.
+//! Baseline binary without a protocol, whose footprint is subtracted from that of the other
+//! binaries.
 
 #![no_std]
 #![no_main]
@@ -8,7 +9,7 @@ use core::net::SocketAddr;
 use cortex_m_rt::entry;
 use measure::{Member, Network};
 
-/// Sends a byte to its neighbour now and then, so that all of the network code is linked.
+/// A stub member that sends one byte per second, so that all of the network code is linked.
 struct Baseline(SocketAddr);
 
 impl Member for Baseline {
@@ -16,8 +17,8 @@ impl Member for Baseline {
         Self(addr)
     }
 
-    fn join(&mut self, _: u64, through: SocketAddr, network: &mut Network) {
-        network.send(through, &[0]);
+    fn join(&mut self, _: u64, seed: SocketAddr, network: &mut Network) {
+        network.send(seed, &[0]);
     }
 
     fn receive(&mut self, _: u64, _: &[u8], _: &mut Network) {}
@@ -28,7 +29,7 @@ impl Member for Baseline {
         }
     }
 
-    fn lists(&self, _: usize) -> bool {
+    fn has_peers(&self, _: usize) -> bool {
         true
     }
 }

@@ -1,4 +1,4 @@
-//! `foca-core` and `foca-codec`.
+//! Footprint measurement of `foca-core` with `foca-codec`.
 
 #![no_std]
 #![no_main]
@@ -38,16 +38,16 @@ impl Member for Ours {
             envelope: Box::new(CheckedEnvelope::default()),
             seed: addr.port().into(),
         };
-        // `expect` would link the formatting of the error.
+        // `expect` would link the error's formatting code.
         let Ok(foca) = Foca::new(setup, Instant::ZERO) else {
             panic!("no datagram has room for the identity")
         };
         Self(foca)
     }
 
-    fn join(&mut self, now: u64, through: SocketAddr, network: &mut Network) {
+    fn join(&mut self, now: u64, seed: SocketAddr, network: &mut Network) {
         let now = Instant::from_micros(now);
-        assert!(self.0.announce(now, &through).is_ok());
+        assert!(self.0.announce(now, &seed).is_ok());
         self.output(now, network);
     }
 
@@ -63,7 +63,7 @@ impl Member for Ours {
         self.output(now, network);
     }
 
-    fn lists(&self, others: usize) -> bool {
+    fn has_peers(&self, others: usize) -> bool {
         self.0.members().len() == others
     }
 }

@@ -1,5 +1,5 @@
-//! The published `foca`, with what its users must provide: ordered timers and a random number
-//! generator.
+//! Footprint measurement of the published `foca`, including the timer queue and random number
+//! generator that its callers must provide.
 
 #![no_std]
 #![no_main]
@@ -35,7 +35,7 @@ impl foca::Identity for NodeId {
     }
 }
 
-/// Timers with the times at which they are due.
+/// Pending timers, each with its deadline in microseconds.
 type Timers = Vec<(u64, Timer<NodeId>)>;
 
 struct Published {
@@ -43,18 +43,23 @@ struct Published {
     timers: Timers,
 }
 
-/// The runtime that the library calls: the time, timers, and datagrams on their way.
-struct Outside<'a>(u64, &'a mut Timers, &'a mut Network);
+/// The `Runtime` through which the library sets timers and sends datagrams.
+struct SimRuntime<'a> {
+    now: u64,
+    timers: &'a mut Timers,
+    network: &'a mut Network,
+}
 
-impl Runtime<NodeId> for Outside<'_> {
+impl Runtime<NodeId> for SimRuntime<'_> {
     fn notify(&mut self, _: Notification<'_, NodeId>) {}
 
     fn send_to(&mut self, to: NodeId, data: &[u8]) {
-        self.2.send(foca::Identity::addr(&to), data);
+        self.network.send(foca::Identity::addr(&to), data);
     }
 
     fn submit_after(&mut self, event: Timer<NodeId>, after: Duration) {
-        self.1.push((self.0 + after.as_micros() as u64, event));
+        self.timers
+            .push((self.now + after.as_micros() as u64, event));
     }
 }
 
@@ -67,15 +72,23 @@ impl Member for Published {
         }
     }
 
-    fn join(&mut self, now: u64, through: SocketAddr, network: &mut Network) {
-        let outside = Outside(now, &mut self.timers, network);
-        let through = NodeId::new(through, 1);
-        assert!(self.foca.announce(through, outside).is_ok());
+    fn join(&mut self, now: u64, seed: SocketAddr, network: &mut Network) {
+        let runtime = SimRuntime {
+            now,
+            timers: &mut self.timers,
+            network,
+        };
+        let seed = NodeId::new(seed, 1);
+        assert!(self.foca.announce(seed, runtime).is_ok());
     }
 
     fn receive(&mut self, now: u64, datagram: &[u8], network: &mut Network) {
-        let outside = Outside(now, &mut self.timers, network);
-        assert!(self.foca.handle_data(datagram, outside).is_ok());
+        let runtime = SimRuntime {
+            now,
+            timers: &mut self.timers,
+            network,
+        };
+        assert!(self.foca.handle_data(datagram, runtime).is_ok());
     }
 
     fn tick(&mut self, now: u64, network: &mut Network) {
@@ -88,17 +101,21 @@ impl Member for Published {
         };
         while let Some(at) = first(&self.timers) {
             let (_, timer) = self.timers.swap_remove(at);
-            let outside = Outside(now, &mut self.timers, network);
-            assert!(self.foca.handle_timer(timer, outside).is_ok());
+            let runtime = SimRuntime {
+                now,
+                timers: &mut self.timers,
+                network,
+            };
+            assert!(self.foca.handle_timer(timer, runtime).is_ok());
         }
     }
 
-    fn lists(&self, others: usize) -> bool {
+    fn has_peers(&self, others: usize) -> bool {
         self.foca.num_members() == others
     }
 }
 
-/// The values of `Config::new_lan`, which needs `std`.
+/// Returns the equivalent of `Config::new_lan`, which requires `std`.
 fn lan(members: u16) -> Config {
     let periodic = |millis, members| {
         Some(PeriodicParams {
