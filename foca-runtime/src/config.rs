@@ -9,12 +9,12 @@ use foca_core::{Broadcasts, Codec, Config, Envelope, Identity, Member, NoBroadca
 use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
-use crate::join::joining::PATIENCE_DEFAULT;
-use crate::join::lookup::Resolver;
-use crate::meta::metadata::MetaConfig;
-use crate::meta::types::Encoded;
-use crate::secrets::wrapping::Wrapping;
-use crate::views::gone::Retention;
+use crate::crypto::config::Wrapping;
+use crate::join::progress::PATIENCE_DEFAULT;
+use crate::join::resolver::Resolver;
+use crate::metadata::codec::Encoded;
+use crate::metadata::value::MetaConfig;
+use crate::view::departed::Retention;
 use crate::{Peer, Secret, Seed, StartError};
 
 /// Default of [`NodeConfig::events_max`]: events that can wait to be read.

@@ -1,38 +1,38 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 
-#[cfg(all(debug_assertions, not(test)))]
-mod compiled;
 mod config;
+mod crypto;
 mod driver;
 mod election;
-mod error;
-mod events;
 mod handle;
+mod io;
 mod join;
-mod leave;
-mod liveness;
-mod meta;
+mod log_throttle;
+mod macros;
+mod metadata;
 mod node;
 mod node_id;
-mod notice;
-mod outage;
+mod notify;
 mod peer;
-mod prometheus;
-mod run;
-mod secrets;
-mod silent;
-mod socket;
+#[cfg(all(debug_assertions, not(test)))]
+mod precompile;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod text;
-mod views;
-mod watched;
+mod view;
 
 pub use config::{EVENTS_MAX_DEFAULT, NodeConfig, SEED_PERIOD_DEFAULT};
+pub use crypto::secret::{PASSPHRASE_CHARS_MIN, SECRET_FILE_BYTES_MAX, Secret, SecretError};
+pub use driver::event_queue::Events;
+pub use driver::leave::LeaveError;
+pub use driver::poll::{
+    POLL_TIME_MAX, RECEIVE_ERRORS_MAX, RECEIVE_PAUSE, RECEIVES_PER_ROUND_MAX, SENDS_PER_ROUND_MAX,
+};
+pub use driver::start::{StartError, start};
+pub use driver::stats::DriverStats;
+pub use driver::watchdog::Liveness;
 pub use driver::{Driver, ROUNDS_PER_POLL_MAX};
-pub use election::api::{Election, Leadership};
-pub use events::Events;
 pub use foca_codec::{
     CheckedEnvelope, ClusterTag, KeyId, KeyUse, KeysError, Plaintext, PostcardCodec,
     SealedEnvelope, SealingKey,
@@ -50,35 +50,28 @@ pub use foca_meta::{
     UserQuestion, VALUE_BYTES_MAX,
 };
 pub use handle::Handle;
-pub use join::advertised::{AdvertisedError, advertised};
-pub use join::lookup::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
+pub use handle::leader::{Election, Leadership};
+pub use handle::query::{Question, Questions};
+pub use io::advertised_addr::{AdvertisedError, advertised};
+pub use io::bind::bind_udp;
+pub use io::clock::Clock;
+pub use io::icmp::{despite_reports, hear_refusals, take_refusal};
+pub use io::socket::{Io, poll_nonblocking};
+pub use io::socket_error::{SocketError, SocketErrors};
+pub use io::system_suspend::suspended;
+pub use join::resolver::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
+pub use join::schedule::SEEDS_PER_ROUND_MAX;
 pub use join::seed::{Seed, SeedError};
-pub use join::seeds::SEEDS_PER_ROUND_MAX;
-pub use leave::LeaveError;
-pub use meta::named_event::{AnyEvent, NamedEvent};
-pub use meta::questions::{Question, Questions};
-pub use meta::user_events::{Received, UserEvents};
+pub use metadata::named_event::{AnyEvent, NamedEvent};
+pub use metadata::user_events::{Received, UserEvents};
 pub use node::Node;
+pub use node::probe_failures::{SILENT_MAX, Silent};
+pub use node::reject_log::NOTICE_INTERVAL;
 pub use node_id::NodeId;
-pub use notice::NOTICE_INTERVAL;
 pub use peer::Peer;
-pub use run::rounds::{
-    POLL_TIME_MAX, RECEIVE_ERRORS_MAX, RECEIVE_PAUSE, RECEIVES_PER_ROUND_MAX, SENDS_PER_ROUND_MAX,
-};
-pub use run::start::{StartError, start};
-pub use run::stats::DriverStats;
-pub use run::watchdog::Liveness;
-pub use secrets::secret::{PASSPHRASE_CHARS_MIN, SECRET_FILE_BYTES_MAX, Secret, SecretError};
-pub use silent::{SILENT_MAX, Silent};
-pub use socket::bind::bind_udp;
-pub use socket::clock::Clock;
-pub use socket::io::{Io, poll_nonblocking};
-pub use socket::refusals::{despite_reports, hear_refusals, take_refusal};
-pub use socket::socket_error::{SocketError, SocketErrors};
-pub use socket::suspension::suspended;
-pub use views::gone::{GONE_BYTES_MAX, GONE_MAX};
-pub use views::member::MemberView;
-pub use views::ring::Ring;
-pub use views::roster::{ChangeKind, RosterChange};
-pub use views::updates::{Ended, Update, Updates};
-pub use views::view::{Change, View, Why};
+pub use view::departed::{GONE_BYTES_MAX, GONE_MAX};
+pub use view::member::MemberView;
+pub use view::ring::Ring;
+pub use view::roster::{ChangeKind, RosterChange};
+pub use view::snapshot::{Change, View, Why};
+pub use view::subscription::{Ended, Update, Updates};

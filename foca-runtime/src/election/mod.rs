@@ -10,16 +10,14 @@
 
 use std::time::Duration;
 
-mod absences;
-mod access;
-pub(crate) mod api;
-pub(crate) mod contact;
-pub(crate) mod electorate;
+pub(crate) mod down_peers;
+pub(crate) mod isolation;
+pub(crate) mod ranking;
+pub(crate) mod reachability;
 pub(crate) mod record;
-mod roll_call;
 pub(crate) mod stability;
-mod standings;
-mod token;
+pub(crate) mod state;
+pub(crate) mod token;
 
 /// How long a candidate must be first before it leads. Its predecessor needs this time to learn of the change.
 const HANDOVER_DELAY: Duration = Duration::from_secs(2);

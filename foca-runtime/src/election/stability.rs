@@ -9,10 +9,10 @@ pub(crate) struct Stability {
     /// When the node started, and its generation then.
     start: (Instant, u64),
     /// Since when the node has been ready and has not stalled.
-    pub(super) ready_since: Option<Instant>,
+    pub(crate) ready_since: Option<Instant>,
     /// The last change after which a former leader may not know yet that it has lost the lead: a peer was declared down,
     /// or our own metadata changed.
-    pub(super) changed_at: Instant,
+    pub(crate) changed_at: Instant,
     stalls: u64,
 }
 
@@ -39,7 +39,7 @@ impl Stability {
 
     /// The generation that a process starting `now` would have, if generations are milliseconds. Reading the wall clock
     /// instead would make simulations irreproducible.
-    pub(super) fn clock_millis(&self, now: Instant) -> u64 {
+    pub(crate) fn clock_millis(&self, now: Instant) -> u64 {
         let (started, generation) = self.start;
         generation.saturating_add(now.duration_since(started).as_millis() as u64)
     }

@@ -18,7 +18,7 @@ const BACKOFF_MAX: u64 = 1 << 27;
 const ACCEPTED_AFTER: Duration = Duration::from_secs(1);
 
 /// A token that only grows.
-pub(super) struct Token {
+pub(crate) struct Token {
     value: u64,
     /// Distinguishes the jitter of this process from that of all others.
     salt: (SocketAddr, u64),
@@ -29,7 +29,7 @@ pub(super) struct Token {
 
 impl Token {
     /// The first token of a member is its generation, as in released versions.
-    pub(super) const fn new(addr: SocketAddr, generation: u64) -> Self {
+    pub(crate) const fn new(addr: SocketAddr, generation: u64) -> Self {
         Self {
             value: generation,
             salt: (addr, generation),
@@ -38,18 +38,18 @@ impl Token {
         }
     }
 
-    pub(super) const fn value(&self) -> u64 {
+    pub(crate) const fn value(&self) -> u64 {
         self.value
     }
 
     /// Hands the token to the application.
-    pub(super) fn take(&mut self, now: Instant) -> u64 {
+    pub(crate) fn take(&mut self, now: Instant) -> u64 {
         self.used = Some((self.used.map_or(now, |(first, _)| first), now));
         self.value
     }
 
     /// Makes the token greater than `floor`. Returns whether it was not.
-    pub(super) fn raise_above(&mut self, floor: u64) -> bool {
+    pub(crate) fn raise_above(&mut self, floor: u64) -> bool {
         if self.value > floor {
             return false;
         }
@@ -64,7 +64,7 @@ impl Token {
     ///
     /// Jumping to the present time overtakes every writer with a correct clock. For the others the step doubles, for as
     /// long as each token is rejected at its first use.
-    pub(super) fn raise_blindly(&mut self, floor: u64, clock_millis: u64) {
+    pub(crate) fn raise_blindly(&mut self, floor: u64, clock_millis: u64) {
         self.backoff = match self.used {
             Some((first, last)) if last < first + ACCEPTED_AFTER => {
                 (self.backoff * 2).clamp(SPREAD, BACKOFF_MAX)

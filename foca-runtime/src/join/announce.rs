@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
-use crate::join::lookup::{ADDRS_PER_NAME_MAX, reachable};
+use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::{Node, Peer};
 
 /// Members that a newcomer asks in each round whether they have found the cluster. More than one, because saved members

@@ -1,11 +1,10 @@
 //! Seeds, joining and readiness.
 
-pub(crate) mod advertised;
-pub(crate) mod aliases;
 pub(crate) mod announce;
-pub(crate) mod joining;
-pub(crate) mod lookup;
 pub(crate) mod metadata_wait;
+pub(crate) mod progress;
 pub(crate) mod readiness;
+pub(crate) mod resolver;
+pub(crate) mod schedule;
 pub(crate) mod seed;
-pub(crate) mod seeds;
+pub(crate) mod seed_aliases;

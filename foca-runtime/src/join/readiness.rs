@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Status, Wire};
 
-use crate::join::joining::{Joining, list_seeds};
 use crate::join::metadata_wait::{META_WAIT, MetadataWait};
+use crate::join::progress::{Joining, list_seeds};
 use crate::{Node, Peer};
 
 /// How long a node waits for a peer with the same list of members.

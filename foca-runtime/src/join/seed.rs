@@ -4,8 +4,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use crate::error::plain_error;
-use crate::join::advertised::no_single_host;
+use crate::io::advertised_addr::no_single_host;
+use crate::macros::plain_error;
 
 /// A member to join through, in written form: `10.0.0.5:7000`, `[::1]:7000` or
 /// `cache.default.svc:7000`. For [`NodeConfig::join_through`](crate::NodeConfig::join_through).

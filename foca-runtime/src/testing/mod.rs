@@ -10,13 +10,13 @@
 //! Every scenario uses real UDP sockets on loopback and takes a few seconds at most. It panics and
 //! names the condition that did not hold within [`PATIENCE`].
 
-mod heard;
-mod refused;
+mod broadcast_log;
+mod icmp;
 mod scenarios;
 mod shell;
 
-pub use heard::Heard;
-pub use refused::refused_datagrams_are_reported;
+pub use broadcast_log::Heard;
+pub use icmp::refused_datagrams_are_reported;
 pub use scenarios::{
     broadcasts_arrive, closed_ports_are_survived, commands_come_from_plain_threads,
     crashes_are_detected, garbage_is_counted_and_harmless, late_names, members_meet_and_part,

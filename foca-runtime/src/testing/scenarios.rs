@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use foca_core::{Accepted, Event, Status};
 
-use super::shell::{Running, Shell, in_time, next_event, run, run_with, within};
+use crate::testing::shell::{Running, Shell, in_time, next_event, run, run_with, within};
 
 /// How long the slow resolver takes, unless it may go on earlier.
 const SLOW_LOOKUP: Duration = Duration::from_secs(10);

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use foca_core::{Config, Event};
 
-use super::Heard;
-use crate::watched::Watched;
+use crate::notify::Watched;
+use crate::testing::broadcast_log::Heard;
 use crate::{Handle, Io, NodeConfig, NodeId, PostcardCodec, start};
 
 /// Time-out of each condition in a scenario.

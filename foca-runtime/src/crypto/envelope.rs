@@ -1,0 +1,136 @@
+//! Seals the datagrams of a node, while it changes its secret and reports what its keys are used for.
+
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+use foca_codec::{ClusterTag, KeyUse, Plaintext, SealedEnvelope, SealingKey};
+use foca_core::{Envelope, Instant, Opened, Reject};
+
+use crate::SecretError;
+use crate::notify::lock;
+
+/// What it takes to change the secret later. `Wrapping` chooses the first envelope.
+pub(crate) struct Sealing {
+    /// The cluster that keys are made for.
+    pub(crate) cluster: ClusterTag,
+    /// Empty without a name.
+    pub(crate) cluster_name: String,
+    pub(crate) plaintext: Plaintext,
+    /// Whether the application has given an envelope of its own.
+    pub(crate) is_custom: bool,
+    pub(crate) sealed: Option<Arc<Mutex<SealedEnvelope>>>,
+}
+
+impl Sealing {
+    /// Makes an envelope with these keys.
+    pub(crate) fn seal_with(
+        &self,
+        now: Instant,
+        keys: Vec<SealingKey>,
+    ) -> Result<Arc<Mutex<SealedEnvelope>>, SecretError> {
+        if self.is_custom {
+            return Err(SecretError::Envelope);
+        }
+        let random = random().ok_or(SecretError::Randomness)?;
+        let sealed = SealedEnvelope::new(keys, now, minutes_since_1970(), random)?;
+        let sealed = sealed.with_plaintext(self.plaintext, self.cluster);
+        Ok(Arc::new(Mutex::new(sealed)))
+    }
+
+    /// Takes note of the envelope that the node has now, which continues the former one.
+    pub(crate) fn replace(&mut self, sealed: Arc<Mutex<SealedEnvelope>>) {
+        if let Some(former) = &self.sealed {
+            lock(&sealed).take_over(&mut lock(former));
+        }
+        self.sealed = Some(sealed);
+    }
+
+    /// Datagrams that could be played back, because the memory was full.
+    pub(crate) fn forgotten(&self) -> u64 {
+        self.sealed.as_ref().map_or(0, |it| lock(it).forgotten())
+    }
+
+    pub(crate) fn keys(&self, now: Instant) -> Vec<KeyUse> {
+        let keys = |sealed: &Arc<Mutex<SealedEnvelope>>| lock(sealed).keys(now).collect();
+        self.sealed.as_ref().map(keys).unwrap_or_default()
+    }
+}
+
+/// The sealed envelope as the protocol has it.
+pub(crate) struct SharedEnvelope {
+    sealed: Arc<Mutex<SealedEnvelope>>,
+    /// The last payload, which is used after the lock is released.
+    payload: Vec<u8>,
+}
+
+impl SharedEnvelope {
+    pub(crate) fn new(sealed: &Arc<Mutex<SealedEnvelope>>) -> Box<Self> {
+        Box::new(Self {
+            sealed: Arc::clone(sealed),
+            payload: Vec::new(),
+        })
+    }
+}
+
+impl Envelope for SharedEnvelope {
+    fn prefix_bytes(&self) -> usize {
+        lock(&self.sealed).prefix_bytes()
+    }
+
+    fn suffix_bytes(&self) -> usize {
+        lock(&self.sealed).suffix_bytes()
+    }
+
+    fn seal(&mut self, datagram: &mut [u8]) {
+        lock(&self.sealed).seal(datagram);
+    }
+
+    fn open<'a>(&'a mut self, datagram: &'a [u8]) -> Result<&'a [u8], Reject> {
+        self.payload.clear();
+        self.payload
+            .extend_from_slice(lock(&self.sealed).open(datagram)?);
+        Ok(&self.payload)
+    }
+
+    fn seal_at(&mut self, now: Instant, datagram: &mut [u8]) {
+        let mut sealed = lock(&self.sealed);
+        // For each datagram, because a virtual machine can be copied while it runs. Should there be no randomness any more,
+        // the present numbers go on.
+        if let Some(random) = random() {
+            sealed.restart(random);
+        }
+        sealed.seal_at(now, datagram);
+    }
+
+    fn open_at<'a>(&'a mut self, now: Instant, datagram: &'a [u8]) -> Result<Opened<'a>, Reject> {
+        let mut sealed = lock(&self.sealed);
+        let Opened { payload, is_old } = sealed.open_at(now, datagram)?;
+        self.payload.clear();
+        self.payload.extend_from_slice(payload);
+        Ok(Opened {
+            payload: &self.payload,
+            is_old,
+        })
+    }
+
+    fn accepts_foca2(&self) -> bool {
+        lock(&self.sealed).accepts_foca2()
+    }
+
+    fn sends_foca2(&self) -> bool {
+        lock(&self.sealed).sends_foca2()
+    }
+}
+
+fn random() -> Option<[u8; 12]> {
+    let mut random = [0; 12];
+    getrandom::fill(&mut random).ok()?;
+    Some(random)
+}
+
+fn minutes_since_1970() -> u32 {
+    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
+    since.map_or(0, |since| {
+        u32::try_from(since.as_secs() / 60).unwrap_or(u32::MAX)
+    })
+}

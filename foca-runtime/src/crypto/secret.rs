@@ -1,0 +1,516 @@
+//! The secret of a cluster in written form, and the keys that follow from it.
+
+use std::fmt::{self, Write as _};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use argon2::{Algorithm, Argon2, Params, Version};
+use foca_codec::{ClusterTag, KEYS_MAX, KeysError, SealedEnvelope, SealingKey};
+use foca_core::{ConfigError, Instant};
+use tracing::warn;
+use zeroize::Zeroizing;
+
+use crate::crypto::validate::{has_wrapped_key, mistake};
+use crate::macros::plain_error;
+
+/// Minimum number of characters of a passphrase.
+pub const PASSPHRASE_CHARS_MIN: usize = 12;
+
+/// Maximum length of a file with secrets, in bytes.
+pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
+
+/// Memory and passes of Argon2id, which makes guessing a passphrase slow: OWASP's minimum.
+const ARGON2_KIB: u32 = 19 * 1_024;
+const ARGON2_PASSES: u32 = 2;
+
+/// The secret that the members of a cluster share. It encrypts and authenticates their datagrams.
+///
+/// Text has one secret a line, usually one in all. The first seals, and all open, so that members
+/// can change to another one while they run. Empty lines and lines that begin with `#` are skipped.
+///
+/// 64 hexadecimal digits are a key, which [`generate`](Self::generate) makes. Any other text of at
+/// least [`PASSPHRASE_CHARS_MIN`] characters is a passphrase, unless it looks like a damaged key, or like
+/// the path or the variable of a secret. It takes up to a tenth of a second and 19 MiB of memory to make a
+/// key of it. An attacker with recorded datagrams can try passphrases.
+///
+/// A passphrase beside a key logs a warning, because it may be a title that lacks its `#`.
+///
+/// The memory is overwritten when a secret is dropped, and nothing prints it.
+pub struct Secret {
+    text: Zeroizing<String>,
+    /// The file that it was read from, for warnings.
+    path: Option<PathBuf>,
+}
+
+impl Secret {
+    /// A new secret from the system's random source, as text for a file.
+    ///
+    /// # Errors
+    ///
+    /// If the system has no randomness.
+    pub fn generate() -> io::Result<String> {
+        let mut key = Zeroizing::new([0; 32]);
+        getrandom::fill(key.as_mut())?;
+        Ok(hex(&key))
+    }
+
+    /// Reads a file with secrets, in UTF-8 or UTF-16.
+    ///
+    /// # Errors
+    ///
+    /// Errors of the system, a file of more than [`SECRET_FILE_BYTES_MAX`], and one that is no text. The
+    /// message names the file.
+    pub fn read(path: impl AsRef<Path>) -> io::Result<Self> {
+        let path = path.as_ref();
+        let mut secret = Self::read_from(path)
+            .map_err(|error| io::Error::new(error.kind(), format!("{path:?}: {error}")))?;
+        secret.path = Some(path.to_owned());
+        Ok(secret)
+    }
+
+    const fn new(text: Zeroizing<String>) -> Self {
+        Self { text, path: None }
+    }
+
+    fn read_from(path: &Path) -> io::Result<Self> {
+        // With all its capacity from the start, so that no copy is left behind.
+        let mut bytes = Zeroizing::new(Vec::with_capacity(SECRET_FILE_BYTES_MAX as usize + 1));
+        let longer = File::open(path)?
+            .take(SECRET_FILE_BYTES_MAX + 1)
+            .read_to_end(&mut bytes)? as u64
+            > SECRET_FILE_BYTES_MAX;
+        let secret = match (longer, &bytes[..]) {
+            (true, _) => Err("it has more than 64 KiB"),
+            (false, [0xFF, 0xFE, utf16 @ ..]) => Self::of_utf16(utf16, u16::from_le_bytes),
+            (false, [0xFE, 0xFF, utf16 @ ..]) => Self::of_utf16(utf16, u16::from_be_bytes),
+            (false, bytes) if bytes.contains(&0) => Err("it has zero bytes: save it as UTF-8"),
+            (false, utf8) => str::from_utf8(utf8)
+                .map(Self::from)
+                .map_err(|_| "it is not a text file"),
+        };
+        secret.map_err(|problem| io::Error::new(io::ErrorKind::InvalidData, problem))
+    }
+
+    fn of_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Self, &'static str> {
+        let units = bytes.chunks(2).map(|pair| match *pair {
+            [a, b] => unit([a, b]),
+            // Half a unit, which no text has.
+            _ => 0xD800,
+        });
+        // A unit takes at most three bytes.
+        let mut text = Zeroizing::new(String::with_capacity(bytes.len() * 2));
+        for char in char::decode_utf16(units) {
+            text.push(char.map_err(|_| "it is damaged UTF-16: save it as UTF-8")?);
+        }
+        Ok(Self::new(text))
+    }
+
+    /// The keys for this cluster, in the order of the lines. A passphrase takes up to a tenth of a
+    /// second.
+    ///
+    /// # Errors
+    ///
+    /// If a passphrase is too short, a key is damaged, or a line is no secret but leads to one.
+    pub fn keys(&self, cluster: ClusterTag) -> Result<Vec<SealingKey>, SecretError> {
+        let keys = self.master_keys(cluster)?;
+        Ok(keys
+            .iter()
+            .map(|key| SealingKey::new(key, cluster))
+            .collect())
+    }
+
+    /// Checks the secret, and makes keys of passphrases, so that nothing that follows takes time. The
+    /// result is for this cluster only.
+    ///
+    /// # Errors
+    ///
+    /// If the secret cannot be used.
+    pub fn prepare(&self, cluster: ClusterTag) -> Result<Self, SecretError> {
+        let keys = self.master_keys(cluster)?;
+        let sealing = keys.iter().map(|key| SealingKey::new(key, cluster));
+        SealedEnvelope::new(sealing, Instant::ZERO, 0, [0; 12])?;
+        let mut text = Zeroizing::new(String::with_capacity(keys.len() * 65));
+        for key in &keys {
+            text.push_str(&Zeroizing::new(hex(key)));
+            text.push('\n');
+        }
+        Ok(Self::new(text))
+    }
+
+    fn master_keys(&self, cluster: ClusterTag) -> Result<Vec<MasterKey>, SecretError> {
+        if has_wrapped_key(self.lines()) {
+            return Err(SecretError::Wrapped);
+        }
+        let keys = self
+            .entries()
+            .map(|(_, line)| match key_of_hex(line) {
+                Some(key) => Ok(key),
+                None => mistake(line).map_or_else(|| key_of_passphrase(line, cluster), Err),
+            })
+            .collect::<Result<_, _>>()?;
+        for warning in self.title_warnings() {
+            warn!("{warning}");
+        }
+        Ok(keys)
+    }
+
+    /// The trimmed lines, which may end in LF, CR LF or CR.
+    fn lines(&self) -> impl Iterator<Item = &str> {
+        // Concatenating files leaves byte order marks at the start of any line.
+        let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
+        self.text
+            .lines()
+            .flat_map(|line| line.split('\r'))
+            .map(move |line| line.trim_matches(is_blank))
+    }
+
+    /// The keys and passphrases, with their line numbers.
+    fn entries(&self) -> impl Iterator<Item = (usize, &str)> {
+        (1..)
+            .zip(self.lines())
+            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+            // One more than the limit, so that a long file is rejected quickly.
+            .take(KEYS_MAX + 1)
+    }
+
+    /// Only warns, because a rotation from a passphrase to a key looks the same.
+    fn title_warnings(&self) -> Vec<String> {
+        let is_key = |line| key_of_hex(line).is_some();
+        if !self.entries().any(|(_, line)| is_key(line)) {
+            return Vec::new();
+        }
+        let source = match &self.path {
+            Some(path) => format!("the secret file {path:?}"),
+            None => "the secret".to_owned(),
+        };
+        let passphrases = self
+            .entries()
+            .enumerate()
+            .filter(|(_, (_, line))| !is_key(line));
+        passphrases.map(|(index, (number, _))| {
+            // Peers encrypt with the first entry, so dropping it at once would split the cluster.
+            let rollout = match index {
+                0 => " (in a running cluster, first move it below the key on every member)",
+                _ => "",
+            };
+            format!(
+                "INSECURE: line {number} of {source} is a passphrase beside a generated key, and \
+                 anyone who guesses it can join the cluster. If it is a title or a note, start it \
+                 with # to make it a comment{rollout}. If you are rotating secrets, finish the \
+                 rotation"
+            )
+        }).collect()
+    }
+}
+
+/// The 32 bytes from which the keys of all clusters follow.
+type MasterKey = Zeroizing<[u8; 32]>;
+
+/// One secret a line, usually one in all.
+impl From<String> for Secret {
+    fn from(text: String) -> Self {
+        Self::new(Zeroizing::new(text))
+    }
+}
+
+/// One secret a line, usually one in all.
+impl From<&str> for Secret {
+    fn from(text: &str) -> Self {
+        Self::from(text.to_owned())
+    }
+}
+
+/// A key. It must be random.
+impl From<[u8; 32]> for Secret {
+    fn from(key: [u8; 32]) -> Self {
+        Self::from(hex(&Zeroizing::new(key)))
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Secret(..)")
+    }
+}
+
+/// Why a secret cannot be used.
+#[derive(Clone, Copy, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum SecretError {
+    /// A passphrase has fewer than [`PASSPHRASE_CHARS_MIN`] characters.
+    TooShort,
+    /// A line has this many characters, and nearly all of them are hexadecimal digits. A key has 64.
+    Damaged(usize),
+    /// A line would be a key, but for a character that is no hexadecimal digit.
+    NoDigit {
+        /// The character.
+        char: char,
+        /// Its place in the line. The first character has place 1.
+        place: usize,
+    },
+    /// Lines that follow each other are a key together.
+    Wrapped,
+    /// A line is not the secret, but its path, its address, its variable, or a line of settings with it.
+    Reference,
+    /// There is no secret in the text, there are too many, or one is there twice.
+    Keys(KeysError),
+    /// `plaintext` is set and `secret` is not.
+    Missing,
+    /// The node has an `envelope` of its own.
+    Envelope,
+    /// The system has no randomness.
+    Randomness,
+    /// The system does not give the memory that a passphrase takes.
+    Memory,
+    /// The protocol configuration does not allow it.
+    Config(ConfigError),
+    /// A key is in quotes.
+    Quoted,
+    /// A key is followed by a comment on the same line.
+    TrailingComment,
+}
+
+impl fmt::Display for SecretError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::TooShort => write!(
+                f,
+                "a passphrase needs at least {PASSPHRASE_CHARS_MIN} characters; a random key of 64 hexadecimal digits is \
+                 safer. If the line is a title, start it with #"
+            ),
+            Self::Damaged(len @ ..64) => write!(
+                f,
+                "a key has 64 hexadecimal digits, but this line has only {len} characters: copy \
+                 the whole key again"
+            ),
+            Self::Damaged(len) => write!(
+                f,
+                "a key has 64 hexadecimal digits, but this line has {len} characters: put each key \
+                 on its own line, without a label, separators or invisible characters"
+            ),
+            Self::Quoted => f.write_str("a key is in quotes: remove them"),
+            Self::TrailingComment => f.write_str(
+                "a key is followed by a comment: move the comment to its own line, starting with #",
+            ),
+            Self::NoDigit { char, place } => write!(
+                f,
+                "a key has 64 hexadecimal digits, and character {place} of this one is {char:?}"
+            ),
+            Self::Wrapped => f.write_str(
+                "a key of 64 hexadecimal digits is broken into lines: join them; a line with # keeps two passphrases apart",
+            ),
+            Self::Reference => f.write_str(
+                "this is a path, an address, a variable or a line of settings: give the secret alone",
+            ),
+            Self::Keys(KeysError::None) => f.write_str("there is no secret in it"),
+            Self::Keys(KeysError::Twice(_)) => f.write_str("two lines have the same secret"),
+            Self::Keys(error) => error.fmt(f),
+            Self::Missing => f.write_str("plaintext can only be accepted or refused with a secret"),
+            Self::Envelope => f.write_str("a node has either a secret or an envelope of its own"),
+            Self::Randomness => f.write_str("the system has no randomness, which sealing needs"),
+            Self::Memory => f.write_str(
+                "a passphrase takes 19 MiB of memory, which the system does not give; a random key of 64 hexadecimal digits \
+                 takes none",
+            ),
+            Self::Config(error) => error.fmt(f),
+        }
+    }
+}
+
+impl From<KeysError> for SecretError {
+    fn from(error: KeysError) -> Self {
+        Self::Keys(error)
+    }
+}
+
+impl From<ConfigError> for SecretError {
+    fn from(error: ConfigError) -> Self {
+        Self::Config(error)
+    }
+}
+
+plain_error!(SecretError, InvalidInput);
+
+fn hex(key: &[u8; 32]) -> String {
+    // With all its capacity from the start, so that no copy is left behind.
+    let mut text = String::with_capacity(64);
+    for byte in key {
+        let _ = write!(text, "{byte:02x}");
+    }
+    text
+}
+
+/// The key in 64 hexadecimal digits.
+fn key_of_hex(text: &str) -> Option<MasterKey> {
+    let digits = text.as_bytes().as_chunks::<2>().0;
+    if text.len() != 64 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    let mut key = Zeroizing::new([0; 32]);
+    for (byte, pair) in key.iter_mut().zip(digits) {
+        *byte = u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok()?;
+    }
+    Some(key)
+}
+
+fn key_of_passphrase(text: &str, ClusterTag(tag): ClusterTag) -> Result<MasterKey, SecretError> {
+    if text.chars().count() < PASSPHRASE_CHARS_MIN {
+        return Err(SecretError::TooShort);
+    }
+    if !text.is_ascii() {
+        warn!(
+            "a passphrase has characters that another system may write with other bytes, such as \u{e9}, which makes \
+             another key: copy its file and do not type it again"
+        );
+    }
+    let mut salt = *b"foca passphrase\0\0\0\0\0";
+    salt[16..].copy_from_slice(&tag.to_be_bytes());
+    let mut key = Zeroizing::new([0; 32]);
+    let hashed = Params::new(ARGON2_KIB, ARGON2_PASSES, 1, Some(key.len()))
+        .map(|params| Argon2::new(Algorithm::Argon2id, Version::V0x13, params))
+        .and_then(|argon2| argon2.hash_password_into(text.as_bytes(), &salt, key.as_mut()));
+    match hashed {
+        Err(argon2::Error::OutOfMemory) => Err(SecretError::Memory),
+        hashed => {
+            hashed.expect("these parameters are within the bounds of Argon2id");
+            Ok(key)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
+    const PASSPHRASE: &str = "correct horse battery staple";
+
+    fn ids(secret: impl Into<Secret>, cluster: &str) -> Result<Vec<String>, SecretError> {
+        let tag = match cluster {
+            "" => ClusterTag::DEFAULT,
+            name => ClusterTag::from_name(name),
+        };
+        let keys = secret.into().keys(tag)?;
+        Ok(keys.iter().map(|key| key.id().to_string()).collect())
+    }
+
+    /// The ids were computed by another implementation.
+    ///
+    /// Rule: 2.4
+    #[test]
+    fn text_gives_the_documented_keys() {
+        for (secret, cluster, id) in [
+            (KEY, "", "ad1ed7dc"),
+            (KEY, "production", "9d3b1c77"),
+            (PASSPHRASE, "", "6026a0fc"),
+            (PASSPHRASE, "production", "5b49b806"),
+        ] {
+            assert_eq!(ids(secret, cluster), Ok(vec![id.to_owned()]), "{secret}");
+        }
+        let bytes = core::array::from_fn(|index| index as u8);
+        assert_eq!(ids(bytes, ""), ids(KEY, ""));
+    }
+
+    #[test]
+    fn text_is_read_as_people_save_it() {
+        let upper = KEY.to_uppercase();
+        for text in [
+            format!("{KEY}\n"),
+            format!("{KEY}\r\n"),
+            format!("\u{feff}# the first one seals\n\n  {upper}\t\n"),
+        ] {
+            assert_eq!(ids(text.as_str(), ""), ids(KEY, ""), "{text:?}");
+        }
+        let both = ids(format!("{KEY}\n\u{feff}{PASSPHRASE}"), "");
+        assert_eq!(both, Ok(vec!["ad1ed7dc".to_owned(), "6026a0fc".to_owned()]));
+    }
+
+    #[test]
+    fn files_are_read_within_a_bound() {
+        let path = std::env::temp_dir().join(format!("foca-secret-{}", std::process::id()));
+        let read = |bytes: &[u8]| {
+            fs::write(&path, bytes).expect("a file");
+            Secret::read(&path)
+        };
+        let utf16 = |unit: fn(u16) -> [u8; 2]| {
+            let text = format!("\u{feff}{KEY}\r\n");
+            let units: Vec<u8> = text.encode_utf16().flat_map(unit).collect();
+            units
+        };
+        for bytes in [
+            KEY.as_bytes().to_vec(),
+            utf16(u16::to_le_bytes),
+            utf16(u16::to_be_bytes),
+        ] {
+            assert_eq!(ids(read(&bytes).expect("text"), ""), ids(KEY, ""));
+        }
+        for bytes in [
+            vec![b'a'; SECRET_FILE_BYTES_MAX as usize + 1],
+            vec![0xFF, 0xFE, b'a'],
+            vec![0xC0, 0xFF],
+            KEY.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        ] {
+            assert_eq!(read(&bytes).unwrap_err().kind(), io::ErrorKind::InvalidData);
+        }
+        fs::remove_file(&path).expect("the file");
+        let missing = Secret::read(&path).expect_err("no file");
+        assert_eq!(missing.kind(), io::ErrorKind::NotFound);
+        assert!(missing.to_string().contains("foca-secret-"), "{missing}");
+    }
+
+    #[test]
+    fn unusable_secrets_are_named() {
+        assert_eq!(ids("12345678901", ""), Err(SecretError::TooShort));
+        assert!(ids("123456789012", "").is_ok());
+        assert_eq!(ids(&KEY[1..], ""), Err(SecretError::Damaged(63)));
+        assert_eq!(ids("${FOCA_SECRET}", ""), Err(SecretError::Reference));
+        let (one, other) = KEY.split_at(32);
+        let wrapped = ids(format!("{one}\n{other}"), "");
+        assert_eq!(wrapped, Err(SecretError::Wrapped));
+        let apart = ids(format!("{one}\n#\n{other}"), "");
+        assert_eq!(apart.map(|ids| ids.len()), Ok(2), "two passphrases");
+        let problem = |text: &str| {
+            let prepared = Secret::from(text).prepare(ClusterTag::DEFAULT);
+            prepared.err()
+        };
+        let keys = |error| Some(SecretError::Keys(error));
+        assert_eq!(problem("\n# nothing\n"), keys(KeysError::None));
+        let many: String = (0..1_000).map(|n| format!("{n:064x}\n")).collect();
+        assert_eq!(problem(&many), keys(KeysError::TooMany));
+    }
+
+    #[test]
+    fn prepared_secret_has_the_same_keys() {
+        let secret = Secret::from(format!("{PASSPHRASE}\n{KEY}"));
+        let prepared = secret.prepare(ClusterTag::DEFAULT).expect("two secrets");
+        assert!(prepared.text.lines().all(|line| key_of_hex(line).is_some()));
+        assert_eq!(ids(prepared, ""), ids(secret, ""));
+    }
+
+    #[test]
+    fn new_secrets_are_keys_and_are_not_printed() {
+        let (one, other) = (Secret::generate(), Secret::generate());
+        let one = one.expect("randomness");
+        assert!(key_of_hex(&one).is_some());
+        assert_ne!(one, other.expect("randomness"));
+        assert_eq!(format!("{:?}", Secret::from(one)), "Secret(..)");
+    }
+
+    #[test]
+    fn passphrase_beside_a_key_is_reported() {
+        let warnings = |text: String| Secret::from(text).title_warnings().concat();
+        let above = warnings(format!("\r\n{PASSPHRASE}\r\n{KEY}"));
+        assert!(
+            above.contains("line 2 of the secret is a passphrase"),
+            "{above}"
+        );
+        assert!(above.contains("start it with #") && above.contains("move it below"));
+        assert!(!above.contains(PASSPHRASE) && !above.contains(KEY));
+        let below = warnings(format!("{KEY}\n\n{PASSPHRASE}"));
+        assert!(below.contains("line 3 ") && !below.contains("move it below"));
+        assert_eq!(warnings(format!("# {PASSPHRASE}\n{KEY}")), "");
+        assert_eq!(warnings(format!("{PASSPHRASE}\n{PASSPHRASE}s")), "");
+    }
+}

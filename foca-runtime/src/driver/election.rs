@@ -1,0 +1,91 @@
+//! Access to the election state under the lock of the node.
+
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant, Status};
+
+use crate::driver::shared::{Locked, Phase, Shared};
+use crate::election::ranking::Standings;
+use crate::election::stability::Stability;
+use crate::election::state::Electorate;
+use crate::{Node, Peer};
+
+/// A driver that is less late than this is not stalled, however short its probe period.
+const STALL_MIN: Duration = Duration::from_secs(1);
+
+impl<I, C, B> Shared<I, C, B>
+where
+    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    /// Runs a command on the up-to-date electorate, which exists from the first call on. `None` if this node is not a
+    /// member any more.
+    pub(crate) fn elect<R>(
+        &self,
+        command: impl FnOnce(&mut Electorate<I>, Instant, &Node<I, C, B>, &Stability) -> R,
+    ) -> Option<R> {
+        self.newest();
+        self.command(|state, now| {
+            if !state.is_member() {
+                return None;
+            }
+            if state.electorate().is_none() {
+                // Makes the node check its readiness more often.
+                state.node.not_ready(now);
+                let follower = state.follower.as_mut()?;
+                follower.start_elections(&state.node, &state.stability);
+            }
+            state.collect();
+            let electorate = state.follower.as_mut()?.electorate()?;
+            let output = command(electorate, now, &state.node, &state.stability);
+            state.collect();
+            Some(output)
+        })
+    }
+
+    /// A snapshot to evaluate. `None` while this node cannot tell who leads.
+    pub(crate) fn standings(&self) -> Option<Standings<I>> {
+        self.elect(|electorate, now, node, _| {
+            // After a pause the application may run before the driver has noticed it.
+            let tolerance = (2 * node.config().probe_period).max(STALL_MIN);
+            if node
+                .poll_timeout()
+                .is_some_and(|due| now >= due + tolerance)
+            {
+                electorate.on_stall(now);
+            }
+        })?;
+        let mut state = self.lock();
+        let follower = state.follower.as_mut()?;
+        let view = follower.view().clone();
+        let electorate = follower.electorate()?;
+        electorate.is_settled().then(|| electorate.standings(view))
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
+    pub(crate) fn electorate(&mut self) -> Option<&mut Electorate<I>> {
+        self.follower.as_mut()?.electorate()
+    }
+
+    /// Lets the electorate react to what the node has reported.
+    pub(crate) fn run_elections(&mut self, now: Instant) {
+        let is_member = self.is_member();
+        let is_ready = is_member && self.node.is_ready();
+        self.stability.update(now, is_ready, self.stats.stalls);
+        let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) else {
+            return;
+        };
+        if let Some(next) = electorate.run(now, &mut self.node, &self.stability)
+            && is_member
+        {
+            let _ = self.set_identity(now, next);
+        }
+    }
+
+    fn is_member(&self) -> bool {
+        let is_active = matches!(self.node.status(), Status::Alone | Status::Joined);
+        is_active && self.phase == Phase::Running && !self.is_flushing
+    }
+}

@@ -1,0 +1,158 @@
+//! The bounded queue of events between the driver and the application.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use foca_core::Event;
+use futures_core::Stream;
+
+use crate::notify::{Watch, Watched};
+
+/// At most `events_max` events, and one more that reports a loss.
+pub(crate) struct EventQueue<I> {
+    queue: VecDeque<Event<I>>,
+    events_max: usize,
+    ended: bool,
+    pub(crate) lost: u64,
+}
+
+impl<I> EventQueue<I> {
+    pub(crate) fn new(events_max: usize) -> Arc<Watched<Self>> {
+        Watched::new(Self {
+            queue: VecDeque::new(),
+            events_max,
+            ended: false,
+            lost: 0,
+        })
+    }
+
+    /// Appends an event, or counts it as lost at this place in the queue.
+    pub(crate) fn push(&mut self, event: Event<I>) {
+        if self.queue.len() < self.events_max {
+            self.queue.push_back(event);
+            return;
+        }
+        // A loss reported by the protocol counts as that many events.
+        let losses = if let Event::Lost(events) = event {
+            events
+        } else {
+            1
+        };
+        self.lost += losses;
+        if let Some(Event::Lost(events)) = self.queue.back_mut() {
+            *events += losses;
+        } else {
+            self.queue.push_back(Event::Lost(losses));
+        }
+    }
+
+    /// No more events come. Queued ones can still be read.
+    pub(crate) const fn end(&mut self) {
+        self.ended = true;
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<Event<I>> {
+        self.queue.pop_front()
+    }
+
+    pub(crate) const fn poll_end(&self) -> Poll<()> {
+        if self.ended {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    }
+
+    fn next(&mut self) -> Poll<Option<Event<I>>> {
+        match self.pop() {
+            None if !self.ended => Poll::Pending,
+            event => Poll::Ready(event),
+        }
+    }
+}
+
+/// The stream of events. It ends when the driver has ended and all queued events were read.
+///
+/// All streams and handles of a node read from one queue, and each event goes to exactly one
+/// reader. An application with several listeners reads in one place and distributes.
+pub struct Events<I>(Watch<EventQueue<I>>);
+
+impl<I> Events<I> {
+    pub(crate) const fn new(watch: Watch<EventQueue<I>>) -> Self {
+        Self(watch)
+    }
+
+    /// Waits for the next event; `None` at the end.
+    pub async fn next(&mut self) -> Option<Event<I>> {
+        std::future::poll_fn(|cx| self.0.poll(cx, EventQueue::next)).await
+    }
+
+    /// Returns the next event if there is one.
+    #[must_use]
+    pub fn try_next(&mut self) -> Option<Event<I>> {
+        self.0.with(EventQueue::pop)
+    }
+}
+
+impl<I> Clone for Events<I> {
+    fn clone(&self) -> Self {
+        Self(self.0.another())
+    }
+}
+
+impl<I> Stream for Events<I> {
+    type Item = Event<I>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event<I>>> {
+        self.0.poll(cx, EventQueue::next)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lost_events_are_reported_in_place() {
+        let queue = EventQueue::new(2);
+        let push = |event| queue.with(|queue| queue.push(event));
+        let pop = || queue.with(EventQueue::pop);
+        for id in 0..5 {
+            push(Event::MemberUp(id));
+        }
+        assert_eq!(pop(), Some(Event::MemberUp(0)));
+        assert_eq!(pop(), Some(Event::MemberUp(1)));
+        push(Event::MemberUp(5));
+        assert_eq!(pop(), Some(Event::Lost(3)));
+        assert_eq!(pop(), Some(Event::MemberUp(5)));
+        assert_eq!(pop(), None);
+        assert_eq!(queue.with(|queue| queue.lost), 3);
+    }
+
+    #[test]
+    fn losses_of_protocol_and_queue_add_up() {
+        let queue = EventQueue::new(1);
+        queue.with(|queue| {
+            queue.push(Event::MemberUp(0));
+            queue.push(Event::Lost(10));
+            queue.push(Event::MemberUp(1));
+        });
+        assert_eq!(queue.with(EventQueue::pop), Some(Event::MemberUp(0)));
+        assert_eq!(queue.with(EventQueue::pop), Some(Event::Lost(11)));
+    }
+
+    #[test]
+    fn queued_events_come_before_the_end() {
+        let queue = EventQueue::new(4);
+        queue.with(|queue| {
+            assert!(queue.next().is_pending());
+            queue.push(Event::MemberUp(7));
+            queue.end();
+            assert_eq!(queue.next(), Poll::Ready(Some(Event::MemberUp(7))));
+            assert_eq!(queue.next(), Poll::Ready(None));
+            assert_eq!(queue.next(), Poll::Ready(None));
+        });
+    }
+}

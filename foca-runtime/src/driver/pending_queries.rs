@@ -1,0 +1,122 @@
+//! Questions to other members, and the tasks that wait for their answers.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec};
+use foca_meta::AskError;
+
+use crate::driver::shared::{Locked, Phase};
+use crate::notify::Watched;
+use crate::{Handle, Peer};
+
+pub(crate) type Answer = Result<Vec<u8>, AskError>;
+
+/// Where a task finds the answer that it waits for.
+pub(crate) type Letterbox = Arc<Watched<Option<Answer>>>;
+
+/// Tasks that wait for answers, by the numbers of their questions, and answers to deliver.
+#[derive(Default)]
+pub(crate) struct Asking {
+    waiting: BTreeMap<u32, Letterbox>,
+    answered: Vec<(Letterbox, Answer)>,
+}
+
+impl Asking {
+    /// A question has ended.
+    pub(crate) fn end(&mut self, number: u32, answer: Answer) {
+        let waiting = self.waiting.remove(&number);
+        self.answered.extend(waiting.map(|task| (task, answer)));
+    }
+
+    /// The driver has ended, and all questions with it.
+    pub(crate) fn end_all(&mut self) {
+        for task in std::mem::take(&mut self.waiting).into_values() {
+            self.answered.push((task, Err(AskError::Stopped)));
+        }
+    }
+
+    /// Answers to deliver without a lock.
+    pub(crate) fn take(&mut self) -> Answered {
+        Answered(std::mem::take(&mut self.answered))
+    }
+}
+
+#[must_use]
+pub(crate) struct Answered(Vec<(Letterbox, Answer)>);
+
+impl Answered {
+    pub(crate) fn deliver(self) {
+        for (task, answer) in self.0 {
+            task.change(|it| *it = Some(answer));
+        }
+    }
+}
+
+/// Questions between members.
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+    /// Asks a member something, and waits for its answer, at most ten minutes. Its program reads the question from
+    /// [`questions`](Self::questions).
+    ///
+    /// The question is heard at most once, whatever the network does. Name and payload have at most 1,024 bytes together,
+    /// the name 64 of them, and so has the answer.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use foca_runtime::Handle;
+    ///
+    /// async fn print_loads(node: Handle) {
+    ///     for member in node.view().iter() {
+    ///         match node.ask(&member.id, "load", b"", Duration::from_secs(3)).await {
+    ///             Ok(load) => println!("{}: {}", member.id, String::from_utf8_lossy(&load)),
+    ///             Err(why) => println!("{}: {why}", member.id),
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// See [`AskError`].
+    pub async fn ask(
+        &self,
+        member: &I,
+        name: &str,
+        payload: &[u8],
+        within: Duration,
+    ) -> Result<Vec<u8>, AskError> {
+        let (number, letterbox) = self.shared().command(|state, now| match state.phase {
+            Phase::Running => {
+                let number = state.node.ask(now, member, (name, payload), within)?;
+                let letterbox = Watched::new(None);
+                let waiting = &mut state.asking.waiting;
+                waiting.insert(number, Arc::clone(&letterbox));
+                Ok((number, letterbox))
+            }
+            Phase::Stopping | Phase::Ended => Err(AskError::Stopped),
+        })?;
+        let _question = ForgetOnDrop { node: self, number };
+        let letterbox = letterbox.watch();
+        let answer = |it: &mut Option<Answer>| it.take().map_or(Poll::Pending, Poll::Ready);
+        poll_fn(|cx| letterbox.poll(cx, answer)).await
+    }
+}
+
+/// A question whose task may stop waiting.
+struct ForgetOnDrop<'a, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+    node: &'a Handle<I, C, B>,
+    number: u32,
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for ForgetOnDrop<'_, I, C, B> {
+    fn drop(&mut self) {
+        let Locked { node, asking, .. } = &mut *self.node.shared().lock();
+        if asking.waiting.remove(&self.number).is_some() {
+            node.forget_question(self.number);
+        }
+    }
+}

@@ -1,0 +1,346 @@
+//! One round of a driver, between a socket, a clock and a node.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant, Unsent};
+
+use crate::driver::shared::Shared;
+use crate::io::send_grace::SendGrace;
+use crate::join::resolver::{Lookup, Resolver};
+use crate::{Io, Peer, SocketError};
+
+/// Maximum number of datagrams read before deadlines are judged, in one poll or in several. More
+/// than a socket buffer of usual size holds, so that an answer that has arrived counts before its
+/// time-out.
+pub const RECEIVES_PER_ROUND_MAX: usize = 4_096;
+
+/// Maximum number of datagrams sent before the socket is read again.
+pub const SENDS_PER_ROUND_MAX: usize = 1_024;
+
+/// Longest time that the driver reads before it yields to other tasks of its executor. A flood of
+/// datagrams must not block the timers, sockets and signals of the program.
+pub const POLL_TIME_MAX: Duration = Duration::from_millis(5);
+
+/// Consecutive errors on receiving after which receiving is suspended for [`RECEIVE_PAUSE`].
+pub const RECEIVE_ERRORS_MAX: usize = 64;
+
+/// How long receiving is suspended after too many consecutive errors.
+pub const RECEIVE_PAUSE: Duration = Duration::from_millis(10);
+
+/// Shortest time that counts as standing still.
+const STANDSTILL_MIN: Duration = Duration::from_secs(1);
+
+/// Longest datagram that UDP can deliver, in bytes.
+const RECEIVED_BYTES_MAX: usize = 65_536;
+
+/// The state of a [`Driver`](crate::Driver) that it needs for its rounds, with the socket.
+pub(crate) struct Rounds<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+    shared: Arc<Shared<I, C, B>>,
+    pub(crate) io: T,
+    received: Vec<u8>,
+    /// As long as the longest datagram that the node sends.
+    outgoing: Vec<u8>,
+    /// Destination and length of the datagram in `outgoing` that the socket did not take.
+    pub(crate) unsent: Option<(SocketAddr, usize)>,
+    send_grace: SendGrace,
+    receive_again: Option<Instant>,
+    /// Datagrams read since deadlines were last judged, if time was up before the socket was empty.
+    read_before: usize,
+    /// When the timer ends for which we have slept.
+    wakes_at: Option<Instant>,
+    /// The probe period when the timer was last set.
+    probe_period: Duration,
+    /// How long the machine had been suspended when we looked last.
+    suspended: Duration,
+    lookup: Lookup,
+}
+
+/// The result of a step or a round.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Work {
+    /// There was nothing to do, and a waker is registered.
+    Nothing,
+    /// Something was done, which may have consequences.
+    Done,
+    /// A limit was reached, and there is more to do.
+    LimitReached,
+    /// Time was up before everything was read, so deadlines cannot be judged yet.
+    TimeUp,
+}
+
+impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
+    pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
+        let received_bytes = {
+            let mut state = shared.lock();
+            state.node.expect_refusals();
+            match io.cuts_off() {
+                // One byte more shows that a datagram is too long.
+                true => state.node.config().datagram_bytes_max + 1,
+                false => RECEIVED_BYTES_MAX,
+            }
+        };
+        let probe_period = shared.lock().node.config().probe_period;
+        Self {
+            shared,
+            wakes_at: None,
+            probe_period,
+            suspended: io.suspended(),
+            io,
+            received: vec![0; received_bytes],
+            outgoing: Vec::new(),
+            unsent: None,
+            send_grace: SendGrace::default(),
+            receive_again: None,
+            read_before: 0,
+            lookup: Lookup::new(resolver),
+        }
+    }
+
+    /// Runs all steps once. Reading ends at `time_is_up`.
+    pub(crate) fn round(&mut self, cx: &mut Context<'_>, time_is_up: Instant) -> io::Result<Work> {
+        let work = match self.receive(cx, time_is_up)? {
+            Work::TimeUp => Work::TimeUp,
+            work @ (Work::Nothing | Work::Done | Work::LimitReached) => {
+                work.max(self.serve_timers(cx))
+            }
+        };
+        let work = work.max(self.look_up(cx)).max(self.send(cx));
+        let work = work.max(self.take_refusals(cx));
+        self.publish();
+        Ok(work)
+    }
+
+    /// Prepares to wait after a round without work. Returns `false` if a handle used the node during that round.
+    pub(crate) fn park(&self, waker: &Waker) -> bool {
+        let is_parked = self.shared.park(waker);
+        if is_parked {
+            self.shared
+                .watchdog
+                .on_park(self.wakes_at, self.probe_period, waker);
+        }
+        is_parked
+    }
+
+    /// Notices that this process or the whole machine did not run since the last poll.
+    pub(crate) fn notice_standstill(&mut self) {
+        let now = self.io.now();
+        let wakes_at = self.wakes_at.take().unwrap_or(now);
+        let suspended = self.io.suspended();
+        let longer = suspended.saturating_sub(self.suspended);
+        let stood_still = now.duration_since(wakes_at) + longer;
+        if stood_still < STANDSTILL_MIN {
+            return;
+        }
+        self.suspended = suspended;
+        let (mut state, now) = self.shared.lock_at(now);
+        state.node.handle_suspension(longer);
+        if stood_still >= 2 * state.node.config().probe_period {
+            state.stats.stalls += 1;
+            state.stats.stalled_seconds += stood_still.as_secs();
+            state.running.of_process(now, stood_still);
+        }
+    }
+
+    fn receive(&mut self, cx: &mut Context<'_>, time_is_up: Instant) -> io::Result<Work> {
+        let read_before = std::mem::take(&mut self.read_before);
+        if self.is_receiving_suspended() {
+            return Ok(Work::Nothing);
+        }
+        self.receive_again = None;
+        let mut work = Work::Nothing;
+        let mut errors = 0;
+        for read in read_before + 1..=RECEIVES_PER_ROUND_MAX {
+            let Poll::Ready(outcome) = self.io.poll_recv(cx, &mut self.received) else {
+                return Ok(work);
+            };
+            work = Work::Done;
+            match outcome {
+                Ok((len, from)) => {
+                    errors = 0;
+                    self.take_in(len, from);
+                }
+                Err(error) => {
+                    self.count_or_fail(error)?;
+                    errors += 1;
+                    if errors == RECEIVE_ERRORS_MAX {
+                        self.suspend_receiving();
+                        return Ok(work);
+                    }
+                }
+            }
+            if read < RECEIVES_PER_ROUND_MAX && self.io.now() >= time_is_up {
+                self.read_before = read;
+                return Ok(Work::TimeUp);
+            }
+        }
+        Ok(Work::LimitReached)
+    }
+
+    fn take_in(&mut self, len: usize, from: SocketAddr) {
+        let datagram = self.received.get(..len).unwrap_or_default();
+        let (mut state, now) = self.shared.lock_at(self.io.now());
+        state.stats.datagrams_received += 1;
+        // The node counts rejections, and logs them within bounds.
+        let _ = state.node.handle_datagram_from(now, from, datagram);
+    }
+
+    /// After sending: a host that is near refuses at once.
+    fn take_refusals(&mut self, cx: &mut Context<'_>) -> Work {
+        let mut work = Work::Nothing;
+        for _ in 0..SENDS_PER_ROUND_MAX {
+            let refused = self.io.poll_refused(cx, &mut self.received);
+            let Poll::Ready((len, to)) = refused else {
+                return work;
+            };
+            tracing::trace!(%to, "refused");
+            let quoted = self.received.get(..len).unwrap_or_default();
+            let (mut state, now) = self.shared.lock_at(self.io.now());
+            state.stats.datagrams_refused += 1;
+            state.node.handle_refused(now, quoted);
+            work = Work::Done;
+        }
+        Work::LimitReached
+    }
+
+    /// Counts an error on receiving, or returns it if it is fatal.
+    fn count_or_fail(&self, error: io::Error) -> io::Result<()> {
+        if SocketError::is_fatal(&error) {
+            return Err(error);
+        }
+        tracing::trace!(%error, "receiving failed");
+        let kind = SocketError::of(&error);
+        let (mut state, now) = self.shared.lock_at(self.io.now());
+        state.stats.receive_errors.count(kind);
+        if !kind.is_transient() {
+            state.receiving.of_receiving(now, &error);
+        }
+        Ok(())
+    }
+
+    fn suspend_receiving(&mut self) {
+        self.receive_again = Some(self.io.now() + RECEIVE_PAUSE);
+        self.shared.lock().stats.receive_pauses += 1;
+    }
+
+    /// A deadline ends the suspension early: the socket is read before a time-out is judged.
+    fn is_receiving_suspended(&self) -> bool {
+        let Some(again) = self.receive_again else {
+            return false;
+        };
+        let due = self.shared.lock().node.poll_timeout();
+        self.io.now() < due.map_or(again, |due| due.min(again))
+    }
+
+    fn serve_timers(&mut self, cx: &mut Context<'_>) -> Work {
+        let due = {
+            let (mut state, now) = self.shared.lock_at(self.io.now());
+            let due = state.node.poll_timeout();
+            if due.is_some_and(|due| due <= now) {
+                state.node.handle_timeout(now);
+                return Work::Done;
+            }
+            if state.stop_by.is_some_and(|by| by <= now) {
+                state.stop();
+                return Work::Done;
+            }
+            let view = state.view_timeout();
+            if view.is_some_and(|due| due <= now) {
+                // Publishing the view handles it.
+                return Work::Done;
+            }
+            self.probe_period = state.node.config().probe_period;
+            due.into_iter().chain(state.stop_by).chain(view).min()
+        };
+        self.wakes_at = due.into_iter().chain(self.receive_again).min();
+        match self.wakes_at {
+            Some(deadline) if self.io.poll_sleep(cx, deadline).is_ready() => Work::Done,
+            Some(_) | None => Work::Nothing,
+        }
+    }
+
+    /// Looks up the names of seeds when the node asks for it, and passes on the results.
+    fn look_up(&mut self, cx: &mut Context<'_>) -> Work {
+        let names = self.shared.lock().node.poll_lookup();
+        if let Some(names) = names {
+            let delayed = self.lookup.begin(names);
+            self.shared.lock().stats.lookups_delayed += delayed as u64;
+        }
+        let Some((name, found)) = self.lookup.poll(cx) else {
+            return Work::Nothing;
+        };
+        let (mut state, now) = self.shared.lock_at(self.io.now());
+        let ignored = state.node.handle_lookup(now, &name, found);
+        state.stats.seed_addrs_ignored += ignored as u64;
+        Work::Done
+    }
+
+    fn send(&mut self, cx: &mut Context<'_>) -> Work {
+        let mut work = Work::Nothing;
+        for _ in 0..SENDS_PER_ROUND_MAX {
+            let waited = self.unsent.take();
+            let Some((to, len)) = waited.or_else(|| self.next_datagram()) else {
+                return work;
+            };
+            let outcome = self.io.poll_send(cx, &self.outgoing[..len], to);
+            if let Poll::Ready(Err(error)) = &outcome {
+                tracing::trace!(%error, %to, "sending failed");
+            }
+            let (mut state, now) = self.shared.lock_at(self.io.now());
+            match outcome {
+                Poll::Pending => {
+                    self.unsent = Some((to, len));
+                    if waited.is_none() {
+                        state.stats.sends_blocked += 1;
+                        state.node.handle_unsent(now, Unsent::Blocked);
+                    }
+                    return work;
+                }
+                Poll::Ready(Ok(())) => {
+                    state.sent(to);
+                    if waited.is_some() {
+                        state.node.handle_sent(now);
+                    }
+                }
+                Poll::Ready(Err(error)) => {
+                    let kind = SocketError::of(&error);
+                    state.stats.send_errors.count(kind);
+                    state.sending.of_sending(now, to, &error);
+                    let probe_period = state.node.config().probe_period;
+                    if kind.is_our_own() && self.send_grace.on_error(now, probe_period) {
+                        state.node.handle_unsent(now, Unsent::Failed);
+                    } else {
+                        state.stats.send_errors_as_loss += u64::from(kind.is_our_own());
+                        // The datagram counts as sent and lost, so that its probe can fail.
+                        if waited.is_some() {
+                            state.node.handle_sent(now);
+                        }
+                    }
+                }
+            }
+            work = Work::Done;
+        }
+        Work::LimitReached
+    }
+
+    fn next_datagram(&mut self) -> Option<(SocketAddr, usize)> {
+        let (mut state, now) = self.shared.lock_at(self.io.now());
+        let bytes_max = state.node.config().datagram_bytes_max;
+        if self.outgoing.len() < bytes_max {
+            self.outgoing.resize(bytes_max, 0);
+            let received_bytes = self.received.len().max(bytes_max + 1);
+            self.received.resize(received_bytes, 0);
+        }
+        state.next_datagram(now, &mut self.outgoing)
+    }
+
+    fn publish(&mut self) {
+        self.shared.publish();
+        if self.unsent.is_none() {
+            self.shared.conclude_goodbye();
+        }
+    }
+}

@@ -1,0 +1,506 @@
+//! State shared by a driver and its handles.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::task::Waker;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
+use foca_meta::{FlushError, UserEvent};
+
+use crate::driver::event_queue::EventQueue;
+use crate::driver::leave::flush_deadline;
+use crate::driver::pending_queries::Asking;
+use crate::driver::watchdog::Watchdog;
+use crate::election::stability::Stability;
+use crate::log_throttle::Outage;
+use crate::metadata::user_events::EventLog;
+use crate::notify::{Waiting, Watched, lock};
+use crate::view::departed::Gone;
+use crate::view::publisher::{Follow, Follower, Newest};
+use crate::{Clock, DriverStats, Node, Peer};
+
+pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+    state: Mutex<Locked<I, C, B>>,
+    clock: Option<Clock>,
+    pub(crate) watchdog: Watchdog,
+    pub(crate) events: Arc<Watched<EventQueue<I>>>,
+    /// Events that members sent.
+    pub(crate) user_events: Arc<Watched<EventLog<I>>>,
+    /// Whether the driver has ended. New questions wake its listeners as well.
+    pub(crate) questions: Arc<Watched<bool>>,
+    /// Whether the last datagram of the goodbye was sent, or the driver has ended.
+    pub(crate) goodbye: Arc<Watched<bool>>,
+}
+
+/// What is behind the lock: the node, and how its driver learns that a handle used it.
+pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+    pub(crate) node: Node<I, C, B>,
+    pub(crate) stats: DriverStats,
+    pub(crate) sending: Outage,
+    pub(crate) receiving: Outage,
+    pub(crate) running: Outage,
+    /// Whether the last datagram says goodbye, as all do that are made after leaving.
+    says_goodbye: bool,
+    /// Addresses to which such a datagram was sent.
+    pub(crate) told_goodbye: BTreeSet<SocketAddr>,
+    pub(crate) phase: Phase,
+    /// When to stop after [`shut_down`](Self::shut_down), whether or not the goodbye was sent.
+    pub(crate) stop_by: Option<Instant>,
+    /// Present as soon as there is a listener.
+    pub(crate) follower: Option<Box<dyn Follow<I, C, B>>>,
+    pub(crate) stability: Stability,
+    /// Whether something may have changed that listeners see. Most rounds change nothing.
+    has_news: bool,
+    was_ready: bool,
+    /// The latest known time.
+    now: Instant,
+    /// Whether a handle used the node since the driver's last round.
+    touched: bool,
+    driver: Option<Waker>,
+    /// Events taken from the node and not published yet.
+    happened: Vec<Event<I>>,
+    /// Events that members sent, likewise.
+    received: Vec<UserEvent<I>>,
+    pub(crate) asking: Asking,
+    /// How many listeners there are to the questions of other members.
+    pub(crate) readers: usize,
+    /// Whether the node has finished the goodbye of its present identity.
+    has_left: bool,
+    /// Whether the node leaves as soon as its flush ends.
+    pub(crate) is_flushing: bool,
+    /// Why the flush of the latest leave failed.
+    pub(crate) flush_error: Option<FlushError>,
+}
+
+/// Whether a driver still runs the node.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Phase {
+    Running,
+    Stopping,
+    Ended,
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
+    pub(crate) fn new(
+        node: Node<I, C, B>,
+        events_max: usize,
+        now: Instant,
+        clock: Option<Clock>,
+    ) -> Arc<Self> {
+        let watchdog = Watchdog::new(now, clock.clone(), node.config().probe_period);
+        let state = Locked {
+            stability: Stability::new(now, node.identity().generation()),
+            node,
+            stats: DriverStats::default(),
+            sending: Outage::default(),
+            receiving: Outage::default(),
+            running: Outage::default(),
+            says_goodbye: false,
+            told_goodbye: BTreeSet::new(),
+            phase: Phase::Running,
+            stop_by: None,
+            follower: None,
+            has_news: true,
+            was_ready: false,
+            now,
+            touched: false,
+            driver: None,
+            happened: Vec::new(),
+            received: Vec::new(),
+            asking: Asking::default(),
+            readers: 0,
+            has_left: false,
+            is_flushing: false,
+            flush_error: None,
+        };
+        Arc::new(Self {
+            state: Mutex::new(state),
+            clock,
+            watchdog,
+            events: EventQueue::new(events_max),
+            user_events: EventLog::new(),
+            questions: Watched::new(false),
+            goodbye: Watched::new(false),
+        })
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Locked<I, C, B>> {
+        lock(&self.state)
+    }
+
+    pub(crate) fn is_locked(&self) -> bool {
+        matches!(self.state.try_lock(), Err(TryLockError::WouldBlock))
+    }
+
+    /// Locks the node for the driver. Returns the time as well, which never goes backwards.
+    pub(crate) fn lock_at(&self, now: Instant) -> (MutexGuard<'_, Locked<I, C, B>>, Instant) {
+        let mut state = self.lock();
+        let now = state.advance(now);
+        (state, now)
+    }
+
+    /// Runs a command of a handle, and wakes the driver for the consequences.
+    pub(crate) fn command<R>(&self, command: impl FnOnce(&mut Locked<I, C, B>, Instant) -> R) -> R {
+        // Wakes after the lock is released, and also if a policy of the application panics.
+        let mut driver = WakeOnDrop(None);
+        let mut state = self.lock();
+        driver.0 = state.driver.take();
+        (state.touched, state.has_news) = (true, true);
+        let now = self.clock.as_ref().map_or(state.now, Clock::now);
+        let now = state.advance(now);
+        command(&mut state, now)
+    }
+
+    /// Begins a round of the driver.
+    pub(crate) fn begin_round(&self) -> Phase {
+        let mut state = self.lock();
+        state.touched = false;
+        state.phase
+    }
+
+    /// Registers a waker for handles, unless one of them used the node during the round.
+    pub(crate) fn park(&self, waker: &Waker) -> bool {
+        let mut state = self.lock();
+        if state.touched {
+            return false;
+        }
+        let replaced = match &mut state.driver {
+            Some(known) if known.will_wake(waker) => None,
+            known => known.replace(waker.clone()),
+        };
+        drop(state);
+        drop(replaced);
+        true
+    }
+
+    /// Takes the events of the node, updates the newest view, and then queues the events, so that a reader of an event
+    /// finds it in the view.
+    pub(crate) fn publish(&self) {
+        let (happened, received, waiting, answered, is_asked) = {
+            let mut state = self.lock();
+            state.leave_if_flushed();
+            state.collect();
+            let waiting = state.show();
+            let received = std::mem::take(&mut state.received);
+            let happened = std::mem::take(&mut state.happened);
+            let is_asked = state.node.has_question();
+            (happened, received, waiting, state.asking.take(), is_asked)
+        };
+        waiting.wake();
+        answered.deliver();
+        if is_asked {
+            self.questions.change(|_| ());
+        }
+        if !received.is_empty() {
+            self.user_events
+                .change(|log| received.into_iter().for_each(|event| log.push(event)));
+        }
+        if happened.is_empty() {
+            return;
+        }
+        self.events.change(|queue| {
+            for event in happened {
+                queue.push(event);
+            }
+        });
+    }
+
+    /// The newest view, which is maintained from the first call on.
+    pub(crate) fn newest(&self) -> Arc<Watched<Newest<I>>>
+    where
+        I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    {
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        state.collect();
+        let follower = state
+            .follower
+            .get_or_insert_with(|| Box::new(Follower::new(&state.node)));
+        let newest = follower.newest();
+        state.has_news = true;
+        let waiting = state.show();
+        drop(guard);
+        waiting.wake();
+        newest
+    }
+
+    /// Reports the goodbye as sent if the node has finished it. Call it only when no datagram of it
+    /// waits for the socket.
+    pub(crate) fn conclude_goodbye(&self) {
+        let waiting = {
+            let mut state = self.lock();
+            if !std::mem::take(&mut state.has_left) {
+                return;
+            }
+            if state.stop_by.is_some() {
+                state.stop();
+            }
+            // Under the lock of the node, because the next identity has a goodbye of its own.
+            self.goodbye.change_silently(|is_over| *is_over = true)
+        };
+        waiting.wake();
+    }
+
+    /// Publishes what has happened until now, and reports the end of the driver to all waiting tasks.
+    pub(crate) fn end(&self) {
+        let driver = {
+            let mut state = self.lock();
+            state.phase = Phase::Ended;
+            state.finish_flush();
+            // An answer that has come counts.
+            state.collect();
+            state.asking.end_all();
+            state.driver.take()
+        };
+        drop(driver);
+        self.publish();
+        self.questions.change(|has_ended| *has_ended = true);
+        self.events.change(EventQueue::end);
+        self.user_events.change(EventLog::end);
+        self.goodbye.change(|is_over| *is_over = true);
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
+    /// Advances the known time, which never goes backwards.
+    pub(crate) fn advance(&mut self, now: Instant) -> Instant {
+        self.now = self.now.max(now);
+        self.now
+    }
+
+    /// Writes the next datagram to `out`.
+    pub(crate) fn next_datagram(
+        &mut self,
+        now: Instant,
+        out: &mut [u8],
+    ) -> Option<(SocketAddr, usize)> {
+        self.says_goodbye = self.node.status() == Status::Left;
+        self.node.poll_transmit(now, out)
+    }
+
+    /// Records that the last datagram was sent to `to`.
+    pub(crate) fn sent(&mut self, to: SocketAddr) {
+        self.stats.datagrams_sent += 1;
+        if self.says_goodbye {
+            self.told_goodbye.insert(to);
+        }
+    }
+
+    /// Starts a graceful leave: flushes events and metadata, until `flush_by` at the latest, and then leaves.
+    pub(crate) fn leave(&mut self, now: Instant, flush_by: Instant) {
+        if self.node.status() == Status::Left {
+            return;
+        }
+        let deadline = match self.phase {
+            Phase::Running => flush_by,
+            Phase::Stopping | Phase::Ended => now,
+        };
+        // The flush has to know of members that have departed.
+        self.collect();
+        self.node.start_flush(now, deadline);
+        self.is_flushing = true;
+        self.leave_if_flushed();
+    }
+
+    fn leave_if_flushed(&mut self) {
+        if !self.is_flushing || self.node.is_flushing() {
+            return;
+        }
+        self.finish_flush();
+        self.node.leave(self.now);
+        // Nobody accepts a goodbye from a node that was declared down for good.
+        self.has_left |= self.node.status() == Status::Defunct;
+        // The driver may be past the send step of its round.
+        (self.touched, self.has_news) = (true, true);
+    }
+
+    fn finish_flush(&mut self) {
+        if !std::mem::take(&mut self.is_flushing) {
+            return;
+        }
+        self.flush_error = self.node.finish_flush().err();
+        if let Some(error) = self.flush_error {
+            tracing::warn!("graceful leave is incomplete: {error}");
+        }
+    }
+
+    /// Returns to the cluster as `next`, also from a leave that is still flushing.
+    pub(crate) fn rejoin(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
+        let only_leaves = self.is_flushing && self.stop_by.is_none();
+        if self.is_flushing && next == *self.node.identity() {
+            // The core takes the present identity back only after a leave.
+            self.node.leave(now);
+        }
+        self.set_identity(now, next)?;
+        if only_leaves {
+            // The node stays, so gossip delivers whatever is left.
+            let _ = self.node.finish_flush();
+            self.is_flushing = false;
+        }
+        Ok(())
+    }
+
+    /// Ends the driver as soon as it runs.
+    pub(crate) fn stop(&mut self) {
+        if self.phase == Phase::Running {
+            self.phase = Phase::Stopping;
+            self.touched = true;
+        }
+    }
+
+    /// Ends the driver after a graceful leave, or after `timeout`.
+    pub(crate) fn shut_down(&mut self, now: Instant, timeout: Duration, is_sent: bool) {
+        let by = now + timeout;
+        self.leave(now, flush_deadline(now, timeout));
+        // Concludes an earlier goodbye again, which ends the driver.
+        self.has_left |= is_sent;
+        self.stop_by = Some(self.stop_by.map_or(by, |earlier| earlier.min(by)));
+    }
+
+    /// Continues with another identity, which has not said goodbye.
+    pub(crate) fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
+        self.collect();
+        self.node.set_identity(now, next)?;
+        self.has_left = false;
+        // The socket may still hold back a goodbye of the former identity.
+        self.says_goodbye = false;
+        if self.phase == Phase::Running {
+            self.told_goodbye.clear();
+        }
+        if let Some(by) = self.stop_by {
+            self.leave(now, flush_deadline(now, by.duration_since(now)));
+        }
+        Ok(())
+    }
+
+    /// The members that went, if there is a listener.
+    pub(crate) fn gone(&mut self) -> Option<&mut Gone<I>> {
+        self.follower.as_mut().map(|follower| follower.gone())
+    }
+
+    /// When the roster has a deadline or a handover delay ends.
+    pub(crate) fn view_timeout(&mut self) -> Option<Instant> {
+        let expiry = self
+            .follower
+            .as_ref()
+            .and_then(|views| views.poll_timeout());
+        let handover = self.electorate().and_then(|state| state.poll_timeout());
+        expiry.into_iter().chain(handover).min()
+    }
+
+    /// Updates the newest view, if there is one.
+    fn show(&mut self) -> Waiting {
+        let (is_last, is_ready) = (self.phase == Phase::Ended, self.node.is_ready());
+        let Some(follower) = &mut self.follower else {
+            return Waiting::default();
+        };
+        let due = follower.poll_timeout();
+        let is_due =
+            is_last || follower.has_election_news() || due.is_some_and(|due| due <= self.now);
+        let readiness_changed = is_ready != std::mem::replace(&mut self.was_ready, is_ready);
+        if std::mem::take(&mut self.has_news) || readiness_changed || is_due {
+            return follower.show(self.now, &self.node, is_last);
+        }
+        Waiting::default()
+    }
+
+    /// Takes from the node what has happened since the last time, under its present identity.
+    pub(crate) fn collect(&mut self) {
+        let first = self.happened.len();
+        while let Some(event) = self.node.poll_event() {
+            self.has_news = true;
+            if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
+                self.stability.on_change(self.now);
+            }
+            self.has_left |= event == Event::Left;
+            #[cfg(not(feature = "tracing"))]
+            crate::log_throttle::log_conflict(&event);
+            self.happened.push(event);
+        }
+        // Until all events are polled, a new generation can appear to have the metadata of the old one.
+        if let Some(follower) = &mut self.follower {
+            for event in &self.happened[first..] {
+                follower.refresh(&self.node, event);
+            }
+        }
+        while let Some(addr) = self.node.poll_meta_change() {
+            self.has_news = true;
+            if addr == *self.node.identity().addr() {
+                self.stability.on_change(self.now);
+            }
+            if let Some(follower) = &mut self.follower {
+                follower.note_meta(&self.node, &addr);
+            }
+        }
+        self.node.log_mtu_black_hole();
+        let received = std::iter::from_fn(|| self.node.poll_user_event());
+        self.received.extend(received);
+        while self.readers == 0
+            && let Some(question) = self.node.poll_question()
+        {
+            self.node.decline(&question);
+        }
+        while let Some((number, answer)) = self.node.poll_answer() {
+            if let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) {
+                electorate.on_response(self.now, &mut self.node, number, answer.as_ref().err());
+            }
+            self.asking.end(number, answer);
+        }
+        self.run_elections(self.now);
+    }
+}
+
+struct WakeOnDrop(Option<Waker>);
+
+impl Drop for WakeOnDrop {
+    fn drop(&mut self) {
+        if let Some(waker) = self.0.take() {
+            waker.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{NodeConfig, NodeId, PostcardCodec};
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    fn shared(clock: Option<Clock>) -> Arc<Shared<NodeId, PostcardCodec, foca_core::NoBroadcasts>> {
+        let id = NodeId::new("127.0.0.1:7000".parse().unwrap(), 1);
+        let now = Instant::from_micros(100);
+        let node = Node::new(NodeConfig::new(id, PostcardCodec), now).unwrap();
+        Shared::new(node, 8, now, clock)
+    }
+
+    #[test]
+    fn commands_use_a_monotonic_clock() {
+        let micros = Arc::new(AtomicU64::new(500));
+        let read = Arc::clone(&micros);
+        let clock = Clock::new(move || Instant::from_micros(read.load(Ordering::Relaxed)));
+        let shared = shared(Some(clock));
+        assert_eq!(shared.command(|_, now| now), Instant::from_micros(500));
+        micros.store(400, Ordering::Relaxed);
+        assert_eq!(shared.command(|_, now| now), Instant::from_micros(500));
+    }
+
+    #[test]
+    fn commands_without_clock_use_last_round() {
+        let shared = shared(None);
+        assert_eq!(shared.command(|_, now| now), Instant::from_micros(100));
+        shared.lock().advance(Instant::from_micros(700));
+        assert_eq!(shared.command(|_, now| now), Instant::from_micros(700));
+    }
+
+    #[test]
+    fn command_during_a_round_prevents_parking() {
+        let shared = shared(None);
+        assert_eq!(shared.begin_round(), Phase::Running);
+        shared.command(|_, _| ());
+        assert!(!shared.park(Waker::noop()));
+        assert_eq!(shared.begin_round(), Phase::Running);
+        assert!(shared.park(Waker::noop()));
+    }
+}

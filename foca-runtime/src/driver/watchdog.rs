@@ -1,0 +1,113 @@
+//! Detection of a stalled driver, independent of the node lock.
+
+use std::sync::Mutex;
+use std::task::Waker;
+use std::time::Duration;
+
+use foca_core::Instant;
+
+use crate::Clock;
+use crate::notify::lock;
+
+/// Probe periods by which a driver must be late to count as stalled. Its peers have begun to suspect it by then.
+const STALL_PERIODS: u32 = 5;
+
+/// Lower limit of the stall timeout, so that a scheduling delay does not fail a health check if probes are frequent.
+const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// Whether the driver of a member is running. See [`Handle::liveness`](crate::Handle::liveness).
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Liveness {
+    /// The driver runs when it has work. The member may still be partitioned, alone, or have left.
+    Live,
+    /// The driver should have run this long ago. Its executor is blocked, or it is stuck in a callback.
+    Stalled(Duration),
+    /// The driver has stopped, failed, or been dropped.
+    Ended,
+}
+
+/// Tracks when the driver is next due to run.
+///
+/// It has a lock of its own because a driver can get stuck while it holds the node lock, for example in a `tracing`
+/// subscriber that writes to a full pipe.
+pub(crate) struct Watchdog {
+    clock: Option<Clock>,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// `None` while the driver is parked without a timer.
+    due: Option<Instant>,
+    probe_period: Duration,
+    driver: Option<Waker>,
+    has_ended: bool,
+}
+
+impl Watchdog {
+    pub(crate) const fn new(now: Instant, clock: Option<Clock>, probe_period: Duration) -> Self {
+        let state = State {
+            due: Some(now),
+            probe_period,
+            driver: None,
+            has_ended: false,
+        };
+        Self {
+            clock,
+            state: Mutex::new(state),
+        }
+    }
+
+    /// Records the start of a poll. The driver stays due until it parks.
+    pub(crate) fn on_poll(&self, now: Instant) {
+        lock(&self.state).due = Some(now);
+    }
+
+    /// Records that the driver waits for input, or until `timer`.
+    pub(crate) fn on_park(&self, timer: Option<Instant>, probe_period: Duration, waker: &Waker) {
+        // Wakers are foreign code, so they are cloned and dropped outside the lock.
+        let waker = waker.clone();
+        let mut state = lock(&self.state);
+        state.due = timer;
+        state.probe_period = probe_period;
+        let replaced = state.driver.replace(waker);
+        drop(state);
+        drop(replaced);
+    }
+
+    pub(crate) fn on_end(&self) {
+        let mut state = lock(&self.state);
+        state.has_ended = true;
+        let driver = state.driver.take();
+        drop(state);
+        drop(driver);
+    }
+
+    pub(crate) fn check(&self) -> Liveness {
+        let now = self.clock.as_ref().map(Clock::now);
+        let mut state = lock(&self.state);
+        if state.has_ended {
+            return Liveness::Ended;
+        }
+        let Some(now) = now else {
+            return Liveness::Live;
+        };
+        let timeout = state.probe_period.saturating_mul(STALL_PERIODS);
+        let timeout = timeout.max(STALL_TIMEOUT_MIN);
+        match state.due {
+            Some(due) if now >= due + timeout => Liveness::Stalled(now.duration_since(due)),
+            Some(due) if due <= now + timeout => Liveness::Live,
+            // An idle driver looks like a stalled one until it has work. Waking it on demand spares members without
+            // health checks a periodic timer.
+            Some(_) | None => {
+                state.due = Some(now);
+                let driver = state.driver.take();
+                drop(state);
+                if let Some(driver) = driver {
+                    driver.wake();
+                }
+                Liveness::Live
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Checks which participants are reachable, for elections with a quorum.
+//!
+//! The failure detector probes one member per period, and slows down when it suspects its own network. The minority
+//! side of a partition would need minutes to declare the majority down. So after a failed probe this node pings all
+//! participants at once. While probes succeed it sends nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use foca_core::{Broadcasts, Codec, Instant};
+use foca_meta::{AskError, PING_QUERY};
+
+use crate::{Node, Peer};
+
+pub(crate) struct RollCall<I> {
+    /// Pings in flight, by the number of their query.
+    pending: BTreeMap<u32, I>,
+    /// Active participants that did not respond to their last ping.
+    pub(crate) unreachable: BTreeSet<SocketAddr>,
+    /// The node's count of failed probes at the last roll call.
+    probe_failures: u64,
+}
+
+impl<I: Peer> RollCall<I> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            pending: BTreeMap::new(),
+            unreachable: BTreeSet::new(),
+            probe_failures: 0,
+        }
+    }
+
+    /// Pings all participants if a probe has failed since the last call.
+    pub(crate) fn run<'a, C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+        participants: impl Iterator<Item = &'a I>,
+    ) where
+        I: 'a,
+    {
+        let failures = node.silence.total;
+        if std::mem::replace(&mut self.probe_failures, failures) == failures {
+            return;
+        }
+        let in_flight: BTreeSet<_> = self.pending.values().map(Peer::peer_addr).collect();
+        for peer in participants.filter(|peer| !in_flight.contains(&peer.peer_addr())) {
+            self.ping(now, node, peer.clone());
+        }
+    }
+
+    /// Handles the end of a query. Returns whether the set of unreachable participants has changed.
+    pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+        number: u32,
+        error: Option<&AskError>,
+    ) -> bool {
+        let Some(peer) = self.pending.remove(&number) else {
+            return false;
+        };
+        let addr = peer.peer_addr();
+        match error == Some(&AskError::NoAnswer) && self.ping(now, node, peer) {
+            true => self.unreachable.insert(addr),
+            false => self.unreachable.remove(&addr),
+        }
+    }
+
+    /// Returns whether the ping was sent. It is not if the peer has departed.
+    fn ping<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+        peer: I,
+    ) -> bool {
+        // Long enough for two retransmissions.
+        let timeout = node.config().probe_period * 3 / 2;
+        let Ok(number) = node.ask(now, &peer, (PING_QUERY, &[]), timeout) else {
+            return false;
+        };
+        self.pending.insert(number, peer);
+        true
+    }
+}

@@ -1,0 +1,488 @@
+//! The election state that the driver maintains: records of peers, recent changes, and the rank of this node.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant};
+use foca_meta::AskError;
+
+use crate::election::HANDOVER_DELAY;
+use crate::election::down_peers::{Absence, Absences};
+use crate::election::ranking::{Participant, Position, Records, Standings};
+use crate::election::reachability::RollCall;
+use crate::election::record::{DEMOTIONS_MAX, Record};
+use crate::election::stability::Stability;
+use crate::election::token::Token;
+use crate::{MemberView, Node, Peer, View, Why};
+
+/// Most changes of members that are remembered for the handover delay.
+pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
+
+/// Only the first few participants demote a returning peer, because each demotion is gossiped to the whole cluster.
+const WITNESSES: usize = 3;
+
+/// Probe periods between two anti-entropy rounds of a participant. A lost record can leave an election without a leader,
+/// and at the usual pace repairing it takes ten seconds or more.
+const ANTI_ENTROPY_PERIODS: u32 = 2;
+
+/// How long a node that seems to have been in a minority waits to be demoted by the majority. If it is not, the peers that
+/// it lost had crashed.
+const MINORITY_WAIT: Duration = Duration::from_secs(5);
+
+pub(crate) struct Electorate<I: Peer> {
+    records: Arc<Records<I>>,
+    /// The own record as the node last accepted it.
+    published: Option<Record>,
+    identity: I,
+    token: Token,
+    /// The greatest token of a peer that is not active any more.
+    departed_token: u64,
+    /// Peers that this node demotes, with their ranks. Each is an active member.
+    demotions: BTreeMap<SocketAddr, u64>,
+    /// Demotions that take effect at the given time, unless this node is demoted first.
+    deferred: VecDeque<(Instant, Position)>,
+    absences: Absences<I>,
+    /// Present once an election has a quorum.
+    roll_call: Option<RollCall<I>>,
+    recent: VecDeque<(Instant, Position, MemberView<I>)>,
+    /// Peers that appeared within the handover delay. Their record follows their tags.
+    newcomers: VecDeque<(Instant, SocketAddr)>,
+    /// See [`Tally::legacy_successor`](super::standings::Tally::legacy_successor), as of the last evaluation.
+    legacy_successor: Option<u64>,
+    /// The handover delay counts from here at the earliest.
+    restarted_at: Instant,
+    /// When the handover delay ends, while it is running.
+    settles_at: Option<Instant>,
+    is_settled: bool,
+    /// Until the first handover delay ends, this node yields to any sitting leader.
+    is_newcomer: bool,
+    /// Whether the next [`run`](Self::run) has records to look at.
+    is_dirty: bool,
+    /// Grows whenever the result of an election may have changed.
+    pub(crate) version: u64,
+    /// Changes that were dropped because of [`RECENT_CHANGES_MAX`].
+    pub(crate) changes_forgotten: u64,
+}
+
+/// Changes of the view.
+impl<I: Peer> Electorate<I> {
+    pub(crate) fn new<'a>(
+        identity: &I,
+        stability: &Stability,
+        participants: impl Iterator<Item = (&'a MemberView<I>, Record)>,
+    ) -> Self
+    where
+        I: 'a,
+    {
+        let peers = participants.map(|(member, record)| {
+            let participant = Participant::new(member, record, None);
+            (member.id.peer_addr(), participant)
+        });
+        let addr = identity.peer_addr();
+        let records = Records {
+            own: Record::default(),
+            own_position: (identity.generation(), addr),
+            peers: peers.collect(),
+        };
+        Self {
+            records: Arc::new(records),
+            published: None,
+            identity: identity.clone(),
+            token: Token::new(addr, identity.generation()),
+            departed_token: 0,
+            demotions: BTreeMap::new(),
+            deferred: VecDeque::new(),
+            absences: Absences::new(),
+            roll_call: None,
+            recent: VecDeque::new(),
+            newcomers: VecDeque::new(),
+            legacy_successor: None,
+            restarted_at: stability.changed_at,
+            settles_at: None,
+            is_settled: false,
+            is_newcomer: true,
+            is_dirty: true,
+            version: 0,
+            changes_forgotten: 0,
+        }
+    }
+
+    /// Whether `record` is what we know of this member already.
+    pub(crate) fn knows(&self, member: &I, record: Option<&Record>) -> bool {
+        let known = self.records.peers.get(&member.peer_addr());
+        *member == self.identity || known.map(|peer| &peer.record) == record
+    }
+
+    /// An active member has appeared, or its entry or its record has changed.
+    pub(crate) fn on_active(
+        &mut self,
+        now: Instant,
+        before: Option<&MemberView<I>>,
+        member: &MemberView<I>,
+        record: Option<Record>,
+    ) {
+        self.is_dirty = true;
+        if let Some(before) = before {
+            self.remember(now, before);
+        }
+        if member.is_me {
+            return;
+        }
+        let addr = member.id.peer_addr();
+        if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
+            self.newcomers.push_back((now, addr));
+            if self.newcomers.len() > RECENT_CHANGES_MAX {
+                self.newcomers.pop_front();
+            }
+        }
+        let known = self.remove_record(addr);
+        if let Some(record) = record {
+            let participant = Participant::new(member, record, known);
+            Arc::make_mut(&mut self.records)
+                .peers
+                .insert(addr, participant);
+        } else if let Some(known) = known {
+            self.departed_token = self.departed_token.max(known.record.token);
+        }
+        if self.demotions.get(&addr) < Some(&self.records.position(member).0) {
+            self.demotions.remove(&addr);
+        }
+        if let Some(absence) = self.absences.on_up(&member.id) {
+            self.on_return(now, addr, &absence);
+        }
+    }
+
+    /// A member is not active any more, which leaves `members` active ones.
+    pub(crate) fn on_departed(
+        &mut self,
+        now: Instant,
+        member: &MemberView<I>,
+        why: Why,
+        members: usize,
+        is_isolated: bool,
+    ) {
+        self.is_dirty = true;
+        self.remember(now, member);
+        if member.is_me {
+            return;
+        }
+        let addr = member.id.peer_addr();
+        self.demotions.remove(&addr);
+        let known = self.remove_record(addr);
+        let token = known.as_ref().map_or(0, |peer| peer.record.token);
+        self.departed_token = self.departed_token.max(token);
+        match why {
+            Why::Down => {
+                let rank = known.map(|peer| peer.rank);
+                self.absences
+                    .on_down(now, &member.id, rank, members, is_isolated);
+            }
+            Why::Left | Why::Replaced => self.absences.on_left(),
+        }
+    }
+
+    /// A peer is back after it was declared down.
+    ///
+    /// The peer itself may never learn that: its refutation of an earlier suspicion revives it as well. So those that
+    /// stayed tell it.
+    fn on_return(&mut self, now: Instant, addr: SocketAddr, absence: &Absence) {
+        if absence.was_isolated || absence.was_in_minority() {
+            // The other side has had a leader, and is about to demote us.
+            self.restarted_at = now;
+            if let Some(rank) = absence.rank.filter(|_| !absence.was_isolated) {
+                self.deferred.push_back((now + MINORITY_WAIT, (rank, addr)));
+            }
+            return;
+        }
+        let own = self.records.own_position;
+        let seniors = self.records.iter().filter(|(position, _)| {
+            *position < own && position.1 != addr && !self.demotions.contains_key(&position.1)
+        });
+        if let Some(rank) = absence.rank
+            && seniors.count() < WITNESSES
+        {
+            self.demotions.insert(addr, rank);
+        }
+    }
+
+    fn remove_record(&mut self, addr: SocketAddr) -> Option<Participant<I>> {
+        self.records.peers.get(&addr)?;
+        Arc::make_mut(&mut self.records).peers.remove(&addr)
+    }
+
+    /// Keeps an outdated entry of the view for the handover delay.
+    fn remember(&mut self, now: Instant, was: &MemberView<I>) {
+        let position = self.records.position(was);
+        if !was.is_me && self.records.is_demoted(position) {
+            return;
+        }
+        self.recent.push_back((now, position, was.clone()));
+        if self.recent.len() > RECENT_CHANGES_MAX {
+            // Without them we cannot tell who was ahead of us.
+            self.changes_forgotten += self.recent.len() as u64;
+            self.recent.clear();
+            self.restarted_at = now;
+        }
+    }
+}
+
+/// The rank and the token of this node.
+impl<I: Peer> Electorate<I> {
+    /// Reacts to the changes since the last call, and publishes the own record.
+    ///
+    /// Returns an identity to continue with if some peer cannot learn the rank from the record. To peers that looks like a
+    /// restart.
+    pub(crate) fn run<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+        stability: &Stability,
+    ) -> Option<I> {
+        if *node.identity() != self.identity {
+            self.adopt(node.identity());
+            // Unless it is the identity that we asked for: on `Wire::Foca2` a member renews it when it was declared down.
+            if self.identity.generation() != self.records.own.rank {
+                self.move_to_back(now, node, 0);
+            }
+        }
+        self.settle(now, stability);
+        while let Some((at, (rank, addr))) = self.deferred.front().copied()
+            && at <= now
+        {
+            self.deferred.pop_front();
+            let peer = self.records.peers.get(&addr);
+            if peer.is_some_and(|peer| peer.rank == rank)
+                && (rank, addr) < self.records.own_position
+            {
+                self.demotions.insert(addr, rank);
+                self.is_dirty = true;
+            }
+        }
+        if let Some(roll_call) = &mut self.roll_call {
+            let participants = self.records.peers.values().map(|peer| &peer.id);
+            roll_call.run(now, node, participants);
+        }
+        if !std::mem::take(&mut self.is_dirty) {
+            return None;
+        }
+        self.version += 1;
+        self.absences.retain(|addr| node.member(addr).is_some());
+        self.list_demotions();
+        let own = self.records.own_position;
+        let has_led_behind_us = |(position, record): (Position, &Record)| {
+            position > own && record.token > 0 && self.is_newcomer
+        };
+        if self.records.is_demoted(own) || self.records.iter().any(has_led_behind_us) {
+            // A demotion ends only when the rank changes, even if we are last already.
+            self.move_to_back(now, node, own.0);
+            self.settle(now, stability);
+        }
+        let (rank, _) = self.records.own_position;
+        let is_unseen =
+            !self.publish(now, node) || self.legacy_successor.is_some_and(|next| next <= rank);
+        (is_unseen && rank > self.identity.generation())
+            .then(|| self.identity.outrank(rank - 1))
+            .flatten()
+    }
+
+    /// Returns whether the metadata of the node has the own record.
+    fn publish<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+    ) -> bool {
+        let own = &self.records.own;
+        if self.published.as_ref() == Some(own) {
+            return true;
+        }
+        let text = own.to_string();
+        if node.tell(now, |value| value.election = Some(text)).is_err() {
+            return false;
+        }
+        self.published = Some(own.clone());
+        let interval = node.config().probe_period * ANTI_ENTROPY_PERIODS;
+        if let Some(meta) = &mut node.meta {
+            meta.limit_anti_entropy_interval(interval);
+        }
+        true
+    }
+
+    pub(crate) fn set_legacy_successor(&mut self, generation: Option<u64>) {
+        // Not otherwise, because a run wakes all elections, and two of them may disagree.
+        let (rank, _) = self.records.own_position;
+        self.is_dirty |=
+            rank > self.identity.generation() && generation.is_some_and(|next| next <= rank);
+        self.legacy_successor = generation;
+    }
+
+    /// The driver is late, so the view may be outdated.
+    pub(crate) const fn on_stall(&mut self, now: Instant) {
+        self.restarted_at = now;
+    }
+
+    pub(crate) fn require_quorum(&mut self) {
+        self.roll_call.get_or_insert_with(RollCall::new);
+    }
+
+    /// Handles the end of a query, which may belong to a roll call.
+    pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &mut Node<I, C, B>,
+        number: u32,
+        error: Option<&AskError>,
+    ) {
+        let Some(roll_call) = &mut self.roll_call else {
+            return;
+        };
+        let was_in_minority = roll_call.unreachable.len() * 2 > self.records.peers.len();
+        if roll_call.on_response(now, node, number, error) {
+            self.is_dirty = true;
+            if was_in_minority {
+                // The majority may have elected a leader meanwhile.
+                self.restarted_at = now;
+            }
+        }
+    }
+
+    /// Ends handover delays.
+    fn settle(&mut self, now: Instant, stability: &Stability) {
+        while let Some((at, ..)) = self.recent.front()
+            && *at + HANDOVER_DELAY <= now
+        {
+            self.recent.pop_front();
+            self.version += 1;
+        }
+        while let Some((at, _)) = self.newcomers.front()
+            && *at + HANDOVER_DELAY <= now
+        {
+            self.newcomers.pop_front();
+            self.version += 1;
+        }
+        let settles_at = stability
+            .ready_since
+            .map(|since| since.max(self.restarted_at) + HANDOVER_DELAY);
+        let is_settled = settles_at.is_some_and(|at| at <= now);
+        self.settles_at = settles_at.filter(|_| !is_settled);
+        self.version += u64::from(is_settled != self.is_settled);
+        self.is_settled = is_settled;
+        self.is_newcomer &= !is_settled;
+    }
+
+    /// Puts the most senior demotions into the own record.
+    fn list_demotions(&mut self) {
+        let mut demotions = Vec::from_iter(self.demotions.clone());
+        demotions.sort_unstable_by_key(|(addr, rank)| (*rank, *addr));
+        demotions.truncate(DEMOTIONS_MAX);
+        if demotions != self.records.own.demotions {
+            Arc::make_mut(&mut self.records).own.demotions = demotions;
+        }
+    }
+
+    /// Takes a rank above `floor` and behind every member that this node knows.
+    fn move_to_back<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &Node<I, C, B>,
+        floor: u64,
+    ) {
+        let generations = node.all_members().map(|member| member.id.generation());
+        let ranks = self.records.peers.values().map(|peer| peer.rank);
+        let known = generations.chain(ranks).chain(self.absences.ranks());
+        let last = known.fold(floor, u64::max);
+        let records = Arc::make_mut(&mut self.records);
+        if last >= records.own_position.0 {
+            records.own.rank = last.saturating_add(1);
+            records.own_position.0 = records.own.rank;
+        }
+        // What we concluded about others came from the losing side.
+        records.own.demotions.clear();
+        self.demotions.clear();
+        self.deferred.clear();
+        self.absences.retain(|_| false);
+        self.restarted_at = now;
+        self.is_newcomer = false;
+        self.is_dirty = true;
+    }
+
+    fn adopt(&mut self, identity: &I) {
+        self.identity = identity.clone();
+        let records = Arc::make_mut(&mut self.records);
+        let rank = records.own.rank.max(identity.generation());
+        records.own_position = (rank, identity.peer_addr());
+        // The holder has changed, so a store would reject the old token.
+        self.token.raise_above(self.token.value().max(rank));
+        self.is_dirty = true;
+    }
+
+    /// Hands out the token to a leader, and publishes it as the floor for successors.
+    pub(crate) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
+        self.token.raise_above(floor.max(self.departed_token));
+        self.publish_token();
+        self.token.take(now)
+    }
+
+    pub(crate) fn on_rejected(&mut self, now: Instant, stored_token: u64) {
+        if self.token.raise_above(stored_token) {
+            // The rejection may be the first sign that another member has taken over.
+            self.restarted_at = now;
+            self.publish_token();
+        }
+    }
+
+    pub(crate) fn step_down<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &Node<I, C, B>,
+    ) {
+        self.move_to_back(now, node, 0);
+    }
+
+    /// The store has rejected our token, and we do not know its own.
+    pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
+        self.token
+            .raise_blindly(self.departed_token, stability.clock_millis(now));
+        self.publish_token();
+    }
+
+    fn publish_token(&mut self) {
+        if self.records.own.token != self.token.value() {
+            Arc::make_mut(&mut self.records).own.token = self.token.value();
+            self.is_dirty = true;
+        }
+    }
+
+    pub(crate) const fn is_settled(&self) -> bool {
+        self.is_settled
+    }
+
+    pub(crate) fn standings(&self, view: View<I>) -> Standings<I> {
+        let recent = self.recent.iter();
+        let roll_call = self.roll_call.as_ref();
+        Standings {
+            view,
+            records: Arc::clone(&self.records),
+            unreachable: roll_call.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
+            legacy_successor: self.legacy_successor,
+            newcomers: self.newcomers.iter().map(|(_, addr)| *addr).collect(),
+            recent: recent.map(|(_, at, was)| (*at, was.clone())).collect(),
+        }
+    }
+
+    /// When the next handover delay ends.
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
+        let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);
+        [
+            recent,
+            newcomer,
+            self.deferred.front().map(|(at, _)| *at),
+            self.settles_at,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+}

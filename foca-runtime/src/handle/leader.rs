@@ -1,0 +1,309 @@
+//! The public API of leader election.
+
+use std::fmt;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+
+use foca_codec::PostcardCodec;
+use foca_core::{Broadcasts, Codec, NoBroadcasts};
+
+use crate::notify::Watch;
+use crate::view::publisher::Newest;
+use crate::{Ended, Handle, MemberView, NodeId, Peer};
+
+/// The credentials of a leader, to pass to a store with every write.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Leadership {
+    /// The fencing token. It is greater than the token of every earlier leader that this node knows of, and of the
+    /// magnitude of its generation.
+    pub token: u64,
+    /// Identifies this process, as `ADDRESS#GENERATION`.
+    pub holder: String,
+}
+
+/// A leader election among some of the members, made by [`Handle::election`].
+///
+/// The most senior candidate leads, once it has been first for two seconds. A member that joins, steps down, or returns
+/// after it was declared down goes to the back of the line.
+///
+/// This is not consensus. During a partition or after a pause, two members can believe that they lead, so the store
+/// must fence writes by [`Leadership`].
+///
+/// ```
+/// use foca_runtime::{Ended, Handle, Leadership};
+///
+/// /// `write` returns the stored token if the store rejects the write.
+/// async fn run_once(node: Handle, write: impl Fn(&Leadership) -> Result<(), u64>) -> Result<(), Ended> {
+///     let mut election = node.election(|member| member.tag("role") == "worker").quorum(2);
+///     while let Err(stored_token) = write(&election.elected().await?) {
+///         election.rejected(stored_token);
+///     }
+///     Ok(())
+/// }
+/// ```
+pub struct Election<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
+{
+    node: Handle<I, C, B>,
+    is_candidate: Arc<Filter<I>>,
+    quorum: usize,
+    newest: Watch<Newest<I>>,
+    /// The leader and the own token at the last [`changed`](Self::changed).
+    seen: (Option<I>, Option<Leadership>),
+}
+
+type Filter<I> = dyn Fn(&MemberView<I>) -> bool + Send + Sync;
+
+/// The leader, and its credentials if it is this node.
+type Outcome<I> = (Option<MemberView<I>>, Option<Leadership>);
+
+impl<I, C, B> Election<I, C, B>
+where
+    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    /// Requires this many reachable candidates, the leader included. With more than half of all candidates, the minority
+    /// side of a partition has no leader once it has detected the partition: see `docs/METADATA.md` for how long that takes.
+    #[must_use]
+    pub fn quorum(mut self, candidates: usize) -> Self {
+        self.quorum = candidates;
+        if candidates > 1 {
+            let shared = self.node.shared();
+            shared.elect(|electorate, _, _, _| electorate.require_quorum());
+        }
+        self
+    }
+
+    /// The current leader as this node sees it. `None` during a handover, without a quorum, or while this node is not
+    /// [ready](Handle::ready).
+    #[must_use]
+    pub fn leader(&self) -> Option<MemberView<I>> {
+        self.evaluate().0
+    }
+
+    /// The credentials of this node while it leads. Call it before every write.
+    #[must_use]
+    pub fn leadership(&self) -> Option<Leadership> {
+        self.evaluate().1
+    }
+
+    /// Waits until the [`leader`](Self::leader) or the [`leadership`](Self::leadership) differs from what it was when this
+    /// method last returned. At first both count as `None`. Cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// If the driver has ended, after the loss of the leader was reported.
+    pub async fn changed(&mut self) -> Result<(), Ended> {
+        let seen = self.wait_for(|(leader, leadership)| {
+            let current = (leader.map(|leader| leader.id), leadership);
+            (current != self.seen).then_some(current)
+        });
+        self.seen = seen.await?;
+        Ok(())
+    }
+
+    /// Waits until this node leads. Returns at once if it does. Cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// If the driver ends first.
+    pub async fn elected(&mut self) -> Result<Leadership, Ended> {
+        self.wait_for(|(_, leadership)| leadership).await
+    }
+
+    /// Reports that the store rejected a write because it holds `stored_token`.
+    ///
+    /// This node stops leading for two seconds, in which it learns whether another member has taken over. If none has,
+    /// it leads again with a greater token. A token below the current one is an outdated report, and is ignored.
+    pub fn rejected(&self, stored_token: u64) {
+        self.node
+            .shared()
+            .elect(|electorate, now, _, _| electorate.on_rejected(now, stored_token));
+    }
+
+    /// Moves this node to the back of the line in all its elections, so that the next candidate leads.
+    pub fn step_down(&self) {
+        // Finds out whether the next candidate can read our rank.
+        self.evaluate();
+        let shared = self.node.shared();
+        shared.elect(|electorate, now, node, _| electorate.step_down(now, node));
+    }
+
+    fn evaluate(&self) -> Outcome<I> {
+        self.node
+            .evaluate_election(&*self.is_candidate, self.quorum)
+    }
+
+    async fn wait_for<T>(&self, check: impl Fn(Outcome<I>) -> Option<T>) -> Result<T, Ended> {
+        poll_fn(|cx| {
+            // Registers first, so that a change during the evaluation wakes us.
+            let ended = self.newest.poll(cx, |newest| match newest.is_last {
+                true => Poll::Ready(Err(Ended)),
+                false => Poll::Pending,
+            });
+            check(self.evaluate()).map_or(ended, |output| Poll::Ready(Ok(output)))
+        })
+        .await
+    }
+}
+
+/// The clone reports [changes](Election::changed) independently.
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> {
+    fn clone(&self) -> Self {
+        Self {
+            node: self.node.clone(),
+            is_candidate: Arc::clone(&self.is_candidate),
+            quorum: self.quorum,
+            newest: self.newest.another(),
+            seen: self.seen.clone(),
+        }
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Election<I, C, B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Election")
+            .field("node", &self.node)
+            .field("quorum", &self.quorum)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Leader election.
+impl<I, C, B> Handle<I, C, B>
+where
+    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    /// Joins the election among the members that `candidates` selects. All members must use the same filter. This node
+    /// need not be a candidate: then it only observes.
+    #[must_use]
+    pub fn election(
+        &self,
+        candidates: impl Fn(&MemberView<I>) -> bool + Send + Sync + 'static,
+    ) -> Election<I, C, B> {
+        self.shared().elect(|_, _, _, _| ());
+        Election {
+            node: self.clone(),
+            is_candidate: Arc::new(candidates),
+            quorum: 1,
+            newest: self.shared().newest().watch(),
+            seen: (None, None),
+        }
+    }
+
+    /// The fencing token of this node while it leads these candidates. A shorthand for an [`election`](Self::election)
+    /// without a quorum.
+    ///
+    /// ```
+    /// use foca_runtime::Handle;
+    ///
+    /// /// To be called every second. `write` returns whether the store accepted the token.
+    /// fn report(node: &Handle, write: impl Fn(u64) -> bool) {
+    ///     let token = node.leading(|member| member.tag("role") == "worker");
+    ///     if token.is_some_and(|token| !write(token)) {
+    ///         node.step_down();
+    ///     }
+    /// }
+    /// ```
+    #[must_use]
+    pub fn leading(&self, candidates: impl Fn(&MemberView<I>) -> bool) -> Option<u64> {
+        let (_, leadership) = self.evaluate_election(&candidates, 1);
+        leadership.map(|leadership| leadership.token)
+    }
+
+    /// Reports that the store rejected the token of [`leading`](Self::leading), and lets the next candidate lead.
+    ///
+    /// The next token has to be a guess: it is ahead of the present time, by more with each rejection in a row. Prefer
+    /// [`Election::rejected`], and [`Election::step_down`] for a planned handover.
+    pub fn step_down(&self) {
+        self.shared().elect(|electorate, now, node, stability| {
+            electorate.step_down(now, node);
+            electorate.on_rejected_blindly(now, stability);
+        });
+    }
+
+    fn evaluate_election(
+        &self,
+        is_candidate: &dyn Fn(&MemberView<I>) -> bool,
+        quorum: usize,
+    ) -> Outcome<I> {
+        let Some(standings) = self.shared().standings() else {
+            return (None, None);
+        };
+        let tally = standings.tally(is_candidate, quorum);
+        if tally.legacy_successor != standings.legacy_successor {
+            self.shared().elect(|electorate, _, _, _| {
+                electorate.set_legacy_successor(tally.legacy_successor)
+            });
+        }
+        match tally.leader {
+            Some(leader) if leader.is_me => {
+                // Another thread may have stepped down since the snapshot.
+                let token = self.shared().elect(|electorate, now, _, _| {
+                    let is_settled = electorate.is_settled();
+                    is_settled.then(|| electorate.claim(now, tally.token_floor))
+                });
+                let Some(token) = token.flatten() else {
+                    return (None, None);
+                };
+                let holder = format!("{}#{}", leader.id.peer_addr(), leader.id.generation());
+                (Some(leader), Some(Leadership { token, holder }))
+            }
+            leader => (leader, None),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+    use std::time::Duration;
+
+    use foca_core::Member;
+
+    use foca_core::Instant;
+
+    use super::*;
+    use crate::driver::shared::Shared;
+    use crate::election::HANDOVER_DELAY;
+    use crate::election::state::RECENT_CHANGES_MAX;
+    use crate::{Node, NodeConfig, NodeId, PostcardCodec};
+
+    #[test]
+    fn too_many_changes_are_counted_and_delay_leading() {
+        let id = |n: usize, generation| {
+            NodeId::new(SocketAddr::from(([10, 0, 0, 1], n as u16)), generation)
+        };
+        let config = NodeConfig::new(id(1, 1), PostcardCodec);
+        let node = Node::new(config, Instant::ZERO).expect("a valid configuration");
+        let node = Handle::new(Shared::new(node, 8, Instant::ZERO, None));
+        let leading_at = |time| {
+            let (mut state, now) = node.shared().lock_at(Instant::ZERO + time);
+            state.node.handle_timeout(now);
+            drop(state);
+            node.leading(|_| true)
+        };
+        assert_eq!(
+            [Duration::ZERO, HANDOVER_DELAY].map(leading_at),
+            [None, Some(1)]
+        );
+        for generation in [2, 3] {
+            let others = (2..RECENT_CHANGES_MAX + 3).map(|n| Member::alive(id(n, generation)));
+            node.shared()
+                .command(|state, now| state.node.merge(now, others));
+            assert_eq!(node.view().len(), RECENT_CHANGES_MAX + 2);
+        }
+        assert_eq!(
+            node.driver_stats().changes_forgotten,
+            RECENT_CHANGES_MAX as u64 + 1
+        );
+        assert_eq!(
+            [HANDOVER_DELAY, 2 * HANDOVER_DELAY].map(leading_at),
+            [None, Some(1)]
+        );
+    }
+}

@@ -1,0 +1,189 @@
+//! All counters, and what a node knows of the members, in the text format of Prometheus (0.0.4).
+
+use std::cmp::Reverse;
+use std::fmt::{Display, Write as _};
+use std::hash::Hasher as _;
+
+use foca_core::{Broadcasts, Codec, Metric, Reading, State};
+use siphasher::sip::SipHasher13;
+
+use crate::view::json::{state_name, unix_seconds};
+use crate::{Handle, MemberView, Peer, View};
+
+/// Most members that left and are listed one by one: the latest. Failed members are all listed, because alerts name them.
+const LEFT_LISTED_MAX: usize = 50;
+
+impl<I, C, B> Handle<I, C, B>
+where
+    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    /// All counters, and what this node knows of the members, in the text format of Prometheus. Answer it as
+    /// `text/plain; version=0.0.4`.
+    ///
+    /// Members that went are in it if [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone) keeps them.
+    ///
+    /// ```
+    /// use foca_runtime::Handle;
+    ///
+    /// /// The content type and the body of `/metrics`.
+    /// fn metrics(node: &Handle) -> (&'static str, String) {
+    ///     ("text/plain; version=0.0.4", node.prometheus())
+    /// }
+    /// ```
+    #[must_use]
+    pub fn prometheus(&self) -> String {
+        let view = self.view();
+        let mut page = Page::default();
+        page.members(&view);
+        let cluster = self.cluster();
+        let help = "A hash of all active members. Who has the same one sees the same cluster.";
+        page.describe("foca_view_hash", "gauge", help);
+        page.sample(
+            "foca_view_hash",
+            &[("cluster", &cluster)],
+            view.fingerprint(),
+        );
+        if let Some(agreed) = self.agreed() {
+            let name = "foca_agreed_timestamp_seconds";
+            let help = "When another member last had the same list of members.";
+            page.describe(name, "gauge", help);
+            page.sample(name, &[], unix_seconds(agreed));
+        }
+        page.counters("foca", self.stats().iter());
+        page.counters("foca_driver", self.driver_stats().iter());
+        page.counters("foca_meta", self.meta_stats().iter());
+        page.0
+    }
+}
+
+#[derive(Default)]
+struct Page(String);
+
+impl Page {
+    fn describe(&mut self, name: &str, kind: &str, help: &str) {
+        let help = help.replace('\\', r"\\").replace('\n', r"\n");
+        let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
+    }
+
+    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
+        let escape = |text: &str| {
+            let text = text.replace('\\', r"\\").replace('"', r#"\""#);
+            text.replace('\n', r"\n")
+        };
+        let labels: Vec<String> = labels
+            .iter()
+            .map(|(label, text)| format!("{label}=\"{}\"", escape(text)))
+            .collect();
+        let labels = match labels.is_empty() {
+            true => String::new(),
+            false => format!("{{{}}}", labels.join(",")),
+        };
+        let _ = writeln!(self.0, "{name}{labels} {value}");
+    }
+
+    fn members<I: Peer>(&mut self, view: &View<I>) {
+        self.describe("foca_members", "gauge", "Members, by state.");
+        for state in [State::Alive, State::Suspect, State::Down, State::Left] {
+            let count = view.roster().filter(|member| member.state == state).count();
+            self.sample("foca_members", &[("state", state_name(state))], count);
+        }
+        let name = "foca_member_down_timestamp_seconds";
+        self.gone(view, State::Down, name, "When a member was declared down.");
+        let name = "foca_member_left_timestamp_seconds";
+        self.gone(view, State::Left, name, "When a member said goodbye.");
+    }
+
+    fn gone<I: Peer>(&mut self, view: &View<I>, state: State, name: &str, help: &str) {
+        let mut gone: Vec<_> = view
+            .roster()
+            .filter(|member| member.state == state)
+            .collect();
+        if state == State::Left {
+            gone.sort_by_key(|member| Reverse(member.since()));
+            gone.truncate(LEFT_LISTED_MAX);
+        }
+        if !gone.is_empty() {
+            self.describe(name, "gauge", help);
+        }
+        for member in gone {
+            let addr = member.id.peer_addr().to_string();
+            let labels = [("addr", &*addr), ("name", &member.short_name())];
+            self.sample(name, &labels, unix_seconds(member.since()));
+        }
+    }
+
+    fn counters(&mut self, prefix: &str, metrics: impl Iterator<Item = Metric>) {
+        let mut described = String::new();
+        for metric in metrics {
+            let (kind, unit) = match (metric.value, metric.name) {
+                (Reading::Gauge(_), "smoothed_rtt") => ("gauge", "_seconds"),
+                (Reading::Gauge(_), _) => ("gauge", ""),
+                _ => ("counter", "_total"),
+            };
+            let name = format!("{prefix}_{}{unit}", metric.name);
+            if name != described {
+                self.describe(&name, kind, metric.help);
+                described.clone_from(&name);
+            }
+            let label = metric.kind.map(|kind| ("kind", kind));
+            match metric.value {
+                Reading::Count(count) => self.sample(&name, label.as_slice(), count),
+                Reading::Gauge(value) => self.sample(&name, label.as_slice(), value),
+                _ => {}
+            }
+        }
+    }
+}
+
+impl<I: Peer> View<I> {
+    /// A hash of all active members. Who has the same one sees the same cluster. It has 48 bits, which fit into a
+    /// floating point number.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        let of_member = |member: &MemberView<I>| {
+            let mut hasher = SipHasher13::new();
+            let id = format!("{}#{}", member.id.peer_addr(), member.id.generation());
+            hasher.write(id.as_bytes());
+            hasher.finish()
+        };
+        self.iter().map(of_member).fold(0, u64::wrapping_add) & 0xFFFF_FFFF_FFFF
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::NodeId;
+
+    fn id(n: u8) -> NodeId {
+        NodeId::new(([10, 0, 0, n], 7000).into(), 1)
+    }
+
+    #[test]
+    fn view_hash_depends_on_the_members_alone() {
+        let view = |ids: &[u8]| ids.iter().map(|n| id(*n)).collect::<View>();
+        let of = |ids: &[u8]| view(ids).fingerprint();
+        assert_eq!(of(&[1, 2, 3]), of(&[3, 1, 2]));
+        assert_ne!(of(&[1, 2]), of(&[1, 3]));
+        assert_eq!(of(&[]), 0);
+        // From the hashes of bytes in Python 3.11 with `PYTHONHASHSEED=0`.
+        assert_eq!(of(&[1, 2]), 36_839_106_561_596);
+    }
+
+    #[test]
+    fn names_of_members_add_no_lines() {
+        let name = format!("a\"\\\n\u{1b}[31m{}", "x".repeat(100));
+        let view: View = View::from_meta([(id(1), BTreeMap::from([("name".to_owned(), name)]))]);
+        let mut page = Page::default();
+        let member = view.iter().next().expect("a member");
+        page.sample("foca", &[("name", &member.short_name())], 1);
+        let replaced = char::REPLACEMENT_CHARACTER;
+        let rest = "x".repeat(64 - 9);
+        let expected = format!("foca{{name=\"a\\\"\\\\{replaced}{replaced}[31m{rest}\"}} 1\n");
+        assert_eq!(page.0, expected);
+    }
+}

@@ -1,0 +1,198 @@
+//! Looks up the names of seeds on threads of their own.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::thread;
+
+use crate::io::advertised_addr::no_single_host;
+use crate::notify::{Watch, Watched};
+
+/// Addresses used of one name. One that answers is enough. Resolvers change the order, so the
+/// others get their turn.
+pub const ADDRS_PER_NAME_MAX: usize = 64;
+
+/// Names looked up at the same time, each on a thread of its own. Others wait.
+pub const LOOKUPS_MAX: usize = 16;
+
+/// Turns `HOST:PORT` into addresses.
+type Resolve = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+
+/// Resolves names; the default is the system's resolver.
+#[derive(Clone)]
+pub(crate) struct Resolver(Arc<Resolve>);
+
+impl Resolver {
+    pub(crate) fn new(
+        resolve: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
+    ) -> Self {
+        Self(Arc::new(resolve))
+    }
+}
+
+impl Default for Resolver {
+    fn default() -> Self {
+        Self::new(|name| Ok(name.to_socket_addrs()?.collect()))
+    }
+}
+
+type Found = io::Result<Vec<SocketAddr>>;
+
+/// The result of looking up one name.
+type Answer = (String, Found);
+
+/// Looks up names, each on a thread of its own, so that a slow resolver blocks neither the executor
+/// nor other names.
+pub(crate) struct Lookup {
+    resolver: Resolver,
+    answers: Watch<Vec<Answer>>,
+    waiting: VecDeque<String>,
+    running: BTreeSet<String>,
+}
+
+impl Lookup {
+    pub(crate) fn new(resolver: Resolver) -> Self {
+        Self {
+            resolver,
+            answers: Watched::new(Vec::new()).watch(),
+            waiting: VecDeque::new(),
+            running: BTreeSet::new(),
+        }
+    }
+
+    /// Starts looking up these names, except those that are being looked up already. Returns how
+    /// many have to wait.
+    pub(crate) fn begin(&mut self, names: Vec<String>) -> usize {
+        for name in names {
+            if !self.running.contains(&name) && !self.waiting.contains(&name) {
+                self.waiting.push_back(name);
+            }
+        }
+        self.run_waiting();
+        self.waiting.len()
+    }
+
+    fn run_waiting(&mut self) {
+        while self.running.len() < LOOKUPS_MAX
+            && let Some(name) = self.waiting.pop_front()
+        {
+            self.running.insert(name.clone());
+            let resolver = self.resolver.clone();
+            let mut pending = Pending {
+                answers: self.answers.another(),
+                name,
+                found: None,
+            };
+            let thread = thread::Builder::new().name("foca-names".to_owned());
+            let _ = thread.spawn(move || {
+                pending.found = Some((resolver.0)(&pending.name));
+                // Dropping it answers the name, also after a panic or if no thread can be started.
+                drop(pending);
+            });
+        }
+    }
+
+    /// The next result. Wakes the task when there is one.
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Answer> {
+        if self.running.is_empty() {
+            return None;
+        }
+        let next = |answers: &mut Vec<Answer>| answers.pop().map_or(Poll::Pending, Poll::Ready);
+        let Poll::Ready(answer) = self.answers.poll(cx, next) else {
+            return None;
+        };
+        self.running.remove(&answer.0);
+        self.run_waiting();
+        Some(answer)
+    }
+}
+
+/// A name that is being looked up. Dropping it answers the name.
+struct Pending {
+    answers: Watch<Vec<Answer>>,
+    name: String,
+    found: Option<Found>,
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        let unfinished = || Err(io::Error::other("the lookup did not come to its end"));
+        let found = self.found.take().unwrap_or_else(unfinished);
+        let answer = (std::mem::take(&mut self.name), found);
+        self.answers.change(|answers| answers.push(answer));
+    }
+}
+
+/// The addresses that a node at `own` can send to, or an error if there are none.
+pub(crate) fn reachable(
+    own: SocketAddr,
+    mut addrs: Vec<SocketAddr>,
+) -> io::Result<Vec<SocketAddr>> {
+    addrs.retain(|addr| addr.is_ipv4() == own.is_ipv4() && no_single_host(addr.ip()).is_none());
+    if !addrs.is_empty() {
+        return Ok(addrs);
+    }
+    let problem = match own {
+        SocketAddr::V4(_) => "no IPv4 address, which we need",
+        SocketAddr::V6(_) => "no IPv6 address, which we need",
+    };
+    Err(io::Error::new(io::ErrorKind::NotFound, problem))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::Waker;
+    use std::time::{Duration, Instant};
+
+    /// Polls until this many names are answered. Returns them with the number of their addresses.
+    fn answered(lookup: &mut Lookup, count: usize) -> Vec<(String, Option<usize>)> {
+        let start = Instant::now();
+        let mut names = Vec::new();
+        while names.len() < count {
+            assert!(start.elapsed() < Duration::from_secs(20), "{names:?}");
+            match lookup.poll(&mut Context::from_waker(Waker::noop())) {
+                Some((name, found)) => names.push((name, found.ok().map(|addrs| addrs.len()))),
+                None => thread::sleep(Duration::from_millis(1)),
+            }
+        }
+        names.sort();
+        names
+    }
+
+    #[test]
+    fn addresses_of_no_single_host_are_not_used() {
+        let addr = |text: &str| text.parse::<SocketAddr>().expect(text);
+        let found = ["224.0.0.1:1", "255.255.255.255:1", "0.0.0.0:1", "[::1]:1"].map(addr);
+        let own = addr("127.0.0.1:1");
+        assert!(reachable(own, found.to_vec()).is_err());
+        let found = [&found[..], &[own]].concat();
+        assert_eq!(reachable(own, found).expect("one"), [own]);
+    }
+
+    #[test]
+    fn hanging_or_panicking_lookup_delays_no_other() {
+        let (end, is_over) = std::sync::mpsc::channel::<()>();
+        let is_over = std::sync::Mutex::new(is_over);
+        let mut lookup = Lookup::new(Resolver::new(move |name| match name {
+            "hangs" => {
+                let _ = is_over.lock().expect("no panic").recv();
+                Ok(Vec::new())
+            }
+            "panics" => panic!("on purpose"),
+            _ => Ok(vec!["127.0.0.1:2".parse().expect("an address")]),
+        }));
+        let good: Vec<String> = (10..40).map(|n| n.to_string()).collect();
+        let mut names = ["hangs", "panics"].map(str::to_owned).to_vec();
+        names.extend(good.iter().cloned());
+        assert_eq!(lookup.begin(names.clone()), 32 - LOOKUPS_MAX);
+        assert_eq!(lookup.begin(names), 32 - LOOKUPS_MAX, "nobody waits twice");
+        let mut expected: Vec<_> = good.into_iter().map(|name| (name, Some(1))).collect();
+        expected.push(("panics".to_owned(), None));
+        assert_eq!(answered(&mut lookup, 31), expected);
+        end.send(()).expect("it waits");
+        assert_eq!(answered(&mut lookup, 1), [("hangs".to_owned(), Some(0))]);
+    }
+}

@@ -1,0 +1,139 @@
+//! Joining through an alias: an address that reaches a member but is not the one it advertises.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Instant, JoinSignal, Status};
+
+use crate::join::schedule::SEEDS_PER_ROUND_MAX;
+use crate::{NOTICE_INTERVAL, Node, Peer};
+
+/// How long a peer must keep announcing to an alias in vain before that is logged.
+const REDIRECT_GRACE: Duration = Duration::from_secs(2);
+
+/// Addresses for which redirects are expected, besides the seeds, and the peer that was redirected last.
+pub(crate) struct Redirects<A> {
+    /// The latest addresses given to [`Node::join`].
+    joins: VecDeque<A>,
+    /// A peer that announced to an alias, and since when. One is enough for a log line.
+    watched: Option<(A, Instant)>,
+    quiet_until: Instant,
+}
+
+impl<A> Redirects<A> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            joins: VecDeque::new(),
+            watched: None,
+            quiet_until: Instant::ZERO,
+        }
+    }
+
+    pub(crate) fn expect_from(&mut self, addr: A) {
+        self.joins.truncate(SEEDS_PER_ROUND_MAX - 1);
+        self.joins.push_front(addr);
+    }
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+    pub(crate) fn handle_join_signal(&mut self, now: Instant, signal: JoinSignal<I>) {
+        match signal {
+            JoinSignal::Feed { from, is_newcomer } => {
+                self.seeds.confirm(from.addr());
+                if !is_newcomer && self.joining.is_newcomer() {
+                    self.establish(now, Some(from));
+                }
+            }
+            JoinSignal::Announced { from } => self.seeds.confirm(from.addr()),
+            JoinSignal::Redirect { from, nonce } => self.follow_redirect(now, from.addr(), nonce),
+            JoinSignal::Misaddressed { from, to } => self.watch_joiner(now, from.addr(), to),
+            JoinSignal::Looped { to } => self.note_own_alias(now, &to),
+            _ => {}
+        }
+    }
+
+    /// Whether a seed is certain to be this node. An alias that is not on loopback may be a load balancer, which can pick
+    /// another member next time.
+    pub(crate) fn is_self(&self, seed: &I::Addr) -> bool {
+        let own = self.foca.identity().addr();
+        let ip = || seed.clone().into().ip().to_canonical();
+        seed == own || self.seeds.resolve(seed) == own && ip().is_loopback()
+    }
+
+    /// Explains why seeds that sent a redirect have not let this node join.
+    pub(crate) fn warn_about_aliases(&self) {
+        let own = self.foca.identity().addr();
+        let aliases = self.seeds.aliases().filter(|(_, addr)| *addr != own);
+        for (alias, addr) in aliases.take(SEEDS_PER_ROUND_MAX) {
+            let alias: SocketAddr = alias.clone().into();
+            let addr: SocketAddr = addr.clone().into();
+            tracing::warn!(
+                "seed {alias} advertises {addr}, which does not answer: members must be able to reach each other at their \
+                 advertised addresses"
+            );
+        }
+    }
+
+    /// Announces to `advertised` if the redirect answers a pending attempt to join. Any other redirect may be the result of
+    /// an `Announce` that was replayed to another node.
+    fn follow_redirect(&mut self, now: Instant, advertised: &I::Addr, nonce: u32) {
+        let Some(alias) = self.pending_attempt(now, nonce).cloned() else {
+            return;
+        };
+        self.redirects.joins.retain(|addr| *addr != alias);
+        // The address of a known member stays a seed of its own, because that member may return.
+        if self.foca.member(&alias).is_none() {
+            self.seeds.set_alias(&alias, advertised.clone());
+        }
+        if !self.is_active(advertised) {
+            let _ = self.foca.announce(now, advertised);
+        }
+    }
+
+    /// The address that was sent `nonce`, if it does not lead to an active member yet.
+    fn pending_attempt(&self, now: Instant, nonce: u32) -> Option<&I::Addr> {
+        self.seeds.iter().chain(&self.redirects.joins).find(|addr| {
+            !self.is_active(addr)
+                && !self.is_active(self.seeds.resolve(addr))
+                && self.foca.is_nonce_for(now, addr, nonce)
+        })
+    }
+
+    fn note_own_alias(&mut self, now: Instant, alias: &I::Addr) {
+        let own = self.foca.identity().addr().clone();
+        self.seeds.set_alias(alias, own);
+        let is_only_seed = self.foca.status() == Status::Alone
+            && self.seeds.iter().any(|seed| seed == alias)
+            && self.seeds.unresolved().next().is_none()
+            && self.seeds.iter().all(|seed| self.is_self(seed));
+        if is_only_seed {
+            self.joining.forget_seeds(now);
+        }
+    }
+
+    /// Warns about a peer that keeps announcing to an alias, which a peer that follows redirects does not do.
+    fn watch_joiner(&mut self, now: Instant, joiner: &I::Addr, alias: I::Addr) {
+        if self.is_active(joiner) {
+            return;
+        }
+        let watched = self.redirects.watched.as_ref();
+        let watched =
+            watched.filter(|(addr, since)| now < *since + NOTICE_INTERVAL && !self.is_active(addr));
+        let Some((addr, since)) = watched else {
+            self.redirects.watched = Some((joiner.clone(), now));
+            return;
+        };
+        if addr != joiner || now < *since + REDIRECT_GRACE || now < self.redirects.quiet_until {
+            return;
+        }
+        self.redirects.quiet_until = now + NOTICE_INTERVAL;
+        let joiner: SocketAddr = joiner.clone().into();
+        let alias: SocketAddr = alias.into();
+        let own = self.foca.identity().peer_addr();
+        tracing::warn!(
+            "{joiner} cannot join through {alias}, because this node advertises {own}: it runs version 0.1.0 or \
+             `Wire::Foca2` and needs {own} as its seed, or the advertised addresses cannot reach each other"
+        );
+    }
+}

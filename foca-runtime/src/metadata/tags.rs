@@ -1,0 +1,227 @@
+//! Names and tags: facts in text that people, agents and programs in any language read about a member.
+//!
+//! They are in one value with the program's own type, behind it. `docs/PROTOCOL.md` has the bytes.
+
+use std::collections::BTreeMap;
+
+use foca_meta::{MetaError, VALUE_BYTES_MAX};
+use serde::de::DeserializeOwned;
+use serde::de::value::{Error, MapDeserializer};
+
+use crate::metadata::codec::decode_whole;
+
+pub(crate) type Tags = BTreeMap<String, String>;
+
+/// The tag with the name of a member.
+pub(crate) const NAME: &str = "name";
+
+/// The tag with the election record. It comes last, whatever the order of the keys.
+const ELECTION: &str = "_election";
+
+/// Ends a value that has tags. No text ends like this, because `FF` is never in UTF-8.
+const MARK: [u8; 4] = [0xFF, 0xF0, 0xCA, 0x01];
+
+/// The length of the tags, and the mark.
+const END_BYTES: usize = 2 + MARK.len();
+
+/// What a node tells about itself.
+#[derive(Clone, Default)]
+pub(crate) struct Own {
+    /// The program's own type, encoded.
+    pub(crate) facts: Vec<u8>,
+    /// Stays when the tags change.
+    pub(crate) name: Option<String>,
+    pub(crate) tags: Tags,
+    /// The election record, once the node uses elections.
+    pub(crate) election: Option<String>,
+}
+
+impl Own {
+    pub(crate) fn has_tags(&self) -> bool {
+        self.name.is_some() || !self.tags.is_empty()
+    }
+
+    /// The name that others read.
+    pub(crate) fn name(&self) -> Option<&str> {
+        let name = self.name.as_ref().or_else(|| self.tags.get(NAME))?;
+        (!name.is_empty()).then_some(name)
+    }
+
+    /// Both parts as one value. Without tags it is the program's own type alone.
+    pub(crate) fn to_value(&self) -> Result<Vec<u8>, MetaError> {
+        let mut tags = self.tags.clone();
+        if let Some(name) = &self.name {
+            tags.insert(NAME.to_owned(), name.clone());
+        }
+        if self.election.is_some() && tags.is_empty() {
+            // A bare map of strings counts as tags only as long as no other tags follow it.
+            tags = decode_whole(&self.facts).unwrap_or_default();
+        }
+        let tags = tags.iter().map(|(key, tag)| (key.as_str(), tag.as_str()));
+        let election = self.election.as_deref().map(|record| (ELECTION, record));
+        join(&self.facts, &Vec::from_iter(tags.chain(election)))
+    }
+}
+
+/// Appends tags to the program's own type.
+fn join(facts: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
+    let mut value = facts.to_vec();
+    // A value that ends with the mark by accident must not seem to have tags.
+    if !tags.is_empty() || value.ends_with(&MARK) {
+        let tags = postcard::to_allocvec(tags).map_err(|_| MetaError::Encoding)?;
+        let len = u16::try_from(tags.len()).map_err(|_| MetaError::TooLong)?;
+        value.extend(tags);
+        value.extend(len.to_be_bytes());
+        value.extend(MARK);
+    }
+    match value.len() > VALUE_BYTES_MAX {
+        true => Err(MetaError::TooLong),
+        false => Ok(value),
+    }
+}
+
+/// Separates the election record from the rest of a value, so that a change of leader is no change of metadata.
+pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
+    let (facts, tags) = split(value)?;
+    let tags: Vec<(&str, &str)> = postcard::from_bytes(tags).ok()?;
+    let ((key, record), rest) = tags.split_last()?;
+    match *key {
+        ELECTION => Some((join(facts, rest).ok()?, record)),
+        _ => None,
+    }
+}
+
+/// The program's own type and the tags of a value that has both parts.
+fn split(value: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (rest, end) = value.split_last_chunk::<END_BYTES>()?;
+    let len = end.strip_suffix(&MARK)?.try_into().ok()?;
+    rest.split_at_checked(rest.len().checked_sub(u16::from_be_bytes(len).into())?)
+}
+
+/// What a value has for a program that asks for its own type.
+pub(crate) enum Facts<'a> {
+    Encoded(&'a [u8]),
+    /// An agent, or a program without a type of its own.
+    Tags(&'a [u8]),
+}
+
+pub(crate) fn facts(value: &[u8]) -> Facts<'_> {
+    match split(value) {
+        None => Facts::Encoded(value),
+        Some(([], tags)) => Facts::Tags(tags),
+        Some((facts, _)) => Facts::Encoded(facts),
+    }
+}
+
+/// The bytes of the program's own type, or those of the tags if there is none.
+pub(crate) fn facts_bytes(value: &[u8]) -> &[u8] {
+    match facts(value) {
+        Facts::Encoded(bytes) | Facts::Tags(bytes) => bytes,
+    }
+}
+
+/// The tags of a member. A value that is nothing but a map of texts is tags, too: released agents send that.
+pub(crate) fn tags(value: &[u8]) -> Tags {
+    let tags = split(value).map_or(value, |(_, tags)| tags);
+    decode_whole(tags).unwrap_or_default()
+}
+
+/// Fills a type by the names of its fields, which can be texts or what is read from text.
+pub(crate) fn fill<T: DeserializeOwned>(tags: &Tags) -> Option<T> {
+    let fields = tags
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()));
+    T::deserialize(MapDeserializer::<_, Error>::new(fields)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use serde::Deserialize;
+
+    use super::*;
+
+    fn own(facts: &[u8], tags: &[(&str, &str)]) -> Own {
+        let text = |text: &str| text.to_owned();
+        Own {
+            election: None,
+            facts: facts.to_vec(),
+            name: None,
+            tags: tags.iter().map(|(k, v)| (text(k), text(v))).collect(),
+        }
+    }
+
+    fn value(facts: &[u8], tags: &[(&str, &str)]) -> Vec<u8> {
+        own(facts, tags).to_value().expect("it is short")
+    }
+
+    /// Rule: 2.5
+    #[test]
+    fn tags_have_their_documented_bytes() {
+        let zone = b"\x01\x04zone\x01a";
+        let both = [&[7, 8][..], zone, &[0, 8, 0xFF, 0xF0, 0xCA, 0x01]].concat();
+        assert_eq!(value(&[7, 8], &[("zone", "a")]), both);
+        assert_eq!(value(&[7, 8], &[]), [7, 8], "nobody else sends more");
+        assert_eq!((facts_bytes(&both), tags(&both)), (&[7, 8][..], tags(zone)));
+        assert_eq!(tags(zone)["zone"], "a", "as released agents send it");
+    }
+
+    #[test]
+    fn name_stays_when_tags_change() {
+        let mut own = own(&[], &[("name", "other"), ("zone", "a")]);
+        own.name = Some("cache-2".to_owned());
+        let before = tags(&own.to_value().expect("it is short"));
+        assert_eq!((&*before["name"], &*before["zone"]), ("cache-2", "a"));
+        own.tags.clear();
+        assert_eq!(tags(&own.to_value().expect("it is short"))[NAME], "cache-2");
+    }
+
+    #[test]
+    fn accidental_mark_does_no_harm() {
+        for facts in [&MARK[..], &[0; 9], &[0, 1, 0xFF, 0xF0, 0xCA, 0x01]] {
+            let value = value(facts, &[]);
+            assert_eq!((facts_bytes(&value), tags(&value)), (facts, Tags::new()));
+        }
+        for forged in [&[9, 9][..], &[0xFF, 0xFF], &[]] {
+            let value = [forged, &MARK].concat();
+            assert_eq!((facts_bytes(&value), tags(&value)), (&*value, Tags::new()));
+        }
+    }
+
+    #[test]
+    fn long_tags_are_refused() {
+        let long = "x".repeat(VALUE_BYTES_MAX);
+        let refused = own(&[], &[("long", &long)]).to_value();
+        assert_eq!(refused, Err(MetaError::TooLong));
+        let refused = own(&[0; VALUE_BYTES_MAX - 5], &[("zone", "a")]).to_value();
+        assert_eq!(refused, Err(MetaError::TooLong));
+    }
+
+    #[test]
+    fn tags_fill_the_fields_of_a_type() {
+        #[derive(Debug, Deserialize, PartialEq)]
+        struct Facts {
+            zone: String,
+            http: SocketAddr,
+            #[serde(default)]
+            load: u8,
+        }
+        let http = SocketAddr::from(([10, 0, 0, 5], 80));
+        let all = tags(&value(
+            &[],
+            &[("zone", "a"), ("http", "10.0.0.5:80"), ("x", "")],
+        ));
+        let zone = "a".to_owned();
+        assert_eq!(
+            fill(&all),
+            Some(Facts {
+                zone,
+                http,
+                load: 0
+            })
+        );
+        assert_eq!(fill::<Tags>(&all), Some(all.clone()));
+        assert_eq!(fill::<Facts>(&Tags::new()), None);
+    }
+}

@@ -1,0 +1,160 @@
+//! Events that members send each other.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::future::poll_fn;
+use std::marker::PhantomData;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use foca_meta::{EVENTS_MAX, UserEvent};
+use futures_core::Stream;
+use serde::de::DeserializeOwned;
+
+use crate::metadata::codec::Types;
+use crate::notify::{Watch, Watched};
+
+/// An event that a member sent with [`Handle::send_event`](crate::Handle::send_event).
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Received<I, E> {
+    /// Who sent it. It may have left since.
+    pub from: I,
+    /// When, as a Lamport time: if its sender had received another event, that one has an earlier
+    /// time. Two events can have the same time.
+    pub time: u32,
+    /// What was sent.
+    pub value: E,
+}
+
+/// The latest events. Every listener remembers how far it has read.
+pub(crate) struct EventLog<I> {
+    latest: VecDeque<UserEvent<I>>,
+    /// Events ever written.
+    written: u64,
+    ended: bool,
+}
+
+impl<I> EventLog<I> {
+    pub(crate) fn new() -> Arc<Watched<Self>> {
+        Watched::new(Self {
+            latest: VecDeque::new(),
+            written: 0,
+            ended: false,
+        })
+    }
+
+    pub(crate) fn push(&mut self, event: UserEvent<I>) {
+        self.latest.push_back(event);
+        self.written += 1;
+        if self.latest.len() > EVENTS_MAX {
+            self.latest.pop_front();
+        }
+    }
+
+    pub(crate) const fn end(&mut self) {
+        self.ended = true;
+    }
+
+    /// The event with this number, or the first after it that is still there, and its number.
+    fn read(&self, number: u64) -> Option<(u64, UserEvent<I>)>
+    where
+        I: Clone,
+    {
+        let first = self.written - self.latest.len() as u64;
+        let number = number.max(first);
+        let event = self.latest.get((number - first) as usize)?;
+        Some((number, event.clone()))
+    }
+}
+
+/// A listener to the events that members send, made by
+/// [`Handle::user_events`](crate::Handle::user_events).
+///
+/// A listener receives the events that arrive after it was created, so keep it for as long as you
+/// listen. At most 512 events wait for it. Earlier ones are lost, and [`missed`](Self::missed) counts
+/// them. Events that cannot be decoded as `E` are skipped, and [`undecodable`](Self::undecodable)
+/// counts those.
+pub struct UserEvents<I, E> {
+    log: Watch<EventLog<I>>,
+    next: u64,
+    missed: u64,
+    undecodable: u64,
+    types: Arc<Types>,
+    value: PhantomData<fn() -> E>,
+}
+
+impl<I: Clone, E: DeserializeOwned> UserEvents<I, E> {
+    pub(crate) fn new(log: Watch<EventLog<I>>, types: Arc<Types>) -> Self {
+        Self {
+            next: log.with(|log| log.written),
+            log,
+            missed: 0,
+            undecodable: 0,
+            types,
+            value: PhantomData,
+        }
+    }
+
+    /// Waits for the next event. Returns `None` when the driver has ended and all events were read.
+    /// Dropping the future, as `select!` does, loses nothing.
+    pub async fn next(&mut self) -> Option<Received<I, E>> {
+        poll_fn(|cx| self.poll(cx)).await
+    }
+
+    /// Events that were lost because this listener did not read for too long.
+    #[must_use]
+    pub const fn missed(&self) -> u64 {
+        self.missed
+    }
+
+    /// Events that were skipped because they are of another type.
+    #[must_use]
+    pub const fn undecodable(&self) -> u64 {
+        self.undecodable
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<Received<I, E>>> {
+        loop {
+            let next = self.next;
+            let event = self.log.poll(cx, |log| match log.read(next) {
+                None if !log.ended => Poll::Pending,
+                event => Poll::Ready(event),
+            });
+            let Poll::Ready(event) = event else {
+                return Poll::Pending;
+            };
+            let Some((number, event)) = event else {
+                return Poll::Ready(None);
+            };
+            self.missed += number - next;
+            self.next = number + 1;
+            if let Some(value) = self.types.decode(&event.bytes) {
+                return Poll::Ready(Some(Received {
+                    from: event.from,
+                    time: event.time,
+                    value,
+                }));
+            }
+            self.undecodable += 1;
+            tracing::debug!(time = event.time, "an event has another type");
+        }
+    }
+}
+
+impl<I: Clone, E: DeserializeOwned> Stream for UserEvents<I, E> {
+    type Item = Received<I, E>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Received<I, E>>> {
+        self.get_mut().poll(cx)
+    }
+}
+
+impl<I, E> fmt::Debug for UserEvents<I, E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UserEvents")
+            .field("missed", &self.missed)
+            .finish_non_exhaustive()
+    }
+}

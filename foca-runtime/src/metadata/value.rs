@@ -1,0 +1,96 @@
+//! Metadata of the application: its own, and that of a member.
+
+use std::any::Any;
+use std::sync::{Arc, OnceLock};
+
+use foca_meta::{MetaError, MetaSettings};
+use serde::de::DeserializeOwned;
+
+use crate::metadata::codec::{Encoded, Types};
+use crate::metadata::tags::{self, Facts, Own, Tags};
+
+/// What a configuration says about metadata.
+#[derive(Default)]
+pub(crate) struct MetaConfig {
+    /// The metadata of the node.
+    pub(crate) value: Option<Result<Encoded, MetaError>>,
+    /// Name and tags.
+    pub(crate) own: Own,
+    pub(crate) settings: Option<MetaSettings>,
+}
+
+impl MetaConfig {
+    /// Whether the node takes part in metadata and events.
+    pub(crate) fn is_used(&self) -> bool {
+        self.value.is_some() || self.settings.is_some() || self.own.has_tags()
+    }
+}
+
+/// The metadata of a member, and what it was decoded to.
+pub(crate) struct Metadata {
+    pub(crate) bytes: Arc<[u8]>,
+    types: Arc<Types>,
+    decoded: OnceLock<Option<Box<dyn Any + Send + Sync>>>,
+    tags: OnceLock<Tags>,
+}
+
+impl Metadata {
+    pub(crate) fn new(bytes: &Arc<[u8]>, types: &Arc<Types>) -> Arc<Self> {
+        Arc::new(Self {
+            bytes: Arc::clone(bytes),
+            types: Arc::clone(types),
+            decoded: OnceLock::new(),
+            tags: OnceLock::new(),
+        })
+    }
+
+    /// The value, if it has the type that was asked for first. A member that only reads the metadata of others has `()`.
+    pub(crate) fn get<T: DeserializeOwned + Send + Sync + 'static>(&self) -> Option<&T> {
+        if self.bytes.is_empty() && size_of::<T>() > 0 {
+            return None;
+        }
+        let decode = || {
+            let value = match tags::facts(&self.bytes) {
+                Facts::Tags(_) if size_of::<T>() > 0 => tags::fill(self.tags()),
+                Facts::Tags(_) => self.types.decode::<T>(&[]),
+                Facts::Encoded(bytes) => self.types.decode::<T>(bytes),
+            };
+            if value.is_none() {
+                // Agents among programs are no mistake.
+                tracing::debug!(bytes = self.bytes.len(), "metadata has another type");
+            }
+            Some(Box::new(value?) as Box<dyn Any + Send + Sync>)
+        };
+        self.decoded.get_or_init(decode).as_ref()?.downcast_ref()
+    }
+
+    pub(crate) fn tags(&self) -> &Tags {
+        self.tags.get_or_init(|| tags::tags(&self.bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn metadata(bytes: Vec<u8>) -> Arc<Metadata> {
+        Metadata::new(&bytes.into(), &Arc::default())
+    }
+
+    #[test]
+    fn metadata_has_the_type_that_was_asked_for_first() {
+        let seven = metadata(vec![7]);
+        assert_eq!(seven.get::<u32>(), Some(&7));
+        assert_eq!(seven.get::<u32>(), Some(&7));
+        assert_eq!(seven.get::<u8>(), None);
+        let nothing = metadata(Vec::new());
+        assert_eq!(
+            (nothing.get::<u8>(), nothing.get::<()>()),
+            (None, Some(&()))
+        );
+        assert_eq!(metadata(vec![0xff; 20]).get::<u8>(), Some(&0xff));
+        let junk = metadata(vec![0xff; 20]);
+        assert_eq!((junk.get::<u32>(), junk.get::<u32>()), (None, None));
+        assert_eq!(junk.types.undecodable(), 1);
+    }
+}

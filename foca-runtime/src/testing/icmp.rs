@@ -1,0 +1,101 @@
+//! Reports about refused datagrams, for executors that pass them on.
+
+use std::future::poll_fn;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::pin::pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use crate::Io;
+use crate::testing::shell::{PATIENCE, Shell, in_time};
+
+/// Datagrams to each port.
+const DATAGRAMS: u8 = 50;
+
+/// How long a task must stay asleep after it has read all reports.
+const REST: Duration = Duration::from_millis(300);
+
+/// Polls of a task that rests: the end of its sleep, and events that came while it read.
+const POLLS_MAX: usize = 10;
+
+/// Datagrams to a closed port are reported, cost no datagram to another port, and keep no task awake. Not in
+/// [`conformance!`](crate::conformance), because [`Io::poll_refused`] is optional.
+pub fn refused_datagrams_are_reported(shell: &impl Shell) {
+    for ip in [
+        IpAddr::from(Ipv4Addr::LOCALHOST),
+        Ipv6Addr::LOCALHOST.into(),
+    ] {
+        let closed = socket(ip).local_addr().expect("a bound socket");
+        let open = socket(ip);
+        shell.block_on(async {
+            let mut io = shell.bind(SocketAddr::new(ip, 0)).expect("a free port");
+            let sending = poll_fn(|cx| send_all(&mut io, cx, closed, &open));
+            in_time(shell, sending, "the datagrams leave").await;
+            for number in 0..DATAGRAMS {
+                let mut received = [0; 2];
+                let outcome = open.recv(&mut received).expect("no datagram is lost");
+                assert_eq!((outcome, received[0]), (1, number));
+            }
+            for number in 0..DATAGRAMS {
+                let mut quoted = [0; 64];
+                let report = poll_fn(|cx| {
+                    // As the driver does, which waits for all of them.
+                    assert!(io.poll_recv(cx, &mut [0; 64]).is_pending());
+                    io.poll_refused(cx, &mut quoted)
+                });
+                let report = in_time(shell, report, "a report").await;
+                assert_eq!((report, quoted[0]), ((1, closed), number));
+            }
+            // More than the queue of reports holds.
+            for _ in 0..100 * u16::from(DATAGRAMS) {
+                let sent = poll_fn(|cx| io.poll_send(cx, b"again", closed));
+                let sent = in_time(shell, sent, "a datagram leaves").await;
+                assert!(sent.is_ok(), "{sent:?}");
+            }
+            poll_fn(|cx| {
+                while io.poll_refused(cx, &mut [0; 64]).is_ready() {}
+                Poll::Ready(())
+            })
+            .await;
+            let polls = polls_at_rest(shell, &mut io).await;
+            assert!(polls <= POLLS_MAX, "{polls} polls in {REST:?}");
+        });
+    }
+}
+
+fn socket(ip: IpAddr) -> UdpSocket {
+    let socket = UdpSocket::bind(SocketAddr::new(ip, 0)).expect("a free port");
+    let patience = socket.set_read_timeout(Some(PATIENCE));
+    patience.expect("a time that can be waited for");
+    socket
+}
+
+/// Sends to both ports in turn.
+fn send_all(
+    io: &mut impl Io,
+    cx: &mut Context<'_>,
+    closed: SocketAddr,
+    open: &UdpSocket,
+) -> Poll<()> {
+    let open = open.local_addr().expect("a bound socket");
+    for number in 0..DATAGRAMS {
+        for to in [closed, open] {
+            let outcome = io.poll_send(cx, &[number], to);
+            assert!(matches!(outcome, Poll::Ready(Ok(()))), "{outcome:?}");
+        }
+    }
+    Poll::Ready(())
+}
+
+async fn polls_at_rest(shell: &impl Shell, io: &mut impl Io) -> usize {
+    let mut polls = 0;
+    let mut sleep = pin!(shell.sleep(REST));
+    poll_fn(|cx| {
+        polls += 1;
+        assert!(io.poll_recv(cx, &mut [0; 64]).is_pending());
+        assert!(io.poll_refused(cx, &mut [0; 64]).is_pending());
+        sleep.as_mut().poll(cx)
+    })
+    .await;
+    polls
+}

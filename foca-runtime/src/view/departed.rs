@@ -1,0 +1,343 @@
+//! Departed members, retained with their last metadata.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use foca_core::{Identity, Instant, State};
+
+use crate::node::name_conflict::TOGETHER_MAX;
+use crate::view::treap::{self, Tree};
+use crate::{MemberView, View, Why};
+
+/// Most members in [`View::gone`](crate::View::gone). Beyond it, members that left are evicted before failed ones, the
+/// oldest first.
+pub const GONE_MAX: usize = 1_024;
+
+/// Most bytes of metadata that members in [`View::gone`](crate::View::gone) have together. Beyond it, members are evicted
+/// as for [`GONE_MAX`].
+pub const GONE_BYTES_MAX: usize = 4_194_304;
+
+/// Most names taken lately that are remembered, so that a member that goes later is known to be replaced.
+const NAMED_MAX: usize = 1_024;
+
+/// How long a forgotten process is not retained again. This node may not have detected its failure yet, or a peer that was
+/// cut off may revive it for a moment. After that it was evidently alive, and its next failure counts.
+const FORGET_WINDOW: Duration = Duration::from_secs(120);
+
+/// How long departed members are retained.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Retention {
+    pub(crate) failed: Duration,
+    pub(crate) left: Duration,
+}
+
+/// Members in the order in which they expire.
+type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
+
+pub(crate) struct Gone<I: Identity> {
+    retention: Retention,
+    /// Both queues by address, for views.
+    members: Tree<I>,
+    failed: Queue<I>,
+    left: Queue<I>,
+    meta_bytes: usize,
+    /// Active members that took a name lately, and when.
+    named: VecDeque<(Instant, I)>,
+    /// Processes forgotten within [`FORGET_WINDOW`], and when. At most [`GONE_MAX`].
+    forgotten: VecDeque<(Instant, I)>,
+    /// Members evicted before their time.
+    pub(crate) dropped: u64,
+    /// Entries dropped from `named` and `forgotten` at their limits.
+    pub(crate) names_forgotten: u64,
+}
+
+impl<I: Identity> Gone<I> {
+    pub(crate) const fn new(retention: Retention) -> Self {
+        Self {
+            retention,
+            members: None,
+            failed: VecDeque::new(),
+            left: VecDeque::new(),
+            meta_bytes: 0,
+            named: VecDeque::new(),
+            forgotten: VecDeque::new(),
+            dropped: 0,
+            names_forgotten: 0,
+        }
+    }
+
+    /// Adds a member that departed so long ago. Returns whether it has time left.
+    pub(crate) fn add(&mut self, now: Instant, member: MemberView<I>, ago: Duration) -> bool {
+        self.remove_if(|other| {
+            other.id.addr() == member.id.addr()
+                && (other.id.generation() == member.id.generation()
+                    || other.name() == member.name())
+        });
+        let (queue, retention) = match member.state == State::Left {
+            true => (&mut self.left, self.retention.left),
+            false => (&mut self.failed, self.retention.failed),
+        };
+        if ago >= retention {
+            return false;
+        }
+        let expiry = now + (retention - ago);
+        let member = Arc::new(member);
+        self.meta_bytes += value_bytes(&member);
+        treap::insert(&mut self.members, Arc::clone(&member));
+        queue.insert(
+            queue.partition_point(|(other, _)| *other <= expiry),
+            (expiry, member),
+        );
+        while (self.failed.len() + self.left.len() > GONE_MAX || self.meta_bytes > GONE_BYTES_MAX)
+            && let Some((_, evicted)) = self.left.pop_front().or_else(|| self.failed.pop_front())
+        {
+            self.unlist(&evicted);
+            self.dropped += 1;
+        }
+        true
+    }
+
+    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to another member.
+    pub(crate) fn on_departed(&mut self, now: Instant, member: MemberView<I>, view: &View<I>) {
+        let is_forgotten = self
+            .forgotten
+            .iter()
+            .any(|(at, id)| *id == member.id && now < *at + FORGET_WINDOW);
+        let has_moved = self
+            .named
+            .iter()
+            .filter(|(at, id)| now < *at + TOGETHER_MAX && is_later(id, &member.id))
+            .filter_map(|(_, id)| view.get(id.addr()).filter(|other| other.id == *id))
+            .any(|other| other.name() == member.name());
+        if is_forgotten || has_moved {
+            self.forget(&member.id);
+        } else {
+            self.add(now, member, Duration::ZERO);
+        }
+    }
+
+    /// Removes the departed members that an active one continues. `before` is the roster's last entry for its address.
+    pub(crate) fn on_identified(
+        &mut self,
+        now: Instant,
+        member: &MemberView<I>,
+        before: Option<&MemberView<I>>,
+    ) {
+        if self.retention.failed.is_zero() && self.retention.left.is_zero() {
+            return;
+        }
+        let has_name = |other: &MemberView<I>| other.name() == member.name();
+        if before.is_some_and(|before| before.id == member.id && has_name(before)) {
+            return;
+        }
+        let continued = self.remove_if(|other| member.continues(other));
+        // A member that shares its name with a departed one does not become that one by restarting.
+        let had_name =
+            before.is_some_and(has_name) || continued.iter().any(|other| has_name(other));
+        if had_name || member.name().is_empty() {
+            return;
+        }
+        self.names_forgotten +=
+            push_recent(&mut self.named, now, &member.id, TOGETHER_MAX, NAMED_MAX);
+        for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
+            moved.ends(Why::Replaced);
+        }
+    }
+
+    pub(crate) fn get(&self, id: &I) -> Option<&MemberView<I>> {
+        let mut members = self
+            .failed
+            .iter()
+            .chain(&self.left)
+            .map(|(_, member)| &**member);
+        members.find(|member| member.id == *id)
+    }
+
+    /// Whether a failed member is listed at this address.
+    pub(crate) fn has_failed_at(&self, addr: &I::Addr) -> bool {
+        self.failed
+            .iter()
+            .any(|(_, member)| member.id.addr() == addr)
+    }
+
+    /// Removes this very process. Returns whether it was there.
+    pub(crate) fn forget(&mut self, id: &I) -> bool {
+        !self.remove_if(|member| member.id == *id).is_empty()
+    }
+
+    /// Does not retain this process if it departs soon.
+    pub(crate) fn forget_on_departure(&mut self, now: Instant, id: &I) {
+        self.names_forgotten += push_recent(&mut self.forgotten, now, id, FORGET_WINDOW, GONE_MAX);
+    }
+
+    pub(crate) fn remove_if(
+        &mut self,
+        is_removed: impl Fn(&MemberView<I>) -> bool,
+    ) -> Vec<Arc<MemberView<I>>> {
+        let mut removed = Vec::new();
+        for queue in [&mut self.failed, &mut self.left] {
+            queue.retain(|(_, member)| {
+                let is_removed = is_removed(member);
+                removed.extend(is_removed.then(|| Arc::clone(member)));
+                !is_removed
+            });
+        }
+        removed.iter().for_each(|member| self.unlist(member));
+        removed
+    }
+
+    fn unlist(&mut self, member: &MemberView<I>) {
+        self.meta_bytes -= value_bytes(member);
+        treap::remove(&mut self.members, treap::key(member));
+    }
+
+    pub(crate) fn handle_timeout(&mut self, now: Instant) {
+        let mut expired = Vec::new();
+        for queue in [&mut self.failed, &mut self.left] {
+            let due = queue.partition_point(|(expiry, _)| *expiry <= now);
+            expired.extend(queue.drain(..due));
+        }
+        expired.iter().for_each(|(_, member)| self.unlist(member));
+    }
+
+    /// When the next member expires.
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        let first = self.failed.front().into_iter().chain(self.left.front());
+        first.map(|(expiry, _)| *expiry).min()
+    }
+
+    pub(crate) fn members(&self) -> Tree<I> {
+        self.members.clone()
+    }
+}
+
+/// Whether `id` can be the successor of `other`. A process that started earlier is a second member with that name.
+fn is_later<I: Identity>(id: &I, other: &I) -> bool {
+    (id.generation(), id.addr()) > (other.generation(), other.addr())
+}
+
+/// Appends to a list of recent identities. Returns how many were dropped before their time.
+fn push_recent<I: Clone>(
+    recent: &mut VecDeque<(Instant, I)>,
+    now: Instant,
+    id: &I,
+    window: Duration,
+    limit: usize,
+) -> u64 {
+    let expired = recent.partition_point(|(at, _)| *at + window <= now);
+    let is_full = recent.len() - expired == limit;
+    recent.drain(..expired + usize::from(is_full));
+    recent.push_back((now, id.clone()));
+    u64::from(is_full)
+}
+
+fn value_bytes<I>(member: &MemberView<I>) -> usize {
+    member.value().map_or(0, <[u8]>::len)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::NodeId;
+    use crate::metadata::tags::Own;
+
+    const MINUTE: Duration = Duration::from_secs(60);
+    const RETENTION: Retention = Retention {
+        failed: MINUTE,
+        left: MINUTE,
+    };
+
+    fn member(n: u16, bytes: &Arc<[u8]>) -> MemberView<NodeId> {
+        let id = NodeId::new(([10, 0, 0, 1], n).into(), 1);
+        MemberView::new(id, State::Down, false).with_meta(Some(bytes), &Arc::default())
+    }
+
+    #[test]
+    fn gone_members_are_bounded_in_bytes_and_number() {
+        for (value, expected) in [(60_000, GONE_BYTES_MAX / 60_000), (7, GONE_MAX)] {
+            let mut gone = Gone::new(RETENTION);
+            let mut values = Vec::new();
+            for n in 1..=2_000 {
+                let bytes: Arc<[u8]> = vec![0; value].into();
+                gone.add(Instant::ZERO, member(n, &bytes), Duration::ZERO);
+                values.push(Arc::downgrade(&bytes));
+            }
+            let kept = values.iter().filter(|it| it.strong_count() > 0).count();
+            assert_eq!(kept, expected);
+            assert_eq!(gone.dropped, 2_000 - expected as u64);
+            let members = treap::Iter::new(&gone.members).map(|it| it.id.socket_addr().port());
+            let latest = 2_000 - expected as u16 + 1..=2_000;
+            assert!(members.eq(latest), "the oldest go");
+            gone.handle_timeout(Instant::ZERO + MINUTE);
+            assert_eq!((gone.meta_bytes, gone.poll_timeout()), (0, None));
+            assert!(gone.members.is_none());
+        }
+    }
+
+    #[test]
+    fn members_that_left_are_evicted_before_failed_ones() {
+        let mut gone = Gone::new(RETENTION);
+        let bytes: Arc<[u8]> = vec![0; 10].into();
+        gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
+        for n in 2..=10_001 {
+            gone.add(
+                Instant::ZERO,
+                member(n, &bytes).gone(State::Left),
+                Duration::ZERO,
+            );
+        }
+        let ports = treap::Iter::new(&gone.members).map(|member| member.id.socket_addr().port());
+        let latest = 10_003 - GONE_MAX as u16..=10_001;
+        assert!(ports.eq([1].into_iter().chain(latest)));
+        assert_eq!(gone.dropped, 10_001 - GONE_MAX as u64);
+    }
+
+    #[test]
+    fn forgotten_names_are_counted() {
+        let mut gone = Gone::new(RETENTION);
+        for n in 0..NAMED_MAX as u16 + 2 {
+            let own = Own {
+                name: Some(n.to_string()),
+                ..Own::default()
+            };
+            let value = own.to_value().expect("it is short").into();
+            gone.on_identified(Instant::ZERO, &member(n, &value), None);
+        }
+        assert_eq!((gone.named.len(), gone.names_forgotten), (NAMED_MAX, 2));
+    }
+
+    #[test]
+    fn restored_members_have_the_rest_of_their_time() {
+        let mut gone = Gone::new(RETENTION);
+        let bytes: Arc<[u8]> = vec![0; 10].into();
+        gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
+        for (n, ago) in [(2, MINUTE / 2), (3, MINUTE)] {
+            gone.add(Instant::ZERO, member(n, &bytes), ago);
+        }
+        assert_eq!(gone.poll_timeout(), Some(Instant::ZERO + MINUTE / 2));
+        gone.handle_timeout(Instant::ZERO + MINUTE / 2);
+        assert_eq!(gone.poll_timeout(), Some(Instant::ZERO + MINUTE));
+        assert_eq!((gone.failed.len(), gone.meta_bytes), (1, 10));
+    }
+
+    #[test]
+    fn gone_members_go_once() {
+        let mut gone = Gone::new(RETENTION);
+        let bytes: Arc<[u8]> = vec![0; 10].into();
+        gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
+        gone.add(
+            Instant::ZERO + MINUTE / 2,
+            member(1, &bytes),
+            Duration::ZERO,
+        );
+        assert_eq!((gone.failed.len(), gone.meta_bytes), (1, 10));
+        let id = member(1, &bytes).id;
+        let later = NodeId::new(id.socket_addr(), 2);
+        assert_eq!(
+            [later, id, id].map(|id| gone.forget(&id)),
+            [false, true, false]
+        );
+        assert_eq!((gone.failed.len(), gone.meta_bytes), (0, 0));
+    }
+}

@@ -1,0 +1,12 @@
+//! What listeners see of the members, and what follows from it.
+
+pub(crate) mod departed;
+pub(crate) mod json;
+pub(crate) mod member;
+pub(crate) mod pending_metadata;
+pub(crate) mod publisher;
+pub(crate) mod ring;
+pub(crate) mod roster;
+pub(crate) mod snapshot;
+pub(crate) mod subscription;
+pub(crate) mod treap;

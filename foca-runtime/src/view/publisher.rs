@@ -1,0 +1,533 @@
+//! Keeps the newest view up to date with the node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Event, Instant, Member, State, Status};
+
+use crate::election::record::Record;
+use crate::election::stability::Stability;
+use crate::election::state::Electorate;
+use crate::metadata::tags::split_election;
+use crate::notify::{Waiting, Watched};
+use crate::view::departed::Gone;
+use crate::view::pending_metadata::Pending;
+use crate::view::treap;
+use crate::{MemberView, Node, Peer, View, Why};
+
+/// The newest view, whether the node is ready, and whether the driver has ended.
+pub(crate) struct Newest<I: Peer> {
+    pub(crate) view: View<I>,
+    pub(crate) is_ready: bool,
+    pub(crate) is_last: bool,
+}
+
+/// A [`Follower`], as the shared state sees it. It is a trait only so that nodes without listeners work with identities
+/// that are not `Sync`.
+pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
+    /// Updates the entry of the member that the event names.
+    fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>);
+
+    /// Reads the metadata of the member at this address again.
+    fn note_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr);
+
+    /// Publishes the recorded changes and the status of the node itself. Wake the returned tasks
+    /// without holding a lock.
+    fn show(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Waiting;
+
+    /// The members that went.
+    fn gone(&mut self) -> &mut Gone<I>;
+
+    fn pending(&self) -> &Pending<I>;
+
+    /// When a departed member expires, or pending ones are checked.
+    fn poll_timeout(&self) -> Option<Instant>;
+
+    /// The view with the changes that are not published yet.
+    fn view(&self) -> &View<I>;
+
+    /// Maintains an [`Electorate`] from now on.
+    fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability);
+
+    fn electorate(&mut self) -> Option<&mut Electorate<I>>;
+
+    /// Whether the result of an election may have changed since the last [`show`](Self::show).
+    fn has_election_news(&self) -> bool;
+
+    fn newest(&self) -> Arc<Watched<Newest<I>>>;
+}
+
+pub(crate) struct Follower<I: Peer> {
+    view: View<I>,
+    gone: Gone<I>,
+    pending: Pending<I>,
+    /// Whether a new member without metadata is pending.
+    awaits_metadata: bool,
+    electorate: Option<Box<Electorate<I>>>,
+    /// The version of the electorate at the last publication.
+    election_version: u64,
+    newest: Arc<Watched<Newest<I>>>,
+}
+
+impl<I: Peer> Follower<I> {
+    pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self {
+        // `show` publishes the first view.
+        let newest = Newest {
+            view: View::new(),
+            is_ready: false,
+            is_last: false,
+        };
+        let mut follower = Self {
+            view: View::new(),
+            gone: Gone::new(node.retention),
+            pending: Pending::new(),
+            // A node that is ready has the metadata of the members that it knows.
+            awaits_metadata: !node.is_ready(),
+            electorate: None,
+            election_version: 0,
+            newest: Watched::new(newest),
+        };
+        follower.update_all(node);
+        follower.awaits_metadata = true;
+        follower
+    }
+
+    /// When a node moves, its old address belongs to nobody or to another member.
+    fn follow_address<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
+        if let Some(earlier) = self.view.set_own_addr(node.identity().addr()) {
+            self.update(node, &earlier);
+        }
+    }
+
+    fn update_all<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
+        let shown: Vec<I::Addr> = self.view.iter().map(|it| it.id.addr().clone()).collect();
+        let active = node.members().map(|member| member.id.addr());
+        let mut addrs: Vec<&I::Addr> = active
+            .chain([node.identity().addr()])
+            .chain(&shown)
+            .collect();
+        // In sorted order, successive updates share the path in the tree that is already copied.
+        addrs.sort_unstable();
+        addrs.dedup();
+        for addr in addrs {
+            self.update(node, addr);
+        }
+    }
+
+    /// Updates the entry of an address.
+    fn update<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
+        let is_me = addr == node.identity().addr();
+        let member = if is_me {
+            Some(ourselves(node))
+        } else {
+            node.member(addr).map(Member::as_ref)
+        };
+        let Some(Member { id, state, .. }) = member.filter(|member| member.state.is_active())
+        else {
+            let has_left = member.is_some_and(|member| member.state == State::Left);
+            let end = match has_left {
+                true => (State::Left, Why::Left),
+                false => (State::Down, Why::Down),
+            };
+            let is_isolated = node
+                .contact
+                .is_isolated(node.now, node.config().probe_period);
+            return self.remove(node.now, addr, end, is_isolated);
+        };
+        let shown = treap::get(&self.view.tree, addr).cloned();
+        let same = shown.as_deref().filter(|shown| shown.id == *id);
+        let (meta, record) = read_meta(node, addr);
+        // The value of a later generation displaces this one's in the store, possibly before that generation is active.
+        // It may also have been dropped while this process was wrongly held to be down.
+        let meta = meta.or_else(|| {
+            let known = same.or_else(|| self.gone.get(id))?;
+            Some(Arc::clone(&known.metadata()?.bytes))
+        });
+        if meta.is_some() || is_me {
+            self.pending.remove(addr);
+        } else if same.is_none() && self.awaits_metadata && node.meta.is_some() {
+            self.pending.insert(node.now, addr);
+        }
+        let is_pending = self.pending.contains(addr);
+        if let Some(same) = same
+            && (same.state, same.is_me, same.is_pending()) == (state, is_me, is_pending)
+            && same.value() == meta.as_deref()
+        {
+            if let Some(electorate) = &mut self.electorate
+                && !electorate.knows(id, record.as_ref())
+            {
+                electorate.on_active(node.now, Some(same), same, record);
+            }
+            return;
+        }
+        let next = match &shown {
+            None => MemberView::new(id.clone(), state, is_me),
+            Some(shown) => shown.followed_by(id.clone(), state, is_me),
+        };
+        let next = next.with_meta(meta.as_ref(), &node.meta_types);
+        // The end of the pending state alone is no change to an election.
+        if let Some(electorate) = &mut self.electorate
+            && (same != Some(&next) || !electorate.knows(id, record.as_ref()))
+        {
+            electorate.on_active(node.now, shown.as_deref(), &next, record);
+        }
+        self.insert(node.now, next, shown.as_ref());
+    }
+
+    /// Puts an entry in place of `shown`, and records what that means for the member that was listed at its address.
+    fn insert(&mut self, now: Instant, next: MemberView<I>, shown: Option<&Arc<MemberView<I>>>) {
+        let is_pending = self.pending.contains(next.id.addr());
+        if let Some(former) = shown.filter(|shown| shown.id != next.id) {
+            former.ends(Why::Replaced);
+            if is_pending && !former.is_pending() && !former.is_me {
+                let mut provisional = former.gone(State::Down);
+                provisional.is_provisional = true;
+                self.gone.add(now, provisional, Duration::ZERO);
+            }
+        }
+        let listed = shown.and_then(MemberView::listed);
+        if is_pending {
+            return self.view.insert(next.pending(listed));
+        }
+        if let Some(displaced) = listed
+            .as_ref()
+            .filter(|listed| !listed.is_me && !next.continues(listed))
+        {
+            self.gone
+                .on_departed(now, displaced.gone(State::Down), &self.view);
+        }
+        self.gone.on_identified(now, &next, listed.as_deref());
+        self.view.insert(next);
+    }
+
+    /// Takes a member that is not active any more out of the view.
+    fn remove(
+        &mut self,
+        now: Instant,
+        addr: &I::Addr,
+        (state, why): (State, Why),
+        is_isolated: bool,
+    ) {
+        let Some(shown) = treap::get(&self.view.tree, addr) else {
+            return;
+        };
+        shown.ends(why);
+        if let Some(electorate) = &mut self.electorate {
+            electorate.on_departed(now, shown, why, self.view.len() - 1, is_isolated);
+        }
+        // A process that never identified itself is most likely a failed restart of the member at its address.
+        let departed = match shown.listed() {
+            Some(previous) if shown.is_pending() => Some(previous.gone(State::Down)),
+            None if self.gone.has_failed_at(addr) => None,
+            Some(_) | None => Some(shown.gone(state)),
+        };
+        if let Some(departed) = departed.filter(|departed| !departed.is_me) {
+            self.gone.on_departed(now, departed, &self.view);
+        }
+        self.pending.remove(addr);
+        self.view.remove(addr);
+    }
+}
+
+impl<I, C, B> Follow<I, C, B> for Follower<I>
+where
+    I: Peer<Addr: Send + Sync> + Send + Sync,
+    C: Codec<I>,
+    B: Broadcasts<I>,
+{
+    fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>) {
+        self.follow_address(node);
+        match event {
+            Event::MemberUp(id)
+            | Event::MemberSuspect(id)
+            | Event::MemberRefuted(id)
+            | Event::MemberDown(id)
+            | Event::MemberLeft(id)
+            | Event::Renamed { to: id, .. } => self.update(node, id.addr()),
+            Event::Conflict(_)
+            | Event::Joined
+            | Event::Alone
+            | Event::Renewed(_)
+            | Event::Defunct
+            | Event::Left => {}
+            // Or an event that this version does not know.
+            Event::Lost(_) | _ => self.update_all(node),
+        }
+    }
+
+    fn note_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
+        self.update(node, addr);
+    }
+
+    fn show(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Waiting {
+        self.follow_address(node);
+        self.update(node, node.identity().addr());
+        for addr in self.pending.expire(now, node) {
+            self.update(node, &addr);
+        }
+        self.gone.handle_timeout(now);
+        self.view.set_gone(self.gone.members());
+        let is_ready = node.is_ready();
+        let is_shown = |newest: &mut Newest<I>| {
+            newest.view.is_same(&self.view)
+                && (newest.is_ready, newest.is_last) == (is_ready, is_last)
+        };
+        if self.newest.with(is_shown) && !Follow::<I, C, B>::has_election_news(self) {
+            return Waiting::default();
+        }
+        self.election_version = self.electorate.as_ref().map_or(0, |state| state.version);
+        let next = Newest {
+            view: self.view.clone(),
+            is_ready,
+            is_last,
+        };
+        self.newest.change_silently(|newest| *newest = next)
+    }
+
+    fn gone(&mut self) -> &mut Gone<I> {
+        &mut self.gone
+    }
+
+    fn pending(&self) -> &Pending<I> {
+        &self.pending
+    }
+
+    fn poll_timeout(&self) -> Option<Instant> {
+        let expiry = self.gone.poll_timeout();
+        expiry.into_iter().chain(self.pending.poll_timeout()).min()
+    }
+
+    fn view(&self) -> &View<I> {
+        &self.view
+    }
+
+    fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability) {
+        let participants = self
+            .view
+            .iter()
+            .filter(|member| !member.is_me)
+            .filter_map(|member| Some((member, read_meta(node, member.id.addr()).1?)));
+        let electorate = Electorate::new(node.identity(), stability, participants);
+        self.electorate = Some(Box::new(electorate));
+    }
+
+    fn electorate(&mut self) -> Option<&mut Electorate<I>> {
+        self.electorate.as_deref_mut()
+    }
+
+    fn has_election_news(&self) -> bool {
+        let electorate = self.electorate.as_ref();
+        electorate.is_some_and(|state| state.version != self.election_version)
+    }
+
+    fn newest(&self) -> Arc<Watched<Newest<I>>> {
+        Arc::clone(&self.newest)
+    }
+}
+
+/// The metadata of a member as the application sees it, and the election record that came with it.
+fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
+    node: &Node<I, C, B>,
+    addr: &I::Addr,
+) -> (Option<Arc<[u8]>>, Option<Record>) {
+    let value = node.meta_bytes(addr);
+    match value.and_then(|value| split_election(value)) {
+        Some((rest, record)) => (Some(rest.into()), Record::parse(record)),
+        None => (value.cloned(), None),
+    }
+}
+
+/// This node as another member would list it.
+fn ourselves<I: Peer, C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Member<&I> {
+    Member {
+        state: match node.status() {
+            Status::Alone | Status::Joined => State::Alive,
+            Status::Left => State::Left,
+            Status::Defunct => State::Down,
+        },
+        ..Member::alive(node.identity())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::net::SocketAddr;
+
+    use foca_core::{Config, NoBroadcasts};
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::{Change, NodeConfig, NodeId, PostcardCodec, Updates};
+
+    type TestNode = Node<NodeId, PostcardCodec, NoBroadcasts>;
+
+    /// So few that some events are lost.
+    const EVENTS_MAX: usize = 4;
+
+    fn addr(n: u8) -> SocketAddr {
+        SocketAddr::from(([10, 0, 0, n], 7000))
+    }
+
+    fn node() -> TestNode {
+        let config = Config::simple().with(|settings| settings.events_max = EVENTS_MAX);
+        let config = NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec)
+            .config(config.expect("a valid configuration"));
+        Node::new(config, Instant::ZERO).expect("a valid configuration")
+    }
+
+    /// A node with its follower, as in a driver.
+    struct Watched {
+        node: TestNode,
+        follower: Box<dyn Follow<NodeId, PostcardCodec, NoBroadcasts>>,
+    }
+
+    impl Watched {
+        fn new() -> Self {
+            let node = node();
+            let follower = Box::new(Follower::new(&node));
+            Self { node, follower }
+        }
+
+        fn listener(&self) -> Updates<NodeId> {
+            Updates::new(self.follower.newest().watch())
+        }
+
+        fn merge(&mut self, records: impl IntoIterator<Item = Member<NodeId>>) {
+            self.node.merge(Instant::ZERO, records);
+            while let Some(event) = self.node.poll_event() {
+                self.follower.refresh(&self.node, &event);
+            }
+            self.follower.show(Instant::ZERO, &self.node, false).wake();
+        }
+
+        /// All active members according to the node itself.
+        fn active(&self) -> Seen {
+            let others = self
+                .node
+                .members()
+                .map(|it| (it.id.socket_addr(), (it.id, it.state)));
+            let me = (*self.node.identity(), State::Alive);
+            others.chain([(me.0.socket_addr(), me)]).collect()
+        }
+    }
+
+    type Seen = BTreeMap<SocketAddr, (NodeId, State)>;
+
+    /// Applies changes as a listener does that reads nothing else.
+    fn apply(seen: &mut Seen, changes: Vec<Change<NodeId>>) {
+        for change in changes {
+            match change {
+                Change::Up(it) => {
+                    let before = seen.insert(it.id.socket_addr(), (it.id, it.state));
+                    assert_eq!(before, None, "the entry before was not reported gone");
+                }
+                Change::Gone(it, why) => {
+                    let before = seen.remove(&it.id.socket_addr());
+                    assert_eq!(before, Some((it.id, it.state)), "gone: {why:?}");
+                }
+                Change::Changed { from, to } => {
+                    assert_eq!(from.id, to.id);
+                    let before = seen.insert(to.id.socket_addr(), (to.id, to.state));
+                    assert_eq!(before, Some((from.id, from.state)));
+                }
+                Change::Forgotten(it) => panic!("{} was not kept", it.id),
+            }
+        }
+    }
+
+    fn statement() -> impl Strategy<Value = Member<NodeId>> {
+        let state =
+            prop::sample::select(vec![State::Alive, State::Suspect, State::Down, State::Left]);
+        (1..60_u8, 1..4_u64, 0..6_u32, state).prop_map(|(n, generation, incarnation, state)| {
+            Member {
+                id: NodeId::new(addr(n), generation),
+                incarnation,
+                state,
+            }
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn changes_lead_from_one_view_to_the_next(
+            rounds in prop::collection::vec(
+                (prop::collection::vec(statement(), 0..40), any::<bool>()),
+                1..60,
+            ),
+        ) {
+            let mut watched = Watched::new();
+            let mut listener = watched.listener();
+            let mut seen = Seen::new();
+            for (records, looks) in rounds {
+                watched.merge(records);
+                let Some(update) = looks.then(|| listener.try_next()).flatten() else {
+                    prop_assert!(!looks || seen == watched.active());
+                    continue;
+                };
+                apply(&mut seen, update.changes);
+                let view = update.view.iter().map(|it| (it.id.socket_addr(), (it.id, it.state)));
+                prop_assert_eq!(&seen, &view.collect::<Seen>());
+                prop_assert_eq!(&seen, &watched.active());
+            }
+        }
+    }
+
+    #[test]
+    fn slow_listener_catches_up_in_one_call() {
+        const EVENTS: u32 = 100_000;
+        let mut watched = Watched::new();
+        let (mut sleeper, mut seen) = (watched.listener(), Seen::new());
+        for event in 0..EVENTS {
+            let [n, ..] = event.to_le_bytes();
+            watched.merge([Member {
+                id: NodeId::new(addr(n.max(1)), u64::from(event) + 1),
+                incarnation: 0,
+                state: if event % 3 == 0 {
+                    State::Left
+                } else {
+                    State::Alive
+                },
+            }]);
+        }
+        apply(&mut seen, sleeper.try_next().expect("an update").changes);
+        assert_eq!(seen, watched.active());
+        assert!(seen.len() > 100);
+        assert!(sleeper.try_next().is_none());
+    }
+
+    #[test]
+    fn removal_reason_reaches_late_listeners() {
+        let mut watched = Watched::new();
+        let reported = |listener: &mut Updates<NodeId>| {
+            let changes = listener.try_next().expect("an update").changes;
+            let ends = changes.into_iter().filter_map(|change| match change {
+                Change::Gone(_, why) => Some(why),
+                Change::Up(_) | Change::Changed { .. } | Change::Forgotten(_) => None,
+            });
+            ends.collect::<Vec<_>>()
+        };
+        let record = |n, generation, state| Member {
+            state,
+            ..Member::alive(NodeId::new(addr(n), generation))
+        };
+        let mut listener = watched.listener();
+        watched.merge((1..5).map(|n| record(n, 1, State::Alive)));
+        assert_eq!(reported(&mut listener), []);
+
+        // A suspicion in between changes the entry, not the generation that it refers to.
+        watched.merge((1..5).map(|n| record(n, 1, State::Suspect)));
+        watched.merge([
+            record(1, 1, State::Down),
+            record(2, 1, State::Left),
+            record(3, 2, State::Alive),
+            record(4, 2, State::Alive),
+        ]);
+        // A member that returns after its end is another entry. The reason for a replaced one is
+        // what became of the next generation.
+        watched.merge([record(1, 9, State::Alive), record(4, 2, State::Left)]);
+        watched.merge([record(1, 9, State::Left)]);
+        let reasons = [Why::Down, Why::Left, Why::Replaced, Why::Left];
+        assert_eq!(reported(&mut listener), reasons);
+    }
+}

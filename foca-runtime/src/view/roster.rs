@@ -1,0 +1,227 @@
+//! The roster: active and departed members, identified by name, and the changes between two versions of it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use foca_core::{Identity, State};
+
+use crate::view::treap;
+use crate::{MemberView, NodeId, View};
+
+type Entry<I> = Arc<MemberView<I>>;
+
+/// The entries of one member in two versions of the roster.
+type Pair<I> = (Option<Entry<I>>, Option<Entry<I>>);
+
+/// A change of the [roster](View::roster). To replay it, remove `before` and insert `after`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct RosterChange<I = NodeId> {
+    /// What happened.
+    pub kind: ChangeKind,
+    /// The earlier entry, if the member was listed.
+    pub before: Option<Arc<MemberView<I>>>,
+    /// The present entry, if the member is listed.
+    pub after: Option<Arc<MemberView<I>>>,
+}
+
+/// The kind of a [`RosterChange`].
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum ChangeKind {
+    /// The member is new, has returned after it departed, or has started to match the filter.
+    Joined,
+    /// The same process has other metadata, or a suspicion began or ended.
+    Updated,
+    /// Another process continues the member at the same address.
+    Restarted,
+    /// Another process continues the member at another address.
+    Moved,
+    /// The process has departed, but its name lives on in a member that has `Joined` already.
+    Replaced,
+    /// The member was declared down. If `before` is not active, the listener never saw it run.
+    Failed,
+    /// The member left gracefully. If `before` is not active, the listener never saw it run.
+    Left,
+    /// A departed member has expired, or was forgotten or evicted.
+    Forgotten,
+    /// The member no longer matches the filter.
+    Unmatched,
+}
+
+impl<I> RosterChange<I> {
+    /// The present entry, or else the earlier one.
+    #[must_use]
+    #[expect(
+        clippy::missing_panics_doc,
+        reason = "a change is made with at least one entry"
+    )]
+    pub fn member(&self) -> &MemberView<I> {
+        let entry = self.after.as_ref().or(self.before.as_ref());
+        entry.expect("a change has an entry")
+    }
+
+    /// Whether the member was listed as active before.
+    #[must_use]
+    pub fn was_active(&self) -> bool {
+        self.before
+            .as_ref()
+            .is_some_and(|before| before.state.is_active())
+    }
+}
+
+impl<I: Identity> View<I> {
+    /// Active and [departed](Self::gone) members as operators know them: by name, or by address if they have none.
+    ///
+    /// * A departed member keeps its name and tags, even if another member takes its address.
+    /// * A member that restarts keeps its entry until the metadata of the new process shows who that is. Any other new
+    ///   member is listed as [pending](MemberView::is_pending) until then.
+    /// * Active members that share a name are all listed.
+    ///
+    /// Entries are in the order of their addresses. The iterator keeps this view, and copies no member.
+    pub fn roster(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
+        self.merged()
+            .filter_map(|member| match member.is_pending() {
+                true => member.listed().or(Some(member)),
+                false => member.listed(),
+            })
+    }
+
+    /// The changes that lead from the roster of `earlier` to this one, both without pending members and those that
+    /// `filter` rejects. Departures come first, so an address is released before it is reused.
+    #[must_use]
+    pub fn roster_changes_since(
+        &self,
+        earlier: &Self,
+        filter: impl Fn(&MemberView<I>) -> bool,
+    ) -> Vec<RosterChange<I>> {
+        let mut changes = Vec::new();
+        let mut push = |kind, before, after| {
+            changes.push(RosterChange {
+                kind,
+                before,
+                after,
+            })
+        };
+        let pairs = self.roster_pairs(earlier);
+        let live_names = self.live_names(&pairs, &filter);
+        for (before, after) in pairs {
+            match (before.filter(|before| filter(before)), after) {
+                (before, Some(after)) if filter(&after) => {
+                    push(classify(before.as_deref(), &after), before, Some(after));
+                }
+                (None, _) => {}
+                (before, Some(_)) => push(ChangeKind::Unmatched, before, None),
+                (Some(before), None) if !before.state.is_active() => {
+                    push(ChangeKind::Forgotten, Some(before), None);
+                }
+                (Some(before), None) => {
+                    if !before.is_me && live_names.contains(before.name()) {
+                        push(ChangeKind::Replaced, Some(before), None);
+                        continue;
+                    }
+                    // It was not retained, or not for long enough.
+                    let departed = Arc::new(before.gone(before.final_state()));
+                    push(
+                        classify(None, &departed),
+                        Some(before),
+                        Some(Arc::clone(&departed)),
+                    );
+                    push(ChangeKind::Forgotten, Some(departed), None);
+                }
+            }
+        }
+        changes.sort_by_key(|change| {
+            change
+                .after
+                .as_ref()
+                .is_some_and(|after| after.state.is_active())
+        });
+        changes
+    }
+
+    /// The names of members that have vanished from the roster, as far as an active member still has them.
+    fn live_names(
+        &self,
+        pairs: &[Pair<I>],
+        filter: impl Fn(&MemberView<I>) -> bool,
+    ) -> BTreeSet<&str> {
+        let vanished: BTreeSet<&str> = pairs
+            .iter()
+            .filter_map(|(before, after)| before.as_deref().filter(|_| after.is_none()))
+            .filter(|before| before.state.is_active() && !before.name().is_empty())
+            .map(MemberView::name)
+            .collect();
+        if vanished.is_empty() {
+            return BTreeSet::new();
+        }
+        self.iter()
+            .filter(|member| vanished.contains(member.name()) && filter(member))
+            .map(MemberView::name)
+            .collect()
+    }
+
+    /// The entries that differ between two rosters, paired by member.
+    pub(crate) fn roster_pairs(&self, earlier: &Self) -> Vec<Pair<I>> {
+        let mut pairs = Vec::new();
+        let mut added = Vec::new();
+        for (old, new) in [(&earlier.tree, &self.tree), (&earlier.gone, &self.gone)] {
+            treap::compare(old, new, &mut |(before, after)| {
+                pairs.extend(
+                    before
+                        .and_then(MemberView::listed)
+                        .map(|before| (Some(before), None)),
+                );
+                added.extend(after.and_then(MemberView::listed));
+            });
+        }
+        let process =
+            |member: &MemberView<I>| Some((member.id.addr().clone(), member.id.generation()));
+        pair_by(&mut pairs, &mut added, process, process);
+        let name =
+            |member: &MemberView<I>| (!member.name().is_empty()).then(|| member.name().to_owned());
+        pair_by(&mut pairs, &mut added, name, name);
+        let addr = |member: &MemberView<I>| Some(member.id.addr().clone());
+        let unnamed = |member: &MemberView<I>| addr(member).filter(|_| member.name().is_empty());
+        pair_by(&mut pairs, &mut added, unnamed, addr);
+        pairs.retain(|(before, after)| before != after);
+        pairs.extend(added.into_iter().map(|after| (None, Some(after))));
+        pairs
+    }
+}
+
+/// Moves each added entry into the first incomplete pair with the same key.
+fn pair_by<I, K: Ord>(
+    pairs: &mut [Pair<I>],
+    added: &mut Vec<Entry<I>>,
+    key_before: impl Fn(&MemberView<I>) -> Option<K>,
+    key_after: impl Fn(&MemberView<I>) -> Option<K>,
+) {
+    let mut open = BTreeMap::<K, VecDeque<_>>::new();
+    for (before, after) in pairs.iter_mut().filter(|(_, after)| after.is_none()) {
+        if let Some(key) = before.as_deref().and_then(&key_before) {
+            open.entry(key).or_default().push_back(after);
+        }
+    }
+    if open.is_empty() {
+        return;
+    }
+    added.retain(|entry| {
+        let slot = key_after(entry).and_then(|key| open.get_mut(&key)?.pop_front());
+        slot.map(|slot| *slot = Some(Arc::clone(entry))).is_none()
+    });
+}
+
+fn classify<I: Identity>(before: Option<&MemberView<I>>, after: &MemberView<I>) -> ChangeKind {
+    match (
+        before.filter(|before| before.state.is_active()),
+        after.state,
+    ) {
+        (_, State::Down) => ChangeKind::Failed,
+        (_, State::Left) => ChangeKind::Left,
+        (None, _) => ChangeKind::Joined,
+        (Some(before), _) if before.id == after.id => ChangeKind::Updated,
+        (Some(before), _) if before.id.addr() == after.id.addr() => ChangeKind::Restarted,
+        (Some(_), _) => ChangeKind::Moved,
+    }
+}

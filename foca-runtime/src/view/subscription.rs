@@ -1,0 +1,170 @@
+//! Listeners, and what each of them has seen.
+
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use futures_core::Stream;
+
+use crate::macros::plain_error;
+use crate::notify::Watch;
+use crate::view::publisher::Newest;
+use crate::{Change, MemberView, NodeId, Peer, RosterChange, View};
+
+/// What has changed since a listener's last update.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Update<I: Peer = NodeId> {
+    /// All active members.
+    pub view: View<I>,
+    /// The differences from the update before. In the first update every member is `Up`. There is none if only
+    /// [`View::gone`] has changed, because a member came and went, or if a pending member turned out to have no metadata.
+    pub changes: Vec<Change<I>>,
+    earlier: View<I>,
+}
+
+impl<I: Peer> Update<I> {
+    /// The changes of the [roster](View::roster) since the update before, for the members that `filter` accepts. The first
+    /// update starts from an empty roster. Replaying all changes yields the filtered roster, without pending members.
+    ///
+    /// ```
+    /// use foca_runtime::{ChangeKind, Handle};
+    ///
+    /// async fn report_web_servers(node: Handle) {
+    ///     let mut updates = node.watch();
+    ///     while let Some(update) = updates.next().await {
+    ///         for change in update.roster_changes(|member| member.tag("role") == "web") {
+    ///             if change.kind == ChangeKind::Failed {
+    ///                 println!("{} has failed", change.member().name());
+    ///             }
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    #[must_use]
+    pub fn roster_changes(&self, filter: impl Fn(&MemberView<I>) -> bool) -> Vec<RosterChange<I>> {
+        self.view.roster_changes_since(&self.earlier, filter)
+    }
+}
+
+/// A listener to the membership, made by [`Handle::watch`](crate::Handle::watch).
+///
+/// Updates do not queue up: each has all differences from the one before. So a slow listener always
+/// ends up with the right view, but does not see what came and went in between. Use
+/// [`Events`](crate::Events) to count every change.
+pub struct Updates<I: Peer = NodeId> {
+    newest: Watch<Newest<I>>,
+    /// `None` before the first update, which comes even if the view is empty.
+    seen: Option<View<I>>,
+}
+
+impl<I: Peer> Updates<I> {
+    pub(crate) fn new(newest: Watch<Newest<I>>) -> Self {
+        Self { newest, seen: None }
+    }
+
+    /// Waits for a change; the first update comes at once. Returns `None` when the driver has ended
+    /// and everything was reported. Dropping the future, as `select!` does, loses nothing.
+    pub async fn next(&mut self) -> Option<Update<I>> {
+        poll_fn(|cx| self.poll(cx)).await
+    }
+
+    /// Returns an update if anything has changed.
+    #[must_use]
+    pub fn try_next(&mut self) -> Option<Update<I>> {
+        let view = self.newest.with(|newest| newest.view.clone());
+        self.see(view)
+    }
+
+    /// Waits for another view than the last one.
+    pub(crate) async fn next_view(&mut self) -> Option<View<I>> {
+        let view = poll_fn(|cx| self.poll_view(cx)).await?;
+        self.seen = Some(view.clone());
+        Some(view)
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<Update<I>>> {
+        loop {
+            let Some(view) = ready!(self.poll_view(cx)) else {
+                return Poll::Ready(None);
+            };
+            // There is no update if all changes were reverted.
+            if let Some(update) = self.see(view) {
+                return Poll::Ready(Some(update));
+            }
+        }
+    }
+
+    fn poll_view(&self, cx: &mut Context<'_>) -> Poll<Option<View<I>>> {
+        self.newest.poll(cx, |newest| {
+            let seen = self.seen.as_ref();
+            if !seen.is_some_and(|seen| newest.view.is_same(seen)) {
+                return Poll::Ready(Some(newest.view.clone()));
+            }
+            if newest.is_last {
+                return Poll::Ready(None);
+            }
+            Poll::Pending
+        })
+    }
+
+    fn see(&mut self, view: View<I>) -> Option<Update<I>> {
+        let seen = self.seen.replace(view.clone());
+        let is_first = seen.is_none();
+        let earlier = seen.unwrap_or_else(View::new);
+        let changes = view.changes_since(&earlier);
+        let is_news = is_first
+            || !changes.is_empty()
+            || !view.has_same_gone(&earlier)
+            || !view.roster_pairs(&earlier).is_empty();
+        is_news.then_some(Update {
+            view,
+            changes,
+            earlier,
+        })
+    }
+}
+
+/// Another listener, which has seen as much as this one.
+impl<I: Peer> Clone for Updates<I> {
+    fn clone(&self) -> Self {
+        Self {
+            newest: self.newest.another(),
+            seen: self.seen.clone(),
+        }
+    }
+}
+
+impl<I: Peer> fmt::Debug for Updates<I> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Updates")
+            .field("seen", &self.seen)
+            .finish_non_exhaustive()
+    }
+}
+
+impl<I: Peer<Addr: Unpin>> Stream for Updates<I> {
+    type Item = Update<I>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Update<I>>> {
+        self.get_mut().poll(cx)
+    }
+}
+
+/// This node stopped taking part while a task waited. Wait again after
+/// [`set_identity`](crate::Handle::set_identity).
+#[derive(Clone, Copy, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Ended;
+
+impl fmt::Display for Ended {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(
+            "this member does not take part any more: it left, was declared down for good, or its driver ended, whose \
+             result says why",
+        )
+    }
+}
+
+plain_error!(Ended, NotConnected);
