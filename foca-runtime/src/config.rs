@@ -1,4 +1,4 @@
-//! The configuration of a node.
+//! Node configuration.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,31 +17,32 @@ use crate::metadata::value::MetaConfig;
 use crate::view::departed::Retention;
 use crate::{Peer, Secret, Seed, StartError};
 
-/// Default of [`NodeConfig::events_max`]: events that can wait to be read.
+/// Default capacity of the membership event queue. See [`NodeConfig::events_max`].
 pub const EVENTS_MAX_DEFAULT: usize = 16_384;
 
-/// Default of [`NodeConfig::seed_period`]: time between two attempts to reach an inactive seed.
+/// Default interval between attempts to reach an inactive seed. See [`NodeConfig::seed_period`].
 pub const SEED_PERIOD_DEFAULT: Duration = Duration::from_secs(60);
 
-/// The configuration from which [`start`](crate::start) makes a node. Everything but identity and
-/// codec has a default.
+/// Builder for the configuration of a node, which is passed to [`start`](crate::start).
+///
+/// Only the identity and the codec are required.
 #[must_use]
 pub struct NodeConfig<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) broadcasts: B,
     pub(crate) common: Common<I, C>,
 }
 
-/// What does not depend on the policy for broadcasts.
+/// The settings that do not depend on the type of the broadcast handler.
 pub(crate) struct Common<I: Identity, C> {
     pub(crate) identity: I,
     pub(crate) config: Config,
     pub(crate) codec: C,
     pub(crate) wrapping: Wrapping,
-    /// Drawn at the start if it is `None`.
+    /// `None` draws a seed from the operating system at startup.
     pub(crate) random_seed: Option<u64>,
     pub(crate) seeds: Vec<I::Addr>,
     pub(crate) seed_names: Vec<String>,
-    /// Set as soon as there are names.
+    /// Converts resolved addresses. `Some` whenever there are `seed_names`.
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     pub(crate) resolver: Resolver,
     pub(crate) seed_period: Duration,
@@ -53,9 +54,8 @@ pub(crate) struct Common<I: Identity, C> {
 }
 
 impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
-    /// Configures a node without seeds, in the cluster
-    /// [`ClusterTag::DEFAULT`](crate::ClusterTag::DEFAULT), with the preset
-    /// [`Config::lan`].
+    /// Creates a configuration with no seeds, the default cluster tag and the [`Config::lan`]
+    /// preset.
     pub fn new(identity: I, codec: C) -> Self {
         let common = Common {
             identity,
@@ -88,48 +88,49 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Names the cluster. Datagrams of clusters with another name are rejected.
+    /// Sets the cluster name. Datagrams from clusters with another name are rejected.
     ///
-    /// The name separates clusters that share a network. It does not stop an attacker. It replaces
-    /// an [`envelope`](Self::envelope) set earlier, and `start` logs a warning about that.
+    /// The name keeps clusters on a shared network apart, but is no defence against an attacker. It
+    /// replaces an [`envelope`](Self::envelope) set earlier, in which case `start` logs a warning.
     pub fn cluster(mut self, name: &str) -> Self {
         self.common.wrapping.set_cluster(name);
         self
     }
 
-    /// Encrypts and authenticates all datagrams. Only members with the same secret and the same
-    /// [`cluster`](Self::cluster) name understand each other; nobody else can read what they say,
-    /// join them or mislead them.
+    /// Encrypts and authenticates all datagrams with a shared secret.
     ///
-    /// [`Secret::read`] takes it from a file. Without a secret, a node whose address is not on
-    /// loopback logs a warning at its start. `start` refuses a secret together with an
-    /// [`envelope`](Self::envelope), and with `Wire::Foca2`, which has no room for it.
+    /// Only members with the same secret and [`cluster`](Self::cluster) name can read the traffic,
+    /// join or send updates. Use [`Secret::read`] to load the secret from a file. Without one, a
+    /// node on a non-loopback address logs a warning at startup.
+    ///
+    /// `start` fails if a secret is combined with a custom [`envelope`](Self::envelope), or with
+    /// `Wire::Foca2`, which does not support encryption.
     pub fn secret(mut self, secret: impl Into<Secret>) -> Self {
         self.common.wrapping.secret = Some(secret.into());
         self
     }
 
-    /// Sets what happens with datagrams that are not sealed, while a running cluster begins to use a
-    /// [`secret`](Self::secret). By default a node with a secret refuses them.
+    /// Sets the policy for unencrypted datagrams, for rolling out a [`secret`](Self::secret) in a
+    /// running cluster. By default a node with a secret rejects them.
     ///
-    /// Without a secret, [`Plaintext::Send`] says that this is on purpose, and nothing is logged.
-    /// [`Plaintext::Accept`] and [`Plaintext::Refuse`] need a secret.
+    /// Without a secret, [`Plaintext::Send`] silences the warning about unencrypted traffic.
+    /// [`Plaintext::Accept`] and [`Plaintext::Refuse`] require a secret.
     pub fn plaintext(mut self, plaintext: Plaintext) -> Self {
         self.common.wrapping.plaintext = Some(plaintext);
         self
     }
 
-    /// Sets the envelope around datagrams on `Wire::Native`, in place of a
-    /// [`secret`](Self::secret).
+    /// Sets a custom envelope (the framing that protects each datagram) instead of a
+    /// [`secret`](Self::secret). Applies to `Wire::Native` only.
     ///
-    /// It replaces a [`cluster`](Self::cluster) name set earlier, and `start` logs a warning about
-    /// that. Separate clusters in the envelope itself.
+    /// It replaces a [`cluster`](Self::cluster) name set earlier, in which case `start` logs a
+    /// warning. The envelope itself must keep clusters apart.
     pub fn envelope(mut self, envelope: impl Envelope + 'static) -> Self {
         self.common.wrapping.set_envelope(Box::new(envelope));
         self
     }
 
-    /// Sets the policy for custom broadcasts of the application.
+    /// Sets the handler for the application's custom broadcasts.
     pub fn broadcasts<P: Broadcasts<I>>(self, broadcasts: P) -> NodeConfig<I, C, P> {
         NodeConfig {
             broadcasts,
@@ -137,29 +138,33 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         }
     }
 
-    /// Sets what other members learn about this one, such as its zone, version or load, up to
-    /// [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX). All members know it, also those that join later:
-    /// see [`MemberView::meta`](crate::MemberView::meta). A node that only reads sets `&()`.
+    /// Sets the typed metadata of this node, such as its zone, version or load.
     ///
-    /// All members use one type. To change it, append fields at its end. Members with the earlier
-    /// type ignore new fields. Members with the new type read missing ones as zero, empty or `None`.
+    /// The value is replicated to all members, including those that join later, which read it with
+    /// [`MemberView::meta`](crate::MemberView::meta). Its encoded size is limited to
+    /// [`VALUE_BYTES_MAX`](crate::limits::VALUE_BYTES_MAX). Pass `&()` to receive metadata without
+    /// publishing any. [`Handle::set_meta`](crate::Handle::set_meta) replaces the value at runtime.
     ///
-    /// [`Handle::set_meta`](crate::Handle::set_meta) replaces it at any time.
+    /// All members must use the same type. To evolve it, append fields: older members ignore them,
+    /// and newer members read missing fields as zero, empty or `None`.
     pub fn meta(mut self, value: &(impl Serialize + ?Sized)) -> Self {
         self.common.meta.value = Some(Encoded::of(value).ok_or(MetaError::Encoding));
         self
     }
 
-    /// Names this member. The name stays when it restarts, also at another address. No two members
-    /// should share one. Without a name, a member is called by its address.
+    /// Sets the member name, which identifies this node across restarts and address changes.
+    ///
+    /// Names should be unique in the cluster. An unnamed member is identified by its address.
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.common.meta.own.name = Some(name.into());
         self
     }
 
-    /// Sets what people, agents and Python read about this member, such as its zone or version: see
-    /// [`MemberView::tags`](crate::MemberView::tags). They are beside its own type, which
-    /// [`meta`](Self::meta) sets. A node that only reads those of others has none.
+    /// Sets the tags of this node: string key-value pairs that operators, agents and Python
+    /// applications can read. See [`MemberView::tags`](crate::MemberView::tags).
+    ///
+    /// Tags are independent of the typed [`meta`](Self::meta) value. Pass an empty list to receive
+    /// the tags of peers without publishing any.
     pub fn tags<K: Into<String>, V: Into<String>>(
         mut self,
         tags: impl IntoIterator<Item = (K, V)>,
@@ -170,29 +175,30 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Sets the limits of metadata and events. A node with this setting takes part in them.
+    /// Enables metadata and user events, with the given limits.
     pub fn meta_settings(mut self, settings: MetaSettings) -> Self {
         self.common.meta.settings = Some(settings);
         self
     }
 
-    /// Adds addresses to join through. They are announced to at the start and again while the node
-    /// knows no active member. Inactive ones are tried every [`seed_period`](Self::seed_period).
+    /// Adds seed addresses to join the cluster through.
     ///
-    /// A seed that has never answered is retried sooner, with backoff.
+    /// The node announces itself to them at startup and while it knows no active peer. After that,
+    /// inactive seeds are retried every [`seed_period`](Self::seed_period), and seeds that have
+    /// never responded are retried sooner, with backoff.
     ///
-    /// Any address that reaches a member works, not only the one that it advertises. The node's own
-    /// addresses may be among them, so all nodes can share one list.
+    /// Any address that reaches a member works, not only its advertised one. The list may include
+    /// the node's own addresses, so all nodes can share one list.
     pub fn seeds(mut self, addrs: impl IntoIterator<Item = impl Into<I::Addr>>) -> Self {
         self.common.seeds.extend(addrs.into_iter().map(Into::into));
         self
     }
 
-    /// Adds names to join through, as `HOST:PORT`. They need not exist yet.
+    /// Adds seeds by host name, as `HOST:PORT`. The names need not resolve yet.
     ///
-    /// Threads of their own look them up at the start, again while the node knows no active member,
-    /// and every [`seed_period`](Self::seed_period). All addresses of the node's own family are
-    /// seeds until a lookup returns others.
+    /// They are resolved on background threads at startup, while the node knows no active peer, and
+    /// every [`seed_period`](Self::seed_period). Every address in the node's own address family is
+    /// a seed until a later lookup replaces it.
     pub fn seed_names(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self
     where
         I::Addr: From<SocketAddr>,
@@ -204,7 +210,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Adds seeds in written form, addresses and names alike.
+    /// Adds parsed seeds, each of which is an address or a host name.
     pub fn join_through(self, seeds: impl IntoIterator<Item = Seed>) -> Self
     where
         I::Addr: From<SocketAddr>,
@@ -215,8 +221,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self.seeds(addrs).seed_names(names.map(Seed::to_string))
     }
 
-    /// Sets how [`seed_names`](Self::seed_names) are looked up, for example in a service registry
-    /// or from SRV records. The default is the system's resolver. A resolver may block.
+    /// Replaces the system resolver for [`seed_names`](Self::seed_names), for example with a
+    /// service registry or SRV lookup. The function may block.
     pub fn resolver(
         mut self,
         resolve: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
@@ -225,58 +231,61 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Sets the time between two attempts to reach a seed that is not an active member.
+    /// Sets the interval between attempts to reach a seed that is not an active member.
     pub fn seed_period(mut self, seed_period: Duration) -> Self {
         self.common.seed_period = seed_period;
         self
     }
 
-    /// Sets the join timeout: how long this node waits for silent seeds unless it meets an established member. Then it
-    /// counts as the first member, or as one of the first: see [`Handle::ready`](crate::Handle::ready). The default is ten
-    /// seconds. `detector.patience` of the core is something else: more time for members that were down before.
+    /// Sets how long this node waits for unresponsive seeds before it considers itself one of the
+    /// first members. The default is ten seconds.
+    ///
+    /// Meeting an established member ends the wait early. See
+    /// [`Handle::ready`](crate::Handle::ready).
     #[doc(alias = "join_timeout")]
     pub fn patience(mut self, patience: Duration) -> Self {
         self.common.patience = patience;
         self
     }
 
-    /// Keeps members that are gone in [`View::gone`](crate::View::gone) for this time. The default is zero.
+    /// Sets how long members that failed or left stay in [`View::gone`](crate::View::gone). The
+    /// default is zero.
     ///
-    /// The node keeps those that go after the first call of [`Handle::view`](crate::Handle::view),
-    /// [`watch`](crate::Handle::watch) or [`ready`](crate::Handle::ready).
+    /// Only departures after the first call to [`Handle::view`](crate::Handle::view),
+    /// [`watch`](crate::Handle::watch) or [`ready`](crate::Handle::ready) are retained.
     pub fn keep_gone(self, time: Duration) -> Self {
         self.retain_failed(time).retain_left(time)
     }
 
-    /// As [`keep_gone`](Self::keep_gone), for failed members only.
+    /// Like [`retain_departed`](Self::retain_departed), but only for failed members.
     pub fn retain_failed(mut self, time: Duration) -> Self {
         self.common.retention.failed = time;
         self
     }
 
-    /// As [`keep_gone`](Self::keep_gone), only for members that left gracefully.
+    /// Like [`retain_departed`](Self::retain_departed), but only for members that left gracefully.
     pub fn retain_left(mut self, time: Duration) -> Self {
         self.common.retention.left = time;
         self
     }
 
-    /// Adds members known before a restart, from
-    /// [`Handle::all_members`](crate::Handle::all_members).
+    /// Restores members that were saved from [`Handle::all_members`](crate::Handle::all_members)
+    /// before a restart.
     pub fn saved(mut self, members: impl IntoIterator<Item = Member<I>>) -> Self {
         self.common.saved.extend(members);
         self
     }
 
-    /// Sets how many events can wait to be read. `Event::Lost` reports those that did not fit.
+    /// Sets the capacity of the membership event queue. Overflow is reported as `Event::Lost`.
     pub fn events_max(mut self, events_max: usize) -> Self {
         self.common.events_max = events_max;
         self
     }
 
-    /// Seeds all random numbers, to repeat a run exactly.
+    /// Seeds the random number generator, to make a run reproducible.
     ///
-    /// By default it comes from the random source of the system, as it must in production: address tokens
-    /// are derived from it.
+    /// Do not use this in production, because address validation tokens are derived from the seed.
+    /// By default it comes from the operating system.
     pub fn random_seed(mut self, random_seed: u64) -> Self {
         self.common.random_seed = Some(random_seed);
         self
@@ -284,7 +293,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
 }
 
 impl<I: Peer, C> Common<I, C> {
-    /// The seeds in written form, without the node itself.
+    /// Returns the configured seeds as strings, excluding the node's own address.
     pub(crate) fn others_to_join(&self) -> Vec<String> {
         let own = self.identity.peer_addr();
         let seeds = self.seeds.iter().map(|addr| addr.clone().into());
@@ -293,7 +302,7 @@ impl<I: Peer, C> Common<I, C> {
         others.chain(self.seed_names.iter().cloned()).collect()
     }
 
-    /// Logs what works, but is probably a mistake.
+    /// Warns about settings that are valid but probably unintended.
     pub(crate) fn warn(&self) {
         if let Some(unused) = self.wrapping.unused(&self.config) {
             tracing::warn!("{unused}");

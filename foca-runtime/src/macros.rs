@@ -1,7 +1,8 @@
-//! What all errors of this crate share.
+//! Macros shared by the error types.
 
-/// Makes a type with `Display` an error. Its `Debug` is the same text, for programs that return it
-/// from `main`, and it converts to an [`io::Error`](std::io::Error) of this kind.
+/// Implements `Error` for a type that has `Display`, and a conversion to an
+/// [`io::Error`](std::io::Error) of the given kind. `Debug` prints the message, so that returning
+/// the error from `main` is readable.
 macro_rules! plain_error {
     ($error:ty, $kind:ident) => {
         impl std::fmt::Debug for $error {

@@ -7,12 +7,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 foca_codec::node_id!();
 
 impl NodeId {
-    /// The identity of a process that starts now. Its generation is the number of milliseconds
-    /// since the Unix epoch, so a restart at the same address has a higher one without anything
-    /// stored on disk.
+    /// Creates the identity of a process that starts now.
     ///
-    /// A clock that was set back does no harm while a member remembers the earlier generation: the
-    /// node learns of it and continues with a higher one.
+    /// The generation is the Unix time in milliseconds, so a restart at the same address gets a
+    /// higher one without persistent state. If the clock was set back and a peer remembers the
+    /// earlier generation, the node learns of it and moves to a higher one.
     #[must_use]
     pub fn starting_now(addr: SocketAddr) -> Self {
         let since_epoch = SystemTime::now()
@@ -54,7 +53,7 @@ mod tests {
 
     #[test]
     fn restart_has_a_higher_generation() {
-        // The first millisecond of the year 2020, from a calendar.
+        // 2020-01-01T00:00:00Z.
         const YEAR_2020_MS: u64 = 1_577_836_800_000;
         let first = NodeId::starting_now(addr("10.0.0.1:7000"));
         std::thread::sleep(std::time::Duration::from_millis(3));

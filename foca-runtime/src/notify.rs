@@ -1,18 +1,19 @@
-//! A value behind a lock, with tasks that wait for its changes.
+//! An executor-independent watch cell: a locked value that wakes waiting tasks when it changes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
-/// Locks, even if another thread panicked while it held the lock.
+/// Locks a mutex, ignoring poisoning.
 ///
-/// The data under these locks is consistent between any two statements. Only a policy of the
-/// application can panic there, and that should not end the membership.
+/// The protected data is consistent between any two statements. Only application callbacks can
+/// panic under these locks, and that should not stop the node.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A value that tasks can wait on. Wakers are foreign code, so they run and drop without the lock.
+/// A value that tasks can wait on. Wakers are foreign code, so they are woken and dropped outside
+/// the lock.
 pub(crate) struct Watched<T>(Mutex<Inner<T>>);
 
 struct Inner<T> {
@@ -23,7 +24,7 @@ struct Inner<T> {
 }
 
 impl<T> Inner<T> {
-    /// Registers a waker. Returns one that is no longer needed.
+    /// Registers a waker. Returns the one that it replaces, to be dropped outside the lock.
     fn enlist(&mut self, id: u64, waker: &Waker) -> Option<Waker> {
         match self.waiting.get(&id) {
             Some(known) if known.will_wake(waker) => None,
@@ -41,7 +42,7 @@ impl<T> Watched<T> {
         })))
     }
 
-    /// Accesses the value without waking anyone.
+    /// Accesses the value without waking any task.
     pub(crate) fn with<R>(&self, access: impl FnOnce(&mut T) -> R) -> R {
         access(&mut lock(&self.0).value)
     }
@@ -51,7 +52,7 @@ impl<T> Watched<T> {
         self.change_silently(change).wake();
     }
 
-    /// Changes the value, and leaves waking the waiting tasks to the caller.
+    /// Changes the value, and returns the waiting tasks for the caller to wake.
     pub(crate) fn change_silently(&self, change: impl FnOnce(&mut T)) -> Waiting {
         let mut inner = lock(&self.0);
         change(&mut inner.value);
@@ -68,7 +69,7 @@ impl<T> Watched<T> {
     }
 }
 
-/// Tasks that waited for a change. Wake them without holding a lock.
+/// The wakers of tasks that waited for a change. Wake them without holding a lock.
 #[derive(Default)]
 #[must_use]
 pub(crate) struct Waiting(BTreeMap<u64, Waker>);
@@ -81,7 +82,7 @@ impl Waiting {
     }
 }
 
-/// A task's registration for changes.
+/// One task's subscription to a [`Watched`] value.
 pub(crate) struct Watch<T> {
     watched: Arc<Watched<T>>,
     id: u64,

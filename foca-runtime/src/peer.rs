@@ -1,4 +1,4 @@
-//! Identities that a UDP socket can send to.
+//! Identities with a socket address.
 
 use std::net::SocketAddr;
 
@@ -7,7 +7,7 @@ use foca_core::Identity;
 /// An identity whose address is a socket address. Implemented for every [`Identity`] whose `Addr`
 /// converts into [`SocketAddr`].
 pub trait Peer: Identity<Addr: Into<SocketAddr>> {
-    /// The destination of datagrams to this member.
+    /// Returns the socket address at which this member receives datagrams.
     fn peer_addr(&self) -> SocketAddr {
         self.addr().clone().into()
     }

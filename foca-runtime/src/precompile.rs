@@ -1,7 +1,7 @@
-//! Compiles the member that most programs run, so that they need not.
+//! Precompiled instance of the default node type, to speed up debug builds of applications.
 //!
-//! A member is generic, and each program that runs one compiles it. With `opt-level` 0 or 1 the compiler takes what a
-//! library has compiled for the same types instead.
+//! The node is generic, so every application would otherwise compile it again. At `opt-level` 0 and
+//! 1, rustc reuses the instantiations that a dependency already contains.
 
 use std::future::Future;
 use std::io;
@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 
 use crate::{Instant, Io, NodeConfig, NodeId, PostcardCodec, start};
 
-/// Nothing calls it: it is compiled because a static that must be kept points at it.
+/// Forces the instantiation: the function is never called, but a `#[used]` static keeps it alive.
 #[used]
 static MEMBER: fn(NodeConfig<NodeId, PostcardCodec>, Nowhere) = member;
 
@@ -21,7 +21,7 @@ fn member(config: NodeConfig<NodeId, PostcardCodec>, io: Nowhere) {
     }
 }
 
-/// A socket that cannot exist: what depends on the executor is compiled with it.
+/// An uninhabited `Io`, so that no executor-specific code is instantiated.
 enum Nowhere {}
 
 impl Io for Nowhere {

@@ -28,7 +28,7 @@ pub fn sanitize_lines(text: &str) -> String {
     replace_invisible(&replace_controls(&text, &['\n', '\t']))
 }
 
-/// Replaces only control characters, except those in `keep`, for text that programs read.
+/// Replaces only control characters, except those in `keep`. Meant for machine-read output.
 #[must_use]
 pub fn replace_controls<'a>(text: &'a str, keep: &[char]) -> Cow<'a, str> {
     let is_replaced = |char: char| char.is_control() && !keep.contains(&char);
@@ -74,8 +74,9 @@ fn replace_invisible(text: &str) -> String {
         .collect()
 }
 
-/// Unicode's `Default_Ignorable_Code_Point`, which includes all bidirectional controls, and the
-/// line and paragraph separators. The dashboard of `foca-http` applies the same rule in JavaScript.
+/// Matches Unicode's `Default_Ignorable_Code_Point`, which includes all bidirectional controls, and
+/// the line and paragraph separators. The dashboard of `foca-http` applies the same rule in
+/// JavaScript.
 const fn is_invisible(char: char) -> bool {
     matches!(
         char,

@@ -1,5 +1,4 @@
-//! What a configuration says about the envelope around datagrams: the cluster, the secret, or an
-//! envelope of the application.
+//! Selection of the datagram envelope from the cluster name, secret and custom envelope settings.
 
 use foca_codec::{CheckedEnvelope, ClusterTag, Plaintext};
 use foca_core::{Accept, Config, Envelope, Instant, Wire};
@@ -9,17 +8,17 @@ use crate::{Secret, SecretError};
 
 #[derive(Default)]
 pub(crate) struct Wrapping {
-    /// The name of the cluster, unless `envelope` was called after it.
+    /// The cluster name, unless a later `envelope` call replaced it.
     cluster: Option<String>,
-    /// An envelope of the application, unless `cluster` was called after it.
+    /// The custom envelope, unless a later `cluster` call replaced it.
     envelope: Option<Box<dyn Envelope>>,
-    /// The call that another one has replaced.
+    /// The builder call that a later one overrode.
     unused: Option<Call>,
     pub(crate) secret: Option<Secret>,
     pub(crate) plaintext: Option<Plaintext>,
 }
 
-/// The builder calls that replace each other.
+/// The builder calls that override each other.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Call {
     Cluster,
@@ -41,7 +40,7 @@ impl Wrapping {
         self.envelope = Some(envelope);
     }
 
-    /// Describes a setting without effect, for a log line.
+    /// Returns a warning if a setting has no effect.
     pub(crate) fn unused(&self, config: &Config) -> Option<&'static str> {
         let native = config.wire == Wire::Native || config.accept == Accept::Both;
         let is_set = self.cluster.is_some() || self.envelope.is_some();
@@ -60,14 +59,15 @@ impl Wrapping {
         }
     }
 
-    /// Whether others can read and change everything, and nobody has said that they may. `Wire::Foca2` has no choice.
+    /// Returns whether traffic is unprotected without an explicit opt-out. Always `false` for
+    /// `Wire::Foca2`, which cannot be encrypted.
     pub(crate) fn is_open(&self, config: &Config) -> bool {
         let is_chosen =
             self.secret.is_some() || self.envelope.is_some() || self.plaintext.is_some();
         !is_chosen && config.wire == Wire::Native
     }
 
-    /// Makes the envelope.
+    /// Builds the envelope, and the state for replacing its keys later.
     pub(crate) fn build(self, now: Instant) -> Result<(Box<dyn Envelope>, Sealing), SecretError> {
         let is_custom = self.envelope.is_some() || self.unused == Some(Call::Envelope);
         let name = self.cluster.as_deref();
@@ -75,7 +75,7 @@ impl Wrapping {
         let mut sealing = Sealing {
             cluster,
             cluster_name: self.cluster.unwrap_or_default(),
-            // Without a secret it only says that this is on purpose.
+            // Without a secret, the setting only silences the warning.
             plaintext: match self.secret {
                 Some(_) => self.plaintext.unwrap_or_default(),
                 None => Plaintext::Refuse,

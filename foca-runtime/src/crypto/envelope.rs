@@ -1,4 +1,4 @@
-//! Seals the datagrams of a node, while it changes its secret and reports what its keys are used for.
+//! The node's encrypting envelope, with support for key rotation and usage reports.
 
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
@@ -9,20 +9,20 @@ use foca_core::{Envelope, Instant, Opened, Reject};
 use crate::SecretError;
 use crate::notify::lock;
 
-/// What it takes to change the secret later. `Wrapping` chooses the first envelope.
+/// The state needed to replace the keys of a running node.
 pub(crate) struct Sealing {
-    /// The cluster that keys are made for.
+    /// The cluster tag that keys are derived for.
     pub(crate) cluster: ClusterTag,
-    /// Empty without a name.
+    /// Empty if the cluster is unnamed.
     pub(crate) cluster_name: String,
     pub(crate) plaintext: Plaintext,
-    /// Whether the application has given an envelope of its own.
+    /// Whether the application supplied a custom envelope.
     pub(crate) is_custom: bool,
     pub(crate) sealed: Option<Arc<Mutex<SealedEnvelope>>>,
 }
 
 impl Sealing {
-    /// Makes an envelope with these keys.
+    /// Creates an encrypting envelope with the given keys.
     pub(crate) fn seal_with(
         &self,
         now: Instant,
@@ -37,7 +37,7 @@ impl Sealing {
         Ok(Arc::new(Mutex::new(sealed)))
     }
 
-    /// Takes note of the envelope that the node has now, which continues the former one.
+    /// Installs a new envelope, carrying over the state of the previous one.
     pub(crate) fn replace(&mut self, sealed: Arc<Mutex<SealedEnvelope>>) {
         if let Some(former) = &self.sealed {
             lock(&sealed).take_over(&mut lock(former));
@@ -45,7 +45,7 @@ impl Sealing {
         self.sealed = Some(sealed);
     }
 
-    /// Datagrams that could be played back, because the memory was full.
+    /// Returns the number of entries evicted early from the replay filter.
     pub(crate) fn forgotten(&self) -> u64 {
         self.sealed.as_ref().map_or(0, |it| lock(it).forgotten())
     }
@@ -56,10 +56,10 @@ impl Sealing {
     }
 }
 
-/// The sealed envelope as the protocol has it.
+/// An [`Envelope`] that lets the protocol core share a `SealedEnvelope` with the node.
 pub(crate) struct SharedEnvelope {
     sealed: Arc<Mutex<SealedEnvelope>>,
-    /// The last payload, which is used after the lock is released.
+    /// A copy of the last decrypted payload, which must outlive the lock guard.
     payload: Vec<u8>,
 }
 
@@ -94,8 +94,8 @@ impl Envelope for SharedEnvelope {
 
     fn seal_at(&mut self, now: Instant, datagram: &mut [u8]) {
         let mut sealed = lock(&self.sealed);
-        // For each datagram, because a virtual machine can be copied while it runs. Should there be no randomness any more,
-        // the present numbers go on.
+        // Draw a fresh nonce for each datagram, because a running virtual machine can be cloned. If
+        // the random source fails, the current sequence continues.
         if let Some(random) = random() {
             sealed.restart(random);
         }

@@ -1,4 +1,7 @@
-//! What keeps strangers out: the secret, and the envelope around datagrams.
+//! Encryption keys and datagram envelopes.
+//!
+//! Most applications only need a [`Secret`](crate::Secret), passed to
+//! [`NodeConfig::secret`](crate::NodeConfig::secret).
 
 pub(crate) mod config;
 pub(crate) mod envelope;

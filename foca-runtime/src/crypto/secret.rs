@@ -1,4 +1,4 @@
-//! The secret of a cluster in written form, and the keys that follow from it.
+//! Parsing of cluster secrets, and key derivation.
 
 use std::fmt::{self, Write as _};
 use std::fs::File;
@@ -14,53 +14,54 @@ use zeroize::Zeroizing;
 use crate::crypto::validate::{has_wrapped_key, mistake};
 use crate::macros::plain_error;
 
-/// Minimum number of characters of a passphrase.
+/// Minimum length of a passphrase, in characters.
 pub const PASSPHRASE_CHARS_MIN: usize = 12;
 
-/// Maximum length of a file with secrets, in bytes.
+/// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
 
-/// Memory and passes of Argon2id, which makes guessing a passphrase slow: OWASP's minimum.
+/// Argon2id memory and pass count for passphrases: the OWASP minimum.
 const ARGON2_KIB: u32 = 19 * 1_024;
 const ARGON2_PASSES: u32 = 2;
 
-/// The secret that the members of a cluster share. It encrypts and authenticates their datagrams.
+/// The shared secret that encrypts and authenticates the datagrams of a cluster.
 ///
-/// Text has one secret a line, usually one in all. The first seals, and all open, so that members
-/// can change to another one while they run. Empty lines and lines that begin with `#` are skipped.
+/// The text has one entry per line, usually just one. The first entry is used to encrypt and all
+/// are used to decrypt, which allows key rotation without downtime. Empty lines and lines starting
+/// with `#` are ignored.
 ///
-/// 64 hexadecimal digits are a key, which [`generate`](Self::generate) makes. Any other text of at
-/// least [`PASSPHRASE_CHARS_MIN`] characters is a passphrase, unless it looks like a damaged key, or like
-/// the path or the variable of a secret. It takes up to a tenth of a second and 19 MiB of memory to make a
-/// key of it. An attacker with recorded datagrams can try passphrases.
+/// An entry of 64 hexadecimal digits is a key, as created by [`generate`](Self::generate). Any
+/// other entry of at least [`PASSPHRASE_CHARS_MIN`] characters is a passphrase, unless it looks
+/// like a damaged key, a path or a variable. Deriving a key from a passphrase takes up to 100 ms
+/// and 19 MiB of memory. An attacker who records datagrams can guess passphrases offline.
 ///
-/// A passphrase beside a key logs a warning, because it may be a title that lacks its `#`.
+/// A passphrase next to a key logs a warning, because it may be a title without its `#`.
 ///
-/// The memory is overwritten when a secret is dropped, and nothing prints it.
+/// The secret is zeroized on drop, and `Debug` does not print it.
 pub struct Secret {
     text: Zeroizing<String>,
-    /// The file that it was read from, for warnings.
+    /// The source file, for warnings.
     path: Option<PathBuf>,
 }
 
 impl Secret {
-    /// A new secret from the system's random source, as text for a file.
+    /// Generates a random key, as a hexadecimal string to store in a secret file.
     ///
     /// # Errors
     ///
-    /// If the system has no randomness.
+    /// Fails if the system's random source fails.
     pub fn generate() -> io::Result<String> {
         let mut key = Zeroizing::new([0; 32]);
         getrandom::fill(key.as_mut())?;
         Ok(hex(&key))
     }
 
-    /// Reads a file with secrets, in UTF-8 or UTF-16.
+    /// Reads a secret file, encoded as UTF-8 or UTF-16.
     ///
     /// # Errors
     ///
-    /// Errors of the system, a file of more than [`SECRET_FILE_BYTES_MAX`], and one that is no text. The
-    /// message names the file.
+    /// Fails if the file cannot be read, exceeds [`SECRET_FILE_BYTES_MAX`] or is not text. The
+    /// message includes the path.
     pub fn read(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
         let mut secret = Self::read_from(path)
@@ -74,7 +75,7 @@ impl Secret {
     }
 
     fn read_from(path: &Path) -> io::Result<Self> {
-        // With all its capacity from the start, so that no copy is left behind.
+        // Allocate once, because a reallocation would leave a copy that is not zeroized.
         let mut bytes = Zeroizing::new(Vec::with_capacity(SECRET_FILE_BYTES_MAX as usize + 1));
         let longer = File::open(path)?
             .take(SECRET_FILE_BYTES_MAX + 1)
@@ -95,10 +96,10 @@ impl Secret {
     fn of_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Self, &'static str> {
         let units = bytes.chunks(2).map(|pair| match *pair {
             [a, b] => unit([a, b]),
-            // Half a unit, which no text has.
+            // An odd trailing byte becomes a lone surrogate, which fails to decode.
             _ => 0xD800,
         });
-        // A unit takes at most three bytes.
+        // A UTF-16 code unit takes at most three bytes in UTF-8.
         let mut text = Zeroizing::new(String::with_capacity(bytes.len() * 2));
         for char in char::decode_utf16(units) {
             text.push(char.map_err(|_| "it is damaged UTF-16: save it as UTF-8")?);
@@ -106,12 +107,13 @@ impl Secret {
         Ok(Self::new(text))
     }
 
-    /// The keys for this cluster, in the order of the lines. A passphrase takes up to a tenth of a
-    /// second.
+    /// Derives the encryption keys for a cluster, in line order. Each passphrase takes up to 100
+    /// ms.
     ///
     /// # Errors
     ///
-    /// If a passphrase is too short, a key is damaged, or a line is no secret but leads to one.
+    /// Fails if a passphrase is too short, a key is damaged, or a line is a path or variable
+    /// instead of a secret.
     pub fn keys(&self, cluster: ClusterTag) -> Result<Vec<SealingKey>, SecretError> {
         let keys = self.master_keys(cluster)?;
         Ok(keys
@@ -120,12 +122,12 @@ impl Secret {
             .collect())
     }
 
-    /// Checks the secret, and makes keys of passphrases, so that nothing that follows takes time. The
-    /// result is for this cluster only.
+    /// Validates the secret and replaces its passphrases with derived keys, so that later use does
+    /// not block. The result is valid for `cluster` only.
     ///
     /// # Errors
     ///
-    /// If the secret cannot be used.
+    /// Fails if the secret is invalid.
     pub fn prepare(&self, cluster: ClusterTag) -> Result<Self, SecretError> {
         let keys = self.master_keys(cluster)?;
         let sealing = keys.iter().map(|key| SealingKey::new(key, cluster));
@@ -155,7 +157,7 @@ impl Secret {
         Ok(keys)
     }
 
-    /// The trimmed lines, which may end in LF, CR LF or CR.
+    /// Iterates over the trimmed lines, which may end in LF, CR LF or CR.
     fn lines(&self) -> impl Iterator<Item = &str> {
         // Concatenating files leaves byte order marks at the start of any line.
         let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
@@ -165,7 +167,7 @@ impl Secret {
             .map(move |line| line.trim_matches(is_blank))
     }
 
-    /// The keys and passphrases, with their line numbers.
+    /// Iterates over the keys and passphrases, with their line numbers.
     fn entries(&self) -> impl Iterator<Item = (usize, &str)> {
         (1..)
             .zip(self.lines())
@@ -174,7 +176,8 @@ impl Secret {
             .take(KEYS_MAX + 1)
     }
 
-    /// Only warns, because a rotation from a passphrase to a key looks the same.
+    /// Returns a warning for each passphrase next to a key, which may be an uncommented title. It
+    /// is not an error, because a rotation from a passphrase to a key looks the same.
     fn title_warnings(&self) -> Vec<String> {
         let is_key = |line| key_of_hex(line).is_some();
         if !self.entries().any(|(_, line)| is_key(line)) {
@@ -204,24 +207,24 @@ impl Secret {
     }
 }
 
-/// The 32 bytes from which the keys of all clusters follow.
+/// The 32 bytes from which the per-cluster keys are derived.
 type MasterKey = Zeroizing<[u8; 32]>;
 
-/// One secret a line, usually one in all.
+/// Takes the contents of a secret file: one key or passphrase per line.
 impl From<String> for Secret {
     fn from(text: String) -> Self {
         Self::new(Zeroizing::new(text))
     }
 }
 
-/// One secret a line, usually one in all.
+/// Takes the contents of a secret file: one key or passphrase per line.
 impl From<&str> for Secret {
     fn from(text: &str) -> Self {
         Self::from(text.to_owned())
     }
 }
 
-/// A key. It must be random.
+/// Takes a raw key, which must be random.
 impl From<[u8; 32]> for Secret {
     fn from(key: [u8; 32]) -> Self {
         Self::from(hex(&Zeroizing::new(key)))
@@ -234,36 +237,36 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Why a secret cannot be used.
+/// An invalid secret, or a setting that conflicts with it.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum SecretError {
     /// A passphrase has fewer than [`PASSPHRASE_CHARS_MIN`] characters.
     TooShort,
-    /// A line has this many characters, and nearly all of them are hexadecimal digits. A key has 64.
+    /// A line looks like a key but has this many characters instead of 64.
     Damaged(usize),
-    /// A line would be a key, but for a character that is no hexadecimal digit.
+    /// A key contains a character that is not a hexadecimal digit.
     NoDigit {
-        /// The character.
+        /// The invalid character.
         char: char,
-        /// Its place in the line. The first character has place 1.
+        /// Its position in the line, starting at 1.
         place: usize,
     },
-    /// Lines that follow each other are a key together.
+    /// A key is wrapped across several lines.
     Wrapped,
-    /// A line is not the secret, but its path, its address, its variable, or a line of settings with it.
+    /// A line is a path, URL, variable or `NAME=VALUE` setting instead of the secret itself.
     Reference,
-    /// There is no secret in the text, there are too many, or one is there twice.
+    /// The secret has no entries, too many, or a duplicate.
     Keys(KeysError),
-    /// `plaintext` is set and `secret` is not.
+    /// The `plaintext` policy requires a secret, and none is set.
     Missing,
-    /// The node has an `envelope` of its own.
+    /// The node has a custom envelope, which excludes a secret.
     Envelope,
-    /// The system has no randomness.
+    /// The system's random source failed.
     Randomness,
-    /// The system does not give the memory that a passphrase takes.
+    /// The memory for deriving a key from a passphrase could not be allocated.
     Memory,
-    /// The protocol configuration does not allow it.
+    /// The protocol configuration does not support encryption.
     Config(ConfigError),
     /// A key is in quotes.
     Quoted,
@@ -333,7 +336,7 @@ impl From<ConfigError> for SecretError {
 plain_error!(SecretError, InvalidInput);
 
 fn hex(key: &[u8; 32]) -> String {
-    // With all its capacity from the start, so that no copy is left behind.
+    // Allocate once, because a reallocation would leave a copy that is not zeroized.
     let mut text = String::with_capacity(64);
     for byte in key {
         let _ = write!(text, "{byte:02x}");
@@ -341,7 +344,7 @@ fn hex(key: &[u8; 32]) -> String {
     text
 }
 
-/// The key in 64 hexadecimal digits.
+/// Parses a key of 64 hexadecimal digits.
 fn key_of_hex(text: &str) -> Option<MasterKey> {
     let digits = text.as_bytes().as_chunks::<2>().0;
     if text.len() != 64 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
@@ -396,7 +399,7 @@ mod tests {
         Ok(keys.iter().map(|key| key.id().to_string()).collect())
     }
 
-    /// The ids were computed by another implementation.
+    /// The expected key IDs come from an independent implementation.
     ///
     /// Rule: 2.4
     #[test]

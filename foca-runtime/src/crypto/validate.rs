@@ -1,12 +1,15 @@
-//! Recognises text that leads to a secret, or is a damaged one. As a passphrase it would work, but protect
-//! nothing or keep a member out.
+//! Detection of common mistakes in secrets, such as a file path, an unexpanded variable or a
+//! truncated key.
+//!
+//! Such a line would work as a passphrase, but would be guessable or lock the node out of its
+//! cluster.
 
 use crate::SecretError;
 
-/// Digits of a key.
+/// Number of hexadecimal digits in a key.
 const KEY_DIGITS: usize = 64;
 
-/// Why this line cannot have been meant as a passphrase.
+/// Returns an error if `line` looks like a mistake rather than a passphrase.
 pub(crate) fn mistake(line: &str) -> Option<SecretError> {
     if let Some(error) = decorated_key(line) {
         return Some(error);
@@ -45,9 +48,9 @@ fn decorated_key(line: &str) -> Option<SecretError> {
         .then_some(SecretError::TrailingComment)
 }
 
-/// Whether lines that follow each other are one key together.
+/// Returns whether consecutive lines add up to one key that was wrapped.
 pub(crate) fn has_wrapped_key<'a>(lines: impl Iterator<Item = &'a str>) -> bool {
-    // The number of digits from each line on that can be the first one.
+    // Running digit counts, one for each line at which the key could start.
     let mut digits: Vec<usize> = Vec::new();
     for line in lines.filter(|line| !line.is_empty()) {
         if line.len() >= KEY_DIGITS || !is_hex(line) {
@@ -68,7 +71,7 @@ fn is_hex(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Whether nearly all of it are digits, in groups or not, or there is a key in it.
+/// Returns whether `line` is almost all hexadecimal digits, ignoring separators, or contains a key.
 fn is_damaged_key(line: &str) -> bool {
     let is_between = |char: &char| char.is_whitespace() || *char == ':';
     let chars = line.chars().filter(|char| !is_between(char));
@@ -79,7 +82,8 @@ fn is_damaged_key(line: &str) -> bool {
         || parts.any(|part| part.iter().all(u8::is_ascii_hexdigit))
 }
 
-/// Whether nothing has put a value in the place of `${NAME}`, `$NAME`, `$(COMMAND)`, `{{ NAME }}` or `<NAME>`.
+/// Returns whether `text` is an unexpanded `${NAME}`, `$NAME`, `$(COMMAND)`, `{{ NAME }}` or
+/// `<NAME>`.
 fn is_variable(text: &str) -> bool {
     let is_name = |name: &str| {
         name.bytes()
@@ -92,7 +96,7 @@ fn is_variable(text: &str) -> bool {
             .any(|(open, close)| text.starts_with(open) && text.ends_with(close))
 }
 
-/// Whether it is `NAME=VALUE` or `NAME: VALUE`, with a name that says that the value is the secret.
+/// Returns whether `text` is `NAME=VALUE` or `NAME: VALUE`, where the name contains "secret".
 fn is_setting(text: &str) -> bool {
     let text = text.strip_prefix("export ").unwrap_or(text);
     let Some((name, value)) = text.split_once(['=', ':']) else {
@@ -105,7 +109,7 @@ fn is_setting(text: &str) -> bool {
         && !value.trim().is_empty()
 }
 
-/// Whether it is the path or the address of a file.
+/// Returns whether `text` looks like a file path or URL.
 fn is_place(text: &str) -> bool {
     let is_scheme =
         |name: &str| name.len() == 1 || name.bytes().all(|byte| byte.is_ascii_lowercase());
@@ -125,7 +129,7 @@ fn is_place(text: &str) -> bool {
         || text.starts_with('/') && text.chars().all(is_in_paths) && !is_base64(text)
 }
 
-/// Whether it looks like the Base64 of random bytes, which can begin with a slash.
+/// Returns whether `text` looks like random bytes in Base64, which can start with a slash.
 fn is_base64(text: &str) -> bool {
     let has = |is_kind: fn(&u8) -> bool| text.as_bytes().iter().any(is_kind);
     text.len().is_multiple_of(4)
@@ -178,7 +182,7 @@ mod tests {
         for text in [
             "correct horse battery staple",
             "correct horse: battery/staple",
-            // Random, as usual programs draw it.
+            // Typical output of password generators.
             "/3fjQ8mzT1xW5vKc9LrB2nYpH7sDgEa4",
             "/3fjQ8mzT1xW5vKc9LrB2nYpH7sDgEa4u6oZi0Xtq1k=",
             "/x7&Kq!m2$Vp",

@@ -1,4 +1,4 @@
-//! Access to the election state under the lock of the node.
+//! Access to the leader election state under the node lock.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::election::stability::Stability;
 use crate::election::state::Electorate;
 use crate::{Node, Peer};
 
-/// A driver that is less late than this is not stalled, however short its probe period.
+/// Minimum delay at which elections treat the driver as stalled, however short the probe period.
 const STALL_MIN: Duration = Duration::from_secs(1);
 
 impl<I, C, B> Shared<I, C, B>
@@ -19,8 +19,8 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// Runs a command on the up-to-date electorate, which exists from the first call on. `None` if this node is not a
-    /// member any more.
+    /// Brings the election state up to date, creating it on first use, and runs `command` on it.
+    /// Returns `None` if this node is no longer a member.
     pub(crate) fn elect<R>(
         &self,
         command: impl FnOnce(&mut Electorate<I>, Instant, &Node<I, C, B>, &Stability) -> R,
@@ -31,7 +31,7 @@ where
                 return None;
             }
             if state.electorate().is_none() {
-                // Makes the node check its readiness more often.
+                // Starts the periodic readiness check.
                 state.node.not_ready(now);
                 let follower = state.follower.as_mut()?;
                 follower.start_elections(&state.node, &state.stability);
@@ -44,10 +44,10 @@ where
         })
     }
 
-    /// A snapshot to evaluate. `None` while this node cannot tell who leads.
+    /// Returns a snapshot of the election state, or `None` while this node cannot tell who leads.
     pub(crate) fn standings(&self) -> Option<Standings<I>> {
         self.elect(|electorate, now, node, _| {
-            // After a pause the application may run before the driver has noticed it.
+            // After a stall, the application may run before the driver has detected it.
             let tolerance = (2 * node.config().probe_period).max(STALL_MIN);
             if node
                 .poll_timeout()
@@ -69,7 +69,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         self.follower.as_mut()?.electorate()
     }
 
-    /// Lets the electorate react to what the node has reported.
+    /// Advances the election state after the node has reported changes.
     pub(crate) fn run_elections(&mut self, now: Instant) {
         let is_member = self.is_member();
         let is_ready = is_member && self.node.is_ready();

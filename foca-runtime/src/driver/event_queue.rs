@@ -1,4 +1,4 @@
-//! The bounded queue of events between the driver and the application.
+//! The bounded queue of membership events from the driver to the application.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -10,7 +10,7 @@ use futures_core::Stream;
 
 use crate::notify::{Watch, Watched};
 
-/// At most `events_max` events, and one more that reports a loss.
+/// Holds up to `events_max` events, plus one `Event::Lost` marker.
 pub(crate) struct EventQueue<I> {
     queue: VecDeque<Event<I>>,
     events_max: usize,
@@ -28,7 +28,7 @@ impl<I> EventQueue<I> {
         })
     }
 
-    /// Appends an event, or counts it as lost at this place in the queue.
+    /// Appends an event. If the queue is full, counts it in a trailing `Event::Lost` instead.
     pub(crate) fn push(&mut self, event: Event<I>) {
         if self.queue.len() < self.events_max {
             self.queue.push_back(event);
@@ -48,7 +48,7 @@ impl<I> EventQueue<I> {
         }
     }
 
-    /// No more events come. Queued ones can still be read.
+    /// Closes the queue. Queued events can still be read.
     pub(crate) const fn end(&mut self) {
         self.ended = true;
     }
@@ -73,10 +73,10 @@ impl<I> EventQueue<I> {
     }
 }
 
-/// The stream of events. It ends when the driver has ended and all queued events were read.
+/// A stream of membership events. It ends once the driver has stopped and the queue is drained.
 ///
-/// All streams and handles of a node read from one queue, and each event goes to exactly one
-/// reader. An application with several listeners reads in one place and distributes.
+/// All streams and handles of a node share one queue, and each event goes to exactly one reader.
+/// For several consumers, use [`Handle::watch`](crate::Handle::watch) or fan out from one reader.
 pub struct Events<I>(Watch<EventQueue<I>>);
 
 impl<I> Events<I> {
@@ -84,12 +84,12 @@ impl<I> Events<I> {
         Self(watch)
     }
 
-    /// Waits for the next event; `None` at the end.
+    /// Waits for the next event. Returns `None` when the stream has ended.
     pub async fn next(&mut self) -> Option<Event<I>> {
         std::future::poll_fn(|cx| self.0.poll(cx, EventQueue::next)).await
     }
 
-    /// Returns the next event if there is one.
+    /// Returns the next event without waiting, if one is queued.
     #[must_use]
     pub fn try_next(&mut self) -> Option<Event<I>> {
         self.0.with(EventQueue::pop)

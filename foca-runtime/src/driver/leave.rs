@@ -1,4 +1,4 @@
-//! The outcome and the time budget of a graceful leave.
+//! The time budget and error type of a graceful leave.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,21 +8,22 @@ use foca_meta::FlushError;
 
 use crate::macros::plain_error;
 
-/// Probe periods that [`Handle::leave`](crate::Handle::leave), which has no timeout, allows for the flush.
+/// Flush timeout of [`Handle::leave`](crate::Handle::leave), in probe periods.
 pub(crate) const FLUSH_PERIODS: u32 = 2;
 
-/// The end of the flush for a leave that has to finish within `timeout`. The last third is kept for the leave itself.
+/// Returns the flush deadline for a leave that must finish within `timeout`. The last third is
+/// reserved for the leave notice.
 pub(crate) fn flush_deadline(now: Instant, timeout: Duration) -> Instant {
     now + timeout / 3 * 2
 }
 
-/// Why a graceful leave was incomplete. The member has stopped all the same.
+/// An incomplete graceful leave. The node has stopped regardless.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum LeaveError {
-    /// Events or metadata of this member may not have reached every peer.
+    /// Recent user events or metadata of this node may not have reached every peer.
     Unflushed(FlushError),
-    /// The leave could not be sent to any peer, so they will report a crash.
+    /// The leave notice could not be sent to any peer, so peers will report this node as failed.
     NotSent,
 }
 

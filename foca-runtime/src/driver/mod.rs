@@ -1,4 +1,4 @@
-//! The future that runs a member.
+//! The driver: the future that connects a node to its socket and timer.
 
 pub(crate) mod election;
 pub(crate) mod event_queue;
@@ -25,49 +25,50 @@ use crate::driver::shared::{Phase, Shared};
 use crate::join::resolver::Resolver;
 use crate::{Io, NodeId, Peer};
 
-/// Rounds after which the driver yields to other tasks of its executor. It yields after a single
-/// round that reached [`RECEIVES_PER_ROUND_MAX`](crate::RECEIVES_PER_ROUND_MAX) or
-/// [`SENDS_PER_ROUND_MAX`](crate::SENDS_PER_ROUND_MAX).
+/// Maximum number of I/O rounds that the driver runs before it yields to the executor. It also
+/// yields after any round that reaches
+/// [`RECEIVES_PER_ROUND_MAX`](crate::limits::RECEIVES_PER_ROUND_MAX) or
+/// [`SENDS_PER_ROUND_MAX`](crate::limits::SENDS_PER_ROUND_MAX).
 pub const ROUNDS_PER_POLL_MAX: usize = 8;
 
-/// The future that runs a member, on any executor. [`start`](crate::start) makes one.
+/// The future that performs the I/O of a node, on any executor. Created by [`start`](crate::start).
 ///
-/// Each round has six steps:
+/// It runs in rounds of six steps:
 ///
-/// 1. Read datagrams until there are none, at most [`RECEIVES_PER_ROUND_MAX`]. An answer that has
-///    arrived must count before its time-out is judged. If reading takes longer than
-///    [`POLL_TIME_MAX`], step 2 waits until the next poll has read the rest.
-/// 2. Handle the deadline if the clock has passed it, else set the timer. The clock decides,
-///    because an executor may fire its timer late.
-/// 3. Begin to look up the names of seeds if it is time, and announce to the addresses found.
-/// 4. Send until there is nothing to send or the socket is full, at most [`SENDS_PER_ROUND_MAX`]. A
-///    datagram that the socket does not take is kept, and the protocol is told, so that the waiting
-///    time counts against no member. Then read which datagrams were refused, at most as many.
-/// 5. Publish the newest view, and events to a bounded queue.
-/// 6. Wait to be woken, if nothing was done and no handle used the node.
+/// 1. Receive until the socket is empty, up to [`RECEIVES_PER_ROUND_MAX`] datagrams, so that an ack
+///    that has already arrived is handled before its timeout. If this takes longer than
+///    [`POLL_TIME_MAX`], step 2 is postponed until a later poll has read the rest.
+/// 2. Handle an expired deadline, or arm the timer. Expiry is judged by the clock, because an
+///    executor may fire timers late.
+/// 3. Start seed lookups that are due, and announce to the resolved addresses.
+/// 4. Send until the queue is empty or the socket is full, up to [`SENDS_PER_ROUND_MAX`] datagrams.
+///    A blocked datagram is kept and its probe timeout is paused. Then read up to as many ICMP
+///    errors.
+/// 5. Publish the latest view, and push events to a bounded queue.
+/// 6. Sleep, unless the round did any work or a handle used the node.
 ///
 /// # Completion
 ///
-/// It completes with `Ok` after [`Handle::shut_down`](crate::Handle::shut_down) or
-/// [`Handle::stop`](crate::Handle::stop), and with the error if the socket will never receive again
-/// ([`SocketError::is_fatal`]). The stream of events ends with the driver, also when it is dropped.
+/// The future resolves to `Ok` after [`Handle::shut_down`](crate::Handle::shut_down) or
+/// [`Handle::stop`](crate::Handle::stop), and to an error if the socket fails permanently
+/// ([`SocketError::is_fatal`]). The event stream ends when the driver completes or is dropped.
 ///
-/// # Errors on sending
+/// # Send errors
 ///
-/// They are counted and cost one datagram each, because destinations come from the network. An
-/// unreachable member is treated like one that does not answer. An error of the local socket
-/// ([`SocketError::is_our_own`]) causes no suspicion for ten probe periods. If such errors persist,
-/// they count as packet loss until there has been none for 60 probe periods.
+/// A send error is counted and drops one datagram. It is never fatal, because peers control the
+/// destinations. An unreachable member is treated as unresponsive. Local errors
+/// ([`SocketError::is_local`]) cause no suspicion for ten probe periods. If they persist, they
+/// count as packet loss until 60 probe periods pass without one.
 ///
-/// [`RECEIVES_PER_ROUND_MAX`]: crate::RECEIVES_PER_ROUND_MAX
-/// [`SENDS_PER_ROUND_MAX`]: crate::SENDS_PER_ROUND_MAX
-/// [`SocketError::is_fatal`]: crate::SocketError::is_fatal
-/// [`SocketError::is_our_own`]: crate::SocketError::is_our_own
+/// [`RECEIVES_PER_ROUND_MAX`]: crate::limits::RECEIVES_PER_ROUND_MAX
+/// [`SENDS_PER_ROUND_MAX`]: crate::limits::SENDS_PER_ROUND_MAX
+/// [`SocketError::is_fatal`]: crate::io::SocketError::is_fatal
+/// [`SocketError::is_local`]: crate::io::SocketError::is_local
 #[must_use = "a member runs while its driver is polled: spawn it"]
 pub struct Driver<T, I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
 {
     shared: Arc<Shared<I, C, B>>,
-    /// `None` after the end. The socket is closed by then, so the port can be bound again.
+    /// Owns the socket. `None` once the driver has finished, which frees the port.
     rounds: Option<Rounds<T, I, C, B>>,
 }
 
@@ -79,7 +80,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
         }
     }
 
-    /// Without effect. Tests that were written for released versions may call it.
+    /// Does nothing. Kept for source compatibility.
     #[cfg(feature = "testing")]
     #[doc(hidden)]
     pub const fn with_timers_first(self) -> Self {
@@ -88,7 +89,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
 }
 
 impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
-    /// Closes the socket before it reports the end.
+    /// Closes the socket, then notifies waiting tasks that the driver has finished.
     fn end(&mut self) {
         if self.rounds.take().is_some() {
             self.shared.watchdog.on_end();

@@ -1,4 +1,4 @@
-//! Questions to other members, and the tasks that wait for their answers.
+//! Outgoing queries that tasks are waiting on.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -15,10 +15,10 @@ use crate::{Handle, Peer};
 
 pub(crate) type Answer = Result<Vec<u8>, AskError>;
 
-/// Where a task finds the answer that it waits for.
+/// A one-shot slot through which a task receives the response to its query.
 pub(crate) type Letterbox = Arc<Watched<Option<Answer>>>;
 
-/// Tasks that wait for answers, by the numbers of their questions, and answers to deliver.
+/// The tasks waiting for responses, by query ID, and the responses not yet delivered.
 #[derive(Default)]
 pub(crate) struct Asking {
     waiting: BTreeMap<u32, Letterbox>,
@@ -26,20 +26,20 @@ pub(crate) struct Asking {
 }
 
 impl Asking {
-    /// A question has ended.
+    /// Queues the result of a query for its waiting task, if any.
     pub(crate) fn end(&mut self, number: u32, answer: Answer) {
         let waiting = self.waiting.remove(&number);
         self.answered.extend(waiting.map(|task| (task, answer)));
     }
 
-    /// The driver has ended, and all questions with it.
+    /// Fails all pending queries, because the driver has stopped.
     pub(crate) fn end_all(&mut self) {
         for task in std::mem::take(&mut self.waiting).into_values() {
             self.answered.push((task, Err(AskError::Stopped)));
         }
     }
 
-    /// Answers to deliver without a lock.
+    /// Takes the completed responses, so that they can be delivered outside the node lock.
     pub(crate) fn take(&mut self) -> Answered {
         Answered(std::mem::take(&mut self.answered))
     }
@@ -56,13 +56,13 @@ impl Answered {
     }
 }
 
-/// Questions between members.
+/// Request/response queries between members.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Asks a member something, and waits for its answer, at most ten minutes. Its program reads the question from
-    /// [`questions`](Self::questions).
+    /// Sends a query to a member and waits for the response, for at most `timeout` (capped at ten
+    /// minutes). The member receives it from [`queries`](Self::queries).
     ///
-    /// The question is heard at most once, whatever the network does. Name and payload have at most 1,024 bytes together,
-    /// the name 64 of them, and so has the answer.
+    /// The query is delivered at most once, even if datagrams are duplicated. Name and payload
+    /// together are limited to 1,024 bytes, the name to 64, and the response to 1,024.
     ///
     /// ```
     /// use std::time::Duration;
@@ -71,9 +71,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// async fn print_loads(node: Handle) {
     ///     for member in node.view().iter() {
-    ///         match node.ask(&member.id, "load", b"", Duration::from_secs(3)).await {
+    ///         match node.query(&member.id, "load", b"", Duration::from_secs(3)).await {
     ///             Ok(load) => println!("{}: {}", member.id, String::from_utf8_lossy(&load)),
-    ///             Err(why) => println!("{}: {why}", member.id),
+    ///             Err(error) => println!("{}: {error}", member.id),
     ///         }
     ///     }
     /// }
@@ -81,7 +81,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// # Errors
     ///
-    /// See [`AskError`].
+    /// See [`QueryError`].
     pub async fn ask(
         &self,
         member: &I,
@@ -106,7 +106,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 }
 
-/// A question whose task may stop waiting.
+/// Cancels an outgoing query if its future is dropped before the response arrives.
 struct ForgetOnDrop<'a, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     node: &'a Handle<I, C, B>,
     number: u32,

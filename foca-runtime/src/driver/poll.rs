@@ -1,4 +1,4 @@
-//! One round of a driver, between a socket, a clock and a node.
+//! The driver's I/O loop: receive, handle timers, resolve seeds, send and publish.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,62 +13,62 @@ use crate::io::send_grace::SendGrace;
 use crate::join::resolver::{Lookup, Resolver};
 use crate::{Io, Peer, SocketError};
 
-/// Maximum number of datagrams read before deadlines are judged, in one poll or in several. More
-/// than a socket buffer of usual size holds, so that an answer that has arrived counts before its
-/// time-out.
+/// Maximum number of datagrams received before timers are handled, across polls. It exceeds a
+/// typical socket buffer, so that an ack that has arrived is handled before its timeout.
 pub const RECEIVES_PER_ROUND_MAX: usize = 4_096;
 
 /// Maximum number of datagrams sent before the socket is read again.
 pub const SENDS_PER_ROUND_MAX: usize = 1_024;
 
-/// Longest time that the driver reads before it yields to other tasks of its executor. A flood of
-/// datagrams must not block the timers, sockets and signals of the program.
+/// Maximum time that the driver spends receiving before it yields to the executor, so that a flood
+/// of datagrams cannot starve the application's tasks.
 pub const POLL_TIME_MAX: Duration = Duration::from_millis(5);
 
-/// Consecutive errors on receiving after which receiving is suspended for [`RECEIVE_PAUSE`].
+/// Number of consecutive receive errors after which receiving pauses for [`RECEIVE_PAUSE`].
 pub const RECEIVE_ERRORS_MAX: usize = 64;
 
-/// How long receiving is suspended after too many consecutive errors.
+/// How long receiving pauses after [`RECEIVE_ERRORS_MAX`] consecutive errors.
 pub const RECEIVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// Shortest time that counts as standing still.
+/// Minimum delay of the driver that is checked for a stall or system suspend.
 const STANDSTILL_MIN: Duration = Duration::from_secs(1);
 
-/// Longest datagram that UDP can deliver, in bytes.
+/// Receive buffer size that fits any UDP datagram.
 const RECEIVED_BYTES_MAX: usize = 65_536;
 
-/// The state of a [`Driver`](crate::Driver) that it needs for its rounds, with the socket.
+/// The socket, buffers and timer state of a [`Driver`](crate::Driver).
 pub(crate) struct Rounds<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     shared: Arc<Shared<I, C, B>>,
     pub(crate) io: T,
     received: Vec<u8>,
-    /// As long as the longest datagram that the node sends.
+    /// Send buffer, sized for the largest datagram that the node sends.
     outgoing: Vec<u8>,
-    /// Destination and length of the datagram in `outgoing` that the socket did not take.
+    /// Destination and length of the datagram in `outgoing`, while the socket is blocked.
     pub(crate) unsent: Option<(SocketAddr, usize)>,
     send_grace: SendGrace,
     receive_again: Option<Instant>,
-    /// Datagrams read since deadlines were last judged, if time was up before the socket was empty.
+    /// Datagrams received since timers were last handled, if the time budget ran out before the
+    /// socket was empty.
     read_before: usize,
-    /// When the timer ends for which we have slept.
+    /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
     /// The probe period when the timer was last set.
     probe_period: Duration,
-    /// How long the machine had been suspended when we looked last.
+    /// The total system suspend time at the last check.
     suspended: Duration,
     lookup: Lookup,
 }
 
-/// The result of a step or a round.
+/// The progress made by a step or round of the I/O loop.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Work {
     /// There was nothing to do, and a waker is registered.
     Nothing,
-    /// Something was done, which may have consequences.
+    /// Some work was done, which may have caused more.
     Done,
     /// A limit was reached, and there is more to do.
     LimitReached,
-    /// Time was up before everything was read, so deadlines cannot be judged yet.
+    /// The time budget ran out before the socket was drained, so timers must wait.
     TimeUp,
 }
 
@@ -78,7 +78,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
             let mut state = shared.lock();
             state.node.expect_refusals();
             match io.cuts_off() {
-                // One byte more shows that a datagram is too long.
+                // The extra byte reveals an oversized datagram.
                 true => state.node.config().datagram_bytes_max + 1,
                 false => RECEIVED_BYTES_MAX,
             }
@@ -100,7 +100,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         }
     }
 
-    /// Runs all steps once. Reading ends at `time_is_up`.
+    /// Runs each step of the I/O loop once. Receiving stops at `yield_at`.
     pub(crate) fn round(&mut self, cx: &mut Context<'_>, time_is_up: Instant) -> io::Result<Work> {
         let work = match self.receive(cx, time_is_up)? {
             Work::TimeUp => Work::TimeUp,
@@ -114,7 +114,8 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         Ok(work)
     }
 
-    /// Prepares to wait after a round without work. Returns `false` if a handle used the node during that round.
+    /// Registers the waker after an idle round. Returns `false` if a handle used the node during
+    /// the round, so that another is needed.
     pub(crate) fn park(&self, waker: &Waker) -> bool {
         let is_parked = self.shared.park(waker);
         if is_parked {
@@ -125,7 +126,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         is_parked
     }
 
-    /// Notices that this process or the whole machine did not run since the last poll.
+    /// Detects a process stall or system suspend since the last poll.
     pub(crate) fn notice_standstill(&mut self) {
         let now = self.io.now();
         let wakes_at = self.wakes_at.take().unwrap_or(now);
@@ -184,11 +185,11 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         let datagram = self.received.get(..len).unwrap_or_default();
         let (mut state, now) = self.shared.lock_at(self.io.now());
         state.stats.datagrams_received += 1;
-        // The node counts rejections, and logs them within bounds.
+        // The node counts and logs rejections itself.
         let _ = state.node.handle_datagram_from(now, from, datagram);
     }
 
-    /// After sending: a host that is near refuses at once.
+    /// Drains ICMP errors. Runs after sending, because a nearby host replies almost immediately.
     fn take_refusals(&mut self, cx: &mut Context<'_>) -> Work {
         let mut work = Work::Nothing;
         for _ in 0..SENDS_PER_ROUND_MAX {
@@ -206,7 +207,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         Work::LimitReached
     }
 
-    /// Counts an error on receiving, or returns it if it is fatal.
+    /// Counts a receive error, or returns it if it is fatal.
     fn count_or_fail(&self, error: io::Error) -> io::Result<()> {
         if SocketError::is_fatal(&error) {
             return Err(error);
@@ -226,7 +227,8 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         self.shared.lock().stats.receive_pauses += 1;
     }
 
-    /// A deadline ends the suspension early: the socket is read before a time-out is judged.
+    /// Returns whether receiving is paused. A due timer ends the pause early, because the socket
+    /// must be read before a timeout is handled.
     fn is_receiving_suspended(&self) -> bool {
         let Some(again) = self.receive_again else {
             return false;
@@ -262,7 +264,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         }
     }
 
-    /// Looks up the names of seeds when the node asks for it, and passes on the results.
+    /// Starts the seed lookups that are due, and passes one completed result to the node.
     fn look_up(&mut self, cx: &mut Context<'_>) -> Work {
         let names = self.shared.lock().node.poll_lookup();
         if let Some(names) = names {

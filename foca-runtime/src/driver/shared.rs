@@ -1,4 +1,4 @@
-//! State shared by a driver and its handles.
+//! State shared between a driver and its handles.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -26,32 +26,32 @@ pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     clock: Option<Clock>,
     pub(crate) watchdog: Watchdog,
     pub(crate) events: Arc<Watched<EventQueue<I>>>,
-    /// Events that members sent.
     pub(crate) user_events: Arc<Watched<EventLog<I>>>,
-    /// Whether the driver has ended. New questions wake its listeners as well.
+    /// Wakes query streams. The value is whether the driver has stopped.
     pub(crate) questions: Arc<Watched<bool>>,
-    /// Whether the last datagram of the goodbye was sent, or the driver has ended.
+    /// Whether the leave notice has been fully sent, or the driver has stopped.
     pub(crate) goodbye: Arc<Watched<bool>>,
 }
 
-/// What is behind the lock: the node, and how its driver learns that a handle used it.
+/// The node and the driver state that the node lock protects.
 pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) node: Node<I, C, B>,
     pub(crate) stats: DriverStats,
     pub(crate) sending: Outage,
     pub(crate) receiving: Outage,
     pub(crate) running: Outage,
-    /// Whether the last datagram says goodbye, as all do that are made after leaving.
+    /// Whether the current outgoing datagram is a leave notice, as all are after leaving.
     says_goodbye: bool,
-    /// Addresses to which such a datagram was sent.
+    /// The addresses that a leave notice was sent to.
     pub(crate) told_goodbye: BTreeSet<SocketAddr>,
     pub(crate) phase: Phase,
-    /// When to stop after [`shut_down`](Self::shut_down), whether or not the goodbye was sent.
+    /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
+    /// notice is unsent.
     pub(crate) stop_by: Option<Instant>,
-    /// Present as soon as there is a listener.
+    /// Created on the first request for a view.
     pub(crate) follower: Option<Box<dyn Follow<I, C, B>>>,
     pub(crate) stability: Stability,
-    /// Whether something may have changed that listeners see. Most rounds change nothing.
+    /// Whether the view may need publishing. Most rounds change nothing.
     has_news: bool,
     was_ready: bool,
     /// The latest known time.
@@ -59,22 +59,22 @@ pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// Whether a handle used the node since the driver's last round.
     touched: bool,
     driver: Option<Waker>,
-    /// Events taken from the node and not published yet.
+    /// Membership events taken from the node and not yet published.
     happened: Vec<Event<I>>,
-    /// Events that members sent, likewise.
+    /// User events taken from the node and not yet published.
     received: Vec<UserEvent<I>>,
     pub(crate) asking: Asking,
-    /// How many listeners there are to the questions of other members.
+    /// Number of live streams of incoming queries.
     pub(crate) readers: usize,
-    /// Whether the node has finished the goodbye of its present identity.
+    /// Whether the node has finished the leave of its current identity.
     has_left: bool,
-    /// Whether the node leaves as soon as its flush ends.
+    /// Whether a graceful leave is waiting for its flush.
     pub(crate) is_flushing: bool,
-    /// Why the flush of the latest leave failed.
+    /// The error of the latest leave's flush, if it failed.
     pub(crate) flush_error: Option<FlushError>,
 }
 
-/// Whether a driver still runs the node.
+/// The lifecycle phase of the driver.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Phase {
     Running,
@@ -134,16 +134,17 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         matches!(self.state.try_lock(), Err(TryLockError::WouldBlock))
     }
 
-    /// Locks the node for the driver. Returns the time as well, which never goes backwards.
+    /// Locks the node and advances its clock to `now`. Returns the resulting time, which never goes
+    /// backwards.
     pub(crate) fn lock_at(&self, now: Instant) -> (MutexGuard<'_, Locked<I, C, B>>, Instant) {
         let mut state = self.lock();
         let now = state.advance(now);
         (state, now)
     }
 
-    /// Runs a command of a handle, and wakes the driver for the consequences.
+    /// Runs `command` under the node lock, then wakes the driver to act on the result.
     pub(crate) fn command<R>(&self, command: impl FnOnce(&mut Locked<I, C, B>, Instant) -> R) -> R {
-        // Wakes after the lock is released, and also if a policy of the application panics.
+        // Wakes the driver after the lock is released, even if application code panics.
         let mut driver = WakeOnDrop(None);
         let mut state = self.lock();
         driver.0 = state.driver.take();
@@ -153,14 +154,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         command(&mut state, now)
     }
 
-    /// Begins a round of the driver.
+    /// Marks the start of a driver round, and returns the current phase.
     pub(crate) fn begin_round(&self) -> Phase {
         let mut state = self.lock();
         state.touched = false;
         state.phase
     }
 
-    /// Registers a waker for handles, unless one of them used the node during the round.
+    /// Registers the driver's waker. Returns `false` instead if a handle used the node during the
+    /// round.
     pub(crate) fn park(&self, waker: &Waker) -> bool {
         let mut state = self.lock();
         if state.touched {
@@ -175,8 +177,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         true
     }
 
-    /// Takes the events of the node, updates the newest view, and then queues the events, so that a reader of an event
-    /// finds it in the view.
+    /// Publishes the node's output to subscribers. The view is updated before events are queued, so
+    /// that the reader of an event finds its effect in the view.
     pub(crate) fn publish(&self) {
         let (happened, received, waiting, answered, is_asked) = {
             let mut state = self.lock();
@@ -207,7 +209,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         });
     }
 
-    /// The newest view, which is maintained from the first call on.
+    /// Returns the cell that holds the latest view. The first call starts maintaining it.
     pub(crate) fn newest(&self) -> Arc<Watched<Newest<I>>>
     where
         I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
@@ -226,8 +228,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         newest
     }
 
-    /// Reports the goodbye as sent if the node has finished it. Call it only when no datagram of it
-    /// waits for the socket.
+    /// Wakes the tasks waiting for a leave, if the node has finished it. Must not be called while a
+    /// datagram is blocked on the socket.
     pub(crate) fn conclude_goodbye(&self) {
         let waiting = {
             let mut state = self.lock();
@@ -237,19 +239,19 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             if state.stop_by.is_some() {
                 state.stop();
             }
-            // Under the lock of the node, because the next identity has a goodbye of its own.
+            // Set under the node lock, so that it cannot be attributed to a later identity's leave.
             self.goodbye.change_silently(|is_over| *is_over = true)
         };
         waiting.wake();
     }
 
-    /// Publishes what has happened until now, and reports the end of the driver to all waiting tasks.
+    /// Publishes any remaining output, and notifies all waiting tasks that the driver has stopped.
     pub(crate) fn end(&self) {
         let driver = {
             let mut state = self.lock();
             state.phase = Phase::Ended;
             state.finish_flush();
-            // An answer that has come counts.
+            // Deliver the responses that have already arrived before failing the rest.
             state.collect();
             state.asking.end_all();
             state.driver.take()
@@ -270,7 +272,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         self.now
     }
 
-    /// Writes the next datagram to `out`.
+    /// Writes the next outgoing datagram to `out`.
     pub(crate) fn next_datagram(
         &mut self,
         now: Instant,
@@ -288,7 +290,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
     }
 
-    /// Starts a graceful leave: flushes events and metadata, until `flush_by` at the latest, and then leaves.
+    /// Starts a graceful leave, which first flushes user events and metadata until `flush_by` at
+    /// the latest.
     pub(crate) fn leave(&mut self, now: Instant, flush_by: Instant) {
         if self.node.status() == Status::Left {
             return;
@@ -297,7 +300,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             Phase::Running => flush_by,
             Phase::Stopping | Phase::Ended => now,
         };
-        // The flush has to know of members that have departed.
+        // The flush must not wait for members that have already departed.
         self.collect();
         self.node.start_flush(now, deadline);
         self.is_flushing = true;
@@ -310,7 +313,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
         self.finish_flush();
         self.node.leave(self.now);
-        // Nobody accepts a goodbye from a node that was declared down for good.
+        // Peers ignore a leave notice from a node that is permanently down.
         self.has_left |= self.node.status() == Status::Defunct;
         // The driver may be past the send step of its round.
         (self.touched, self.has_news) = (true, true);
@@ -326,11 +329,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
     }
 
-    /// Returns to the cluster as `next`, also from a leave that is still flushing.
+    /// Rejoins the cluster as `next`, cancelling a leave that is still flushing.
     pub(crate) fn rejoin(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
         let only_leaves = self.is_flushing && self.stop_by.is_none();
         if self.is_flushing && next == *self.node.identity() {
-            // The core takes the present identity back only after a leave.
+            // The core accepts the current identity again only after a leave.
             self.node.leave(now);
         }
         self.set_identity(now, next)?;
@@ -342,7 +345,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         Ok(())
     }
 
-    /// Ends the driver as soon as it runs.
+    /// Makes the driver stop at its next poll.
     pub(crate) fn stop(&mut self) {
         if self.phase == Phase::Running {
             self.phase = Phase::Stopping;
@@ -350,21 +353,22 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         }
     }
 
-    /// Ends the driver after a graceful leave, or after `timeout`.
+    /// Starts a graceful leave, after which the driver stops. It stops after `timeout` at the
+    /// latest.
     pub(crate) fn shut_down(&mut self, now: Instant, timeout: Duration, is_sent: bool) {
         let by = now + timeout;
         self.leave(now, flush_deadline(now, timeout));
-        // Concludes an earlier goodbye again, which ends the driver.
+        // If an earlier leave is complete, report it again so that the driver stops.
         self.has_left |= is_sent;
         self.stop_by = Some(self.stop_by.map_or(by, |earlier| earlier.min(by)));
     }
 
-    /// Continues with another identity, which has not said goodbye.
+    /// Switches to a new identity and resets the leave state.
     pub(crate) fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
         self.collect();
         self.node.set_identity(now, next)?;
         self.has_left = false;
-        // The socket may still hold back a goodbye of the former identity.
+        // A leave notice of the previous identity may still be blocked on the socket.
         self.says_goodbye = false;
         if self.phase == Phase::Running {
             self.told_goodbye.clear();
@@ -375,12 +379,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         Ok(())
     }
 
-    /// The members that went, if there is a listener.
+    /// Returns the retained departed members, if a view is being maintained.
     pub(crate) fn gone(&mut self) -> Option<&mut Gone<I>> {
         self.follower.as_mut().map(|follower| follower.gone())
     }
 
-    /// When the roster has a deadline or a handover delay ends.
+    /// Returns the next deadline of the view publisher or the leader election.
     pub(crate) fn view_timeout(&mut self) -> Option<Instant> {
         let expiry = self
             .follower
@@ -390,7 +394,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         expiry.into_iter().chain(handover).min()
     }
 
-    /// Updates the newest view, if there is one.
+    /// Publishes the view if it may have changed. Returns the tasks to wake.
     fn show(&mut self) -> Waiting {
         let (is_last, is_ready) = (self.phase == Phase::Ended, self.node.is_ready());
         let Some(follower) = &mut self.follower else {
@@ -406,7 +410,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         Waiting::default()
     }
 
-    /// Takes from the node what has happened since the last time, under its present identity.
+    /// Drains the node's events, metadata changes and query results, and applies them to the view
+    /// and the election state.
     pub(crate) fn collect(&mut self) {
         let first = self.happened.len();
         while let Some(event) = self.node.poll_event() {

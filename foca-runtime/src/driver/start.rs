@@ -1,4 +1,4 @@
-//! Makes a handle and a driver from a configuration.
+//! Construction of a handle and its driver.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -10,11 +10,12 @@ use crate::driver::shared::Shared;
 use crate::macros::plain_error;
 use crate::{Driver, Handle, Io, Node, NodeConfig, Peer, SecretError};
 
-/// Creates a node over `io`. It runs while the driver is polled: spawn the driver on your executor.
+/// Creates a node on `io`, and returns its handle and driver. The node runs while the driver is
+/// polled, so spawn the driver on your executor.
 ///
 /// # Errors
 ///
-/// If the configuration is invalid.
+/// Fails if the configuration is invalid.
 #[expect(
     clippy::type_complexity,
     reason = "the pair is taken apart where it is received"
@@ -38,14 +39,14 @@ pub fn start<I: Peer, C: Codec<I>, B: Broadcasts<I>, T: Io>(
     ))
 }
 
-/// Whether a socket can receive what is sent to `addr`. A socket bound to all IPv6 addresses
-/// receives IPv4 as well where the system allows it.
+/// Returns whether a socket bound to `bound` can receive datagrams sent to `addr`. A socket bound
+/// to `[::]` is assumed to be dual-stack.
 const fn can_receive(bound: SocketAddr, addr: SocketAddr) -> bool {
     let gets_both = matches!(bound, SocketAddr::V6(v6) if v6.ip().is_unspecified());
     gets_both || bound.ip().to_canonical().is_ipv4() == addr.ip().to_canonical().is_ipv4()
 }
 
-/// Why a node was not started.
+/// An error that prevents a node from starting.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum StartError {
@@ -55,20 +56,20 @@ pub enum StartError {
     EventsMax,
     /// `seed_period` is zero.
     SeedPeriod,
-    /// The identity has an IPv4 address and the socket an IPv6 address, or the other way round.
+    /// The identity and the socket have addresses of different IP families.
     Family {
         /// The address of the identity.
         addr: SocketAddr,
-        /// Where the socket is bound.
+        /// The bound address of the socket.
         bound: SocketAddr,
     },
-    /// The identity has an address that no member can send to: an unspecified address, or port 0.
+    /// Peers cannot send to the identity's address, because it is a wildcard or has port 0.
     Unreachable(SocketAddr),
-    /// The system has no randomness, and no `random_seed` is given.
+    /// The system's random source failed, and no `random_seed` is set.
     Randomness,
-    /// The secret cannot be used.
+    /// The secret is invalid, or conflicts with another setting.
     Secret(SecretError),
-    /// The metadata cannot be used.
+    /// The metadata is too large or cannot be encoded.
     Meta(MetaError),
 }
 

@@ -1,60 +1,61 @@
-//! Counters of the driver, beside those of the protocol.
+//! Driver counters.
 
 use crate::SocketErrors;
 
 foca_core::counters! {
-    /// Counters of one driver since its start. They are never reset.
+    /// Counters of a driver since its start. They are never reset.
     #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
     #[non_exhaustive]
     pub struct DriverStats {
-        /// Datagrams that the socket delivered, junk included.
+        /// Datagrams received from the socket, including invalid ones.
         pub datagrams_received: u64,
-        /// Datagrams that the socket took.
+        /// Datagrams written to the socket.
         pub datagrams_sent: u64,
-        /// Datagrams that had to wait for the socket.
+        /// Datagrams delayed because the socket's send buffer was full.
         pub sends_blocked: u64,
-        /// Errors on receiving that did not end the driver.
+        /// Non-fatal socket errors on receive.
         pub receive_errors: SocketErrors,
-        /// Errors on sending. None of them ends the driver, because destinations come from the
-        /// network.
+        /// Socket errors on send. They never stop the driver.
         pub send_errors: SocketErrors,
-        /// Send errors of the local host, such as `ENOBUFS`, that were treated as packet loss because they had persisted
+        /// Local send errors, such as `ENOBUFS`, treated as packet loss because they had persisted
         /// for ten probe periods.
         pub send_errors_as_loss: u64,
-        /// Datagrams that the host at their destination refused, as far as the system reports it.
+        /// ICMP port unreachable errors received for sent datagrams.
         pub datagrams_refused: u64,
-        /// How often receiving was suspended because of `RECEIVE_ERRORS_MAX` consecutive errors.
+        /// Times that receiving was paused after `RECEIVE_ERRORS_MAX` consecutive errors.
         pub receive_pauses: u64,
-        /// How often the driver yielded to other tasks although there was more to do.
+        /// Times that the driver yielded to the executor with work remaining.
         pub yields: u64,
-        /// How often this process stood still for so long that others may have declared this member down.
+        /// Process stalls long enough that peers may have declared this node down.
         pub stalls: u64,
-        /// For how many seconds it stood still then, all times together.
+        /// Total duration of those process stalls, in seconds.
         pub stalled_seconds: u64,
-        /// Names of seeds that waited because `LOOKUPS_MAX` others were being looked up. One that still waits counts again
-        /// at each attempt.
+        /// Seed name lookups queued because `LOOKUPS_MAX` were in progress. A name that is still
+        /// queued counts again at each attempt.
         pub lookups_delayed: u64,
-        /// Addresses of names ignored beyond `ADDRS_PER_NAME_MAX`.
+        /// Resolved seed addresses dropped because of `ADDRS_PER_NAME_MAX`.
         pub seed_addrs_ignored: u64,
-        /// Sealed datagrams that were forgotten because more than 8,192 came within three minutes. The latest of them
-        /// could be played back.
+        /// Entries evicted from the replay filter because more than 8,192 encrypted datagrams
+        /// arrived within three minutes. The latest of them could be replayed.
         pub sealed_forgotten: u64,
-        /// Events lost because the queue was full, as in programs that only watch.
+        /// Membership events dropped because the queue was full. Expected if the application only
+        /// uses `watch`.
         pub events_lost: u64,
-        /// Members that went and were forgotten before the time of `keep_gone`, because they were more than `GONE_MAX`
-        /// or had more metadata than `GONE_BYTES_MAX`.
+        /// Departed members evicted before their retention time because of `GONE_MAX` or
+        /// `GONE_BYTES_MAX`.
         pub gone_dropped: u64,
-        /// Members that were silent and are not in `Handle::silent` any more, because more than `SILENT_MAX` were.
+        /// Peers evicted from `Handle::probe_failures` because of `PROBE_FAILURES_MAX`.
         pub silent_forgotten: u64,
-        /// Metadata and events of members that had another type than the application asked for.
+        /// Metadata values and user events that did not decode as the requested type.
         pub undecodable: u64,
-        /// Changes of members that were forgotten because more than 1,024 came within seconds, as they do when this member
-        /// joins a larger cluster or makes its first view of one. An election may have no leader for two seconds more, and
-        /// a member that another one replaced may stay in `View::gone`.
+        /// Recent membership changes dropped because more than 1,024 occurred within seconds, as on
+        /// joining a large cluster. An election may take two seconds longer, and a replaced member
+        /// may stay in `View::gone`.
         pub changes_forgotten: u64,
-        /// Times that this member became ready although some metadata was missing, because none had arrived for five seconds.
+        /// Times that this node became ready with metadata missing, because none had arrived for
+        /// five seconds.
         pub metadata_timeouts: u64,
-        /// Members that were taken to have no metadata, because none had arrived after 15 seconds.
+        /// Members assumed to have no metadata, because none had arrived after 15 seconds.
         pub pending_timeouts: u64,
     }
 }

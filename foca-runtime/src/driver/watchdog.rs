@@ -9,19 +9,20 @@ use foca_core::Instant;
 use crate::Clock;
 use crate::notify::lock;
 
-/// Probe periods by which a driver must be late to count as stalled. Its peers have begun to suspect it by then.
+/// Number of probe periods by which a driver must be late to count as stalled. Peers have started
+/// to suspect the node by then.
 const STALL_PERIODS: u32 = 5;
 
 /// Lower limit of the stall timeout, so that a scheduling delay does not fail a health check if probes are frequent.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
-/// Whether the driver of a member is running. See [`Handle::liveness`](crate::Handle::liveness).
+/// The result of the driver health check, [`Handle::liveness`](crate::Handle::liveness).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Liveness {
-    /// The driver runs when it has work. The member may still be partitioned, alone, or have left.
+    /// The driver is responsive. The node may still be partitioned, alone, or have left.
     Live,
-    /// The driver should have run this long ago. Its executor is blocked, or it is stuck in a callback.
+    /// The driver is overdue by this long. Its executor is blocked, or it is stuck in a callback.
     Stalled(Duration),
     /// The driver has stopped, failed, or been dropped.
     Ended,
@@ -97,8 +98,8 @@ impl Watchdog {
         match state.due {
             Some(due) if now >= due + timeout => Liveness::Stalled(now.duration_since(due)),
             Some(due) if due <= now + timeout => Liveness::Live,
-            // An idle driver looks like a stalled one until it has work. Waking it on demand spares members without
-            // health checks a periodic timer.
+            // An idle driver looks like a stalled one until it has work. Waking it on demand avoids
+            // a periodic timer on nodes without health checks.
             Some(_) | None => {
                 state.due = Some(now);
                 let driver = state.driver.take();

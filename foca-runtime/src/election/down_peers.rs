@@ -1,38 +1,41 @@
-//! Peers that are down, and on which side of the partition this node was meanwhile.
+//! Tracking of peers that are down, to infer which side of a partition this node was on.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-/// Failures at most this far apart count as one outage. An isolated node declares its peers down one by one.
+/// Failures at most this far apart belong to one outage, because an isolated node declares its
+/// peers down one by one.
 const OUTAGE_GAP: Duration = Duration::from_secs(60);
 
-/// A peer that is down.
+/// The election's record of a peer that was declared down.
 pub(crate) struct Absence {
     generation: u64,
-    /// Its rank, if it is a participant.
+    /// The peer's rank, if it uses leader election.
     pub(crate) rank: Option<u64>,
-    /// Active members before the outage.
+    /// Number of active members before the outage.
     members_before: usize,
-    /// The fewest active members during the absence.
+    /// Lowest number of active members while the peer was down.
     members_during: usize,
-    /// Whether this node, and not the peer, was cut off from a cluster of more than two. An isolated node is slow to
-    /// declare its peers down, and may be back before it has lost half of them.
+    /// Whether this node, rather than the peer, was cut off from a cluster of more than two. An
+    /// isolated node is slow to declare peers down, and may reconnect before it has lost half of
+    /// them.
     pub(crate) was_isolated: bool,
 }
 
 impl Absence {
-    /// Whether this node lost more than half of the cluster. Then it was probably the one that was cut off.
+    /// Returns whether this node lost more than half of the cluster while the peer was down, which
+    /// suggests that it was on the minority side of a partition.
     pub(crate) const fn was_in_minority(&self) -> bool {
         self.members_during * 2 < self.members_before
     }
 }
 
-/// At most one entry per record of the member table.
+/// Peers that are currently down. Bounded by the size of the member table.
 pub(crate) struct Absences<I: Identity> {
     absent: BTreeMap<I::Addr, Absence>,
-    /// The last failure, and the active members before the outage that it belongs to.
+    /// The time of the latest failure, and the number of active members before its outage began.
     outage: Option<(Instant, usize)>,
 }
 
@@ -44,7 +47,8 @@ impl<I: Identity> Absences<I> {
         }
     }
 
-    /// Records that `peer` was declared down, which leaves `members` active ones, this node included.
+    /// Records that `peer` was declared down. `members` is the number of remaining active members,
+    /// including this node.
     pub(crate) fn on_down(
         &mut self,
         now: Instant,
@@ -69,7 +73,8 @@ impl<I: Identity> Absences<I> {
         self.absent.insert(peer.addr().clone(), absence);
     }
 
-    /// A graceful leave shrinks the cluster, and says nothing about a partition.
+    /// Lowers the expected cluster size after a graceful leave, which is no evidence of a
+    /// partition.
     pub(crate) fn on_left(&mut self) {
         if let Some((_, members_before)) = &mut self.outage {
             *members_before = members_before.saturating_sub(1);
@@ -79,13 +84,13 @@ impl<I: Identity> Absences<I> {
         }
     }
 
-    /// Ends the absence at the address of `peer`, and returns it unless the peer has restarted.
+    /// Removes the entry at the address of `peer`, and returns it unless the peer has restarted.
     pub(crate) fn on_up(&mut self, peer: &I) -> Option<Absence> {
         let absence = self.absent.remove(peer.addr())?;
         (absence.generation == peer.generation()).then_some(absence)
     }
 
-    /// Drops the peers that the member table has forgotten.
+    /// Drops the entries of peers that are no longer in the member table.
     pub(crate) fn retain(&mut self, is_known: impl Fn(&I::Addr) -> bool) {
         self.absent.retain(|addr, _| is_known(addr));
     }

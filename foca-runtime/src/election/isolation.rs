@@ -1,13 +1,14 @@
-//! Tracks whether this node receives anything at all.
+//! Detection of network isolation of the local node.
 
 use std::time::Duration;
 
 use foca_core::Instant;
 
-/// Probe periods without a datagram after which a node counts as isolated.
+/// Number of probe periods without any incoming datagram after which the node counts as isolated.
 const SILENT_PERIODS: u32 = 2;
 
-/// Probe periods for which it still does once datagrams arrive again, because its suspicions may expire just then.
+/// Number of probe periods for which the node still counts as isolated after traffic resumes,
+/// because suspicions raised during the isolation may expire just then.
 const RECOVERY_PERIODS: u32 = 2;
 
 pub(crate) struct Contact {

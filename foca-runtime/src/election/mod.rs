@@ -1,12 +1,13 @@
 //! Leader election by seniority, with fencing tokens.
 //!
-//! Every member has a *rank*, which starts as its generation. The candidate with the lowest rank leads. A member that
-//! uses elections is a *participant*: it publishes a [`Record`](record::Record) in its metadata, so that it can change
-//! its rank and its token without changing its identity.
+//! Every member has a *rank*, initially its generation. The candidate with the lowest rank leads. A
+//! member that uses elections is a *participant*: it publishes a [`Record`](record::Record) in its
+//! metadata, so that it can change its rank and token without changing its identity. A peer can
+//! *demote* it, which asks it to take a rank behind all others.
 //!
-//! The work is split in two because the application's candidate filter must not run under the lock of the node. The
-//! driver maintains everything that does not depend on the filter ([`electorate`]), and callers apply their filter to a
-//! snapshot of it ([`standings`]).
+//! The application's candidate filter must not run under the node lock, so the work is split. The
+//! driver maintains everything that is independent of the filter ([`state`]), and callers apply
+//! their filter to a snapshot ([`ranking`]).
 
 use std::time::Duration;
 
@@ -19,5 +20,6 @@ pub(crate) mod stability;
 pub(crate) mod state;
 pub(crate) mod token;
 
-/// How long a candidate must be first before it leads. Its predecessor needs this time to learn of the change.
+/// How long a candidate must be first in line before it leads, so that the previous leader has time
+/// to learn of the change.
 const HANDOVER_DELAY: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! The order of candidates, as a snapshot that can be evaluated without the lock of the node.
+//! Ranking of election candidates, on a snapshot that needs no lock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -10,13 +10,14 @@ use crate::{MemberView, Peer, View};
 /// Position in the line of succession: the rank, then the address. The lowest leads.
 pub(crate) type Position = (u64, SocketAddr);
 
-/// An active peer that has published a record.
+/// An active peer that has published an election record.
 #[derive(Clone)]
 pub(crate) struct Participant<I> {
     pub(crate) id: I,
     pub(crate) record: Record,
     pub(crate) rank: u64,
-    /// The peer when it published its token. Its tags then say which elections the token belongs to.
+    /// The peer's view entry when it published its token. The tags in it determine which elections
+    /// the token belongs to.
     token_holder: MemberView<I>,
 }
 
@@ -35,7 +36,7 @@ impl<I: Peer> Participant<I> {
     }
 }
 
-/// The records of this node and of its active peers.
+/// The election records of this node and its active peers.
 #[derive(Clone)]
 pub(crate) struct Records<I> {
     pub(crate) own: Record,
@@ -53,7 +54,7 @@ impl<I: Peer> Records<I> {
         (published.max(member.id.generation()), addr)
     }
 
-    /// All participants, this node included.
+    /// Iterates over all participants, including this node.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Position, &Record)> {
         self.peers
             .iter()
@@ -61,17 +62,18 @@ impl<I: Peer> Records<I> {
             .chain([(self.own_position, &self.own)])
     }
 
-    /// Whether a participant has been told to give up this position.
+    /// Returns whether some peer has asked the participant at `position` to go to the back of the
+    /// line.
     ///
-    /// The two halves of an evenly split cluster demote each other. Then only the senior member yields, because the
-    /// junior one is the later leader.
+    /// The halves of an evenly split cluster demote each other. In that case only the senior member
+    /// yields, because the junior one led more recently.
     pub(crate) fn is_demoted(&self, position: Position) -> bool {
         let (rank, addr) = position;
         let record = match addr == self.own_position.1 {
             true => Some(&self.own),
             false => self.peers.get(&addr).map(|peer| &peer.record),
         };
-        // A member without a record would never obey.
+        // A member without a record does not process demotions.
         let Some(record) = record else {
             return false;
         };
@@ -82,15 +84,15 @@ impl<I: Peer> Records<I> {
     }
 }
 
-/// Everything that decides an election, at one moment.
+/// A snapshot of all inputs to an election.
 pub(crate) struct Standings<I: Peer> {
     pub(crate) view: View<I>,
     pub(crate) records: Arc<Records<I>>,
-    /// Entries of the view that were replaced or removed within the handover delay.
+    /// View entries that were replaced or removed within the handover delay.
     pub(crate) recent: Vec<(Position, MemberView<I>)>,
     /// [`Tally::legacy_successor`] of the last evaluation.
     pub(crate) legacy_successor: Option<u64>,
-    /// Peers whose record may still be on its way.
+    /// Peers whose election record may still be in flight.
     pub(crate) newcomers: BTreeSet<SocketAddr>,
     /// Active peers that do not count towards a quorum.
     pub(crate) unreachable: BTreeSet<SocketAddr>,
@@ -101,8 +103,9 @@ pub(crate) struct Tally<I> {
     pub(crate) leader: Option<MemberView<I>>,
     /// The greatest token that an active peer has published as a candidate.
     pub(crate) token_floor: u64,
-    /// The generation of the next candidate behind this node that has no record. It compares generations, as released
-    /// versions do, and defers to this node for as long as ours is lower.
+    /// The generation of the next candidate behind this node that publishes no election record.
+    /// Such a peer runs version 0.1.0, ranks by generation, and defers to this node as long as ours
+    /// is lower.
     pub(crate) legacy_successor: Option<u64>,
 }
 
@@ -150,7 +153,8 @@ impl<I: Peer> Standings<I> {
         }
     }
 
-    /// Whether the member at `first` has been a candidate, and ahead of all others, for the handover delay.
+    /// Returns whether the member at `first` has been the first candidate for the whole handover
+    /// delay.
     fn is_handover_done(
         &self,
         first: Position,

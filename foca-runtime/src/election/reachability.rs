@@ -1,8 +1,9 @@
-//! Checks which participants are reachable, for elections with a quorum.
+//! Reachability checks for elections with a quorum.
 //!
-//! The failure detector probes one member per period, and slows down when it suspects its own network. The minority
-//! side of a partition would need minutes to declare the majority down. So after a failed probe this node pings all
-//! participants at once. While probes succeed it sends nothing.
+//! The failure detector probes one member per period, and slows down when it suspects its own
+//! network, so the minority side of a partition would need minutes to declare the majority down.
+//! After a failed probe, this node therefore pings all participants at once. It sends nothing while
+//! probes succeed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -13,11 +14,11 @@ use foca_meta::{AskError, PING_QUERY};
 use crate::{Node, Peer};
 
 pub(crate) struct RollCall<I> {
-    /// Pings in flight, by the number of their query.
+    /// Pings in flight, by query ID.
     pending: BTreeMap<u32, I>,
     /// Active participants that did not respond to their last ping.
     pub(crate) unreachable: BTreeSet<SocketAddr>,
-    /// The node's count of failed probes at the last roll call.
+    /// The node's total of failed probes when participants were last pinged.
     probe_failures: u64,
 }
 
@@ -49,7 +50,7 @@ impl<I: Peer> RollCall<I> {
         }
     }
 
-    /// Handles the end of a query. Returns whether the set of unreachable participants has changed.
+    /// Handles a completed ping. Returns whether the set of unreachable participants changed.
     pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -67,7 +68,7 @@ impl<I: Peer> RollCall<I> {
         }
     }
 
-    /// Returns whether the ping was sent. It is not if the peer has departed.
+    /// Pings a peer. Returns `false` if the ping could not be sent, as for a departed peer.
     fn ping<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

@@ -1,15 +1,15 @@
-//! The election state that a participant publishes, and its text form.
+//! The election record that each participant publishes, and its string encoding.
 
 use std::fmt;
 use std::net::SocketAddr;
 
-/// Most demotions in one record. Further ones are published as the first are obeyed.
+/// Maximum number of demotions in one record. The rest are published as earlier ones take effect.
 pub(crate) const DEMOTIONS_MAX: usize = 16;
 
-/// The election state of one participant. `docs/PROTOCOL.md` specifies the text form.
+/// The published election state of one member. `docs/PROTOCOL.md` specifies the encoding.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Record {
-    /// Overrides the generation as the rank if it is greater.
+    /// The member's place in the line of succession, if greater than its generation.
     pub(crate) rank: u64,
     /// The fencing token that successors must exceed. Zero until the participant has led.
     pub(crate) token: u64,
@@ -18,7 +18,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    /// Skips fields that it does not understand, so that later versions can append some.
+    /// Parses a record, skipping unknown fields so that later versions can append some.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut fields = text.split('/');
         let rank = fields.next()?.parse().ok()?;
@@ -34,7 +34,7 @@ impl Record {
         })
     }
 
-    /// Whether this record demotes the member at `addr`, which has this rank.
+    /// Returns whether this record asks the member at `addr` to give up `rank`.
     pub(crate) fn demotes(&self, addr: SocketAddr, rank: u64) -> bool {
         self.demotions
             .iter()

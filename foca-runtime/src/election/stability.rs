@@ -1,17 +1,18 @@
-//! Tracks since when the view of this node can be trusted.
+//! Tracking of how long the local view has been stable.
 //!
-//! Every node does this, so that its first election need not watch the cluster for the handover delay.
+//! Every node tracks this from startup, so that its first election need not wait for the full
+//! handover delay.
 
 use foca_core::Instant;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Stability {
-    /// When the node started, and its generation then.
+    /// The start time and initial generation of the node.
     start: (Instant, u64),
-    /// Since when the node has been ready and has not stalled.
+    /// Start of the current period in which the node has been ready without stalling.
     pub(crate) ready_since: Option<Instant>,
-    /// The last change after which a former leader may not know yet that it has lost the lead: a peer was declared down,
-    /// or our own metadata changed.
+    /// Time of the last event that may have changed the leader without its knowledge: a peer was
+    /// declared down, or the local metadata changed.
     pub(crate) changed_at: Instant,
     stalls: u64,
 }
@@ -30,15 +31,16 @@ impl Stability {
         self.changed_at = now;
     }
 
-    /// `stalls` is the driver's counter.
+    /// Records the current readiness. A change in `stalls`, the driver's counter, restarts the
+    /// stable period.
     pub(crate) fn update(&mut self, now: Instant, is_ready: bool, stalls: u64) {
         let has_stalled = std::mem::replace(&mut self.stalls, stalls) != stalls;
         let since = self.ready_since.filter(|_| !has_stalled);
         self.ready_since = is_ready.then_some(since.unwrap_or(now));
     }
 
-    /// The generation that a process starting `now` would have, if generations are milliseconds. Reading the wall clock
-    /// instead would make simulations irreproducible.
+    /// Estimates the wall clock in milliseconds from the initial generation and the elapsed time.
+    /// Reading the real clock would make simulations irreproducible.
     pub(crate) fn clock_millis(&self, now: Instant) -> u64 {
         let (started, generation) = self.start;
         generation.saturating_add(now.duration_since(started).as_millis() as u64)

@@ -1,4 +1,4 @@
-//! The election state that the driver maintains: records of peers, recent changes, and the rank of this node.
+//! The leader election state machine: peer records, recent membership changes and the local rank.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -17,56 +17,58 @@ use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::{MemberView, Node, Peer, View, Why};
 
-/// Most changes of members that are remembered for the handover delay.
+/// Maximum number of membership changes remembered during the handover delay.
 pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
 
-/// Only the first few participants demote a returning peer, because each demotion is gossiped to the whole cluster.
+/// Number of senior participants that demote a peer returning from a partition. Kept small because
+/// each demotion is gossiped to the whole cluster.
 const WITNESSES: usize = 3;
 
-/// Probe periods between two anti-entropy rounds of a participant. A lost record can leave an election without a leader,
-/// and at the usual pace repairing it takes ten seconds or more.
+/// Anti-entropy interval of an election participant, in probe periods. A lost record can leave an
+/// election without a leader, and repair takes ten seconds or more at the default interval.
 const ANTI_ENTROPY_PERIODS: u32 = 2;
 
-/// How long a node that seems to have been in a minority waits to be demoted by the majority. If it is not, the peers that
-/// it lost had crashed.
+/// How long a node that appears to have been in a minority partition waits to be demoted by the
+/// majority. If no demotion arrives, the peers that it lost had crashed.
 const MINORITY_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) struct Electorate<I: Peer> {
     records: Arc<Records<I>>,
-    /// The own record as the node last accepted it.
+    /// The local record as last written to the node's metadata.
     published: Option<Record>,
     identity: I,
     token: Token,
-    /// The greatest token of a peer that is not active any more.
+    /// The greatest fencing token of any departed peer.
     departed_token: u64,
-    /// Peers that this node demotes, with their ranks. Each is an active member.
+    /// The active peers that this node sends to the back of the line, with their current ranks.
     demotions: BTreeMap<SocketAddr, u64>,
     /// Demotions that take effect at the given time, unless this node is demoted first.
     deferred: VecDeque<(Instant, Position)>,
     absences: Absences<I>,
-    /// Present once an election has a quorum.
+    /// Created once an election requires a quorum.
     roll_call: Option<RollCall<I>>,
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
-    /// Peers that appeared within the handover delay. Their record follows their tags.
+    /// Peers that appeared within the handover delay, whose election record may still be in flight.
     newcomers: VecDeque<(Instant, SocketAddr)>,
-    /// See [`Tally::legacy_successor`](super::standings::Tally::legacy_successor), as of the last evaluation.
+    /// The result of the last evaluation: see
+    /// [`Tally::legacy_successor`](crate::election::ranking::Tally::legacy_successor).
     legacy_successor: Option<u64>,
-    /// The handover delay counts from here at the earliest.
+    /// The earliest time from which the handover delay is measured.
     restarted_at: Instant,
-    /// When the handover delay ends, while it is running.
+    /// The end of the current handover delay, if one is running.
     settles_at: Option<Instant>,
     is_settled: bool,
-    /// Until the first handover delay ends, this node yields to any sitting leader.
+    /// True until the first handover delay ends. Meanwhile this node yields to any existing leader.
     is_newcomer: bool,
-    /// Whether the next [`run`](Self::run) has records to look at.
+    /// Whether records have changed since the last [`run`](Self::run).
     is_dirty: bool,
-    /// Grows whenever the result of an election may have changed.
+    /// Incremented whenever the result of an election may have changed.
     pub(crate) version: u64,
-    /// Changes that were dropped because of [`RECENT_CHANGES_MAX`].
+    /// Number of changes dropped because of [`RECENT_CHANGES_MAX`].
     pub(crate) changes_forgotten: u64,
 }
 
-/// Changes of the view.
+/// Handlers for view changes.
 impl<I: Peer> Electorate<I> {
     pub(crate) fn new<'a>(
         identity: &I,
@@ -109,13 +111,14 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// Whether `record` is what we know of this member already.
+    /// Returns whether `record` equals the stored election record of this member.
     pub(crate) fn knows(&self, member: &I, record: Option<&Record>) -> bool {
         let known = self.records.peers.get(&member.peer_addr());
         *member == self.identity || known.map(|peer| &peer.record) == record
     }
 
-    /// An active member has appeared, or its entry or its record has changed.
+    /// Handles a new active member, or a change to an active member's view entry or election
+    /// record.
     pub(crate) fn on_active(
         &mut self,
         now: Instant,
@@ -154,7 +157,7 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// A member is not active any more, which leaves `members` active ones.
+    /// Handles a member that failed or left. `members` is the number of remaining active members.
     pub(crate) fn on_departed(
         &mut self,
         now: Instant,
@@ -183,13 +186,13 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// A peer is back after it was declared down.
+    /// Handles a peer that is active again after being declared down.
     ///
-    /// The peer itself may never learn that: its refutation of an earlier suspicion revives it as well. So those that
-    /// stayed tell it.
+    /// The peer may never learn that it was down, because refuting an earlier suspicion also
+    /// revives it. The members that stayed connected therefore demote it explicitly.
     fn on_return(&mut self, now: Instant, addr: SocketAddr, absence: &Absence) {
         if absence.was_isolated || absence.was_in_minority() {
-            // The other side has had a leader, and is about to demote us.
+            // The other side of the partition has had a leader, and is about to demote us.
             self.restarted_at = now;
             if let Some(rank) = absence.rank.filter(|_| !absence.was_isolated) {
                 self.deferred.push_back((now + MINORITY_WAIT, (rank, addr)));
@@ -212,7 +215,7 @@ impl<I: Peer> Electorate<I> {
         Arc::make_mut(&mut self.records).peers.remove(&addr)
     }
 
-    /// Keeps an outdated entry of the view for the handover delay.
+    /// Keeps a superseded view entry until the handover delay has passed.
     fn remember(&mut self, now: Instant, was: &MemberView<I>) {
         let position = self.records.position(was);
         if !was.is_me && self.records.is_demoted(position) {
@@ -220,7 +223,7 @@ impl<I: Peer> Electorate<I> {
         }
         self.recent.push_back((now, position, was.clone()));
         if self.recent.len() > RECENT_CHANGES_MAX {
-            // Without them we cannot tell who was ahead of us.
+            // Without the dropped entries we cannot tell who was ahead of us, so restart the delay.
             self.changes_forgotten += self.recent.len() as u64;
             self.recent.clear();
             self.restarted_at = now;
@@ -228,12 +231,12 @@ impl<I: Peer> Electorate<I> {
     }
 }
 
-/// The rank and the token of this node.
+/// The rank and fencing token of the local node.
 impl<I: Peer> Electorate<I> {
-    /// Reacts to the changes since the last call, and publishes the own record.
+    /// Processes the changes since the last call and publishes the local record.
     ///
-    /// Returns an identity to continue with if some peer cannot learn the rank from the record. To peers that looks like a
-    /// restart.
+    /// Returns a new identity to adopt if some peer cannot learn the rank from the record. Peers
+    /// see that as a restart.
     pub(crate) fn run<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -242,7 +245,8 @@ impl<I: Peer> Electorate<I> {
     ) -> Option<I> {
         if *node.identity() != self.identity {
             self.adopt(node.identity());
-            // Unless it is the identity that we asked for: on `Wire::Foca2` a member renews it when it was declared down.
+            // On `Wire::Foca2` a member renews its identity after being declared down. That costs
+            // its rank, unless we requested the identity.
             if self.identity.generation() != self.records.own.rank {
                 self.move_to_back(now, node, 0);
             }
@@ -287,7 +291,7 @@ impl<I: Peer> Electorate<I> {
             .flatten()
     }
 
-    /// Returns whether the metadata of the node has the own record.
+    /// Writes the local election record to the node's metadata. Returns `false` if that fails.
     fn publish<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -310,14 +314,14 @@ impl<I: Peer> Electorate<I> {
     }
 
     pub(crate) fn set_legacy_successor(&mut self, generation: Option<u64>) {
-        // Not otherwise, because a run wakes all elections, and two of them may disagree.
+        // Mark dirty only if needed: a run wakes all elections, and two that disagree would loop.
         let (rank, _) = self.records.own_position;
         self.is_dirty |=
             rank > self.identity.generation() && generation.is_some_and(|next| next <= rank);
         self.legacy_successor = generation;
     }
 
-    /// The driver is late, so the view may be outdated.
+    /// Restarts the handover delay after a stall, because the view may be stale.
     pub(crate) const fn on_stall(&mut self, now: Instant) {
         self.restarted_at = now;
     }
@@ -326,7 +330,7 @@ impl<I: Peer> Electorate<I> {
         self.roll_call.get_or_insert_with(RollCall::new);
     }
 
-    /// Handles the end of a query, which may belong to a roll call.
+    /// Handles a completed query, in case it is a reachability ping.
     pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -347,7 +351,7 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// Ends handover delays.
+    /// Expires the handover delays that have elapsed.
     fn settle(&mut self, now: Instant, stability: &Stability) {
         while let Some((at, ..)) = self.recent.front()
             && *at + HANDOVER_DELAY <= now
@@ -371,7 +375,7 @@ impl<I: Peer> Electorate<I> {
         self.is_newcomer &= !is_settled;
     }
 
-    /// Puts the most senior demotions into the own record.
+    /// Copies the demotions of the most senior peers into the local record.
     fn list_demotions(&mut self) {
         let mut demotions = Vec::from_iter(self.demotions.clone());
         demotions.sort_unstable_by_key(|(addr, rank)| (*rank, *addr));
@@ -381,7 +385,7 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// Takes a rank above `floor` and behind every member that this node knows.
+    /// Moves this node behind every known member, with a rank above `floor`.
     fn move_to_back<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -397,7 +401,7 @@ impl<I: Peer> Electorate<I> {
             records.own.rank = last.saturating_add(1);
             records.own_position.0 = records.own.rank;
         }
-        // What we concluded about others came from the losing side.
+        // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
         self.demotions.clear();
         self.deferred.clear();
@@ -417,7 +421,8 @@ impl<I: Peer> Electorate<I> {
         self.is_dirty = true;
     }
 
-    /// Hands out the token to a leader, and publishes it as the floor for successors.
+    /// Returns the fencing token for this node as leader, and publishes it so that successors
+    /// exceed it.
     pub(crate) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
         self.token.raise_above(floor.max(self.departed_token));
         self.publish_token();
@@ -440,7 +445,7 @@ impl<I: Peer> Electorate<I> {
         self.move_to_back(now, node, 0);
     }
 
-    /// The store has rejected our token, and we do not know its own.
+    /// Raises the fencing token after a rejection that did not reveal the store's token.
     pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
         self.token
             .raise_blindly(self.departed_token, stability.clock_millis(now));
@@ -471,7 +476,7 @@ impl<I: Peer> Electorate<I> {
         }
     }
 
-    /// When the next handover delay ends.
+    /// Returns the time at which the next handover delay ends.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
         let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);

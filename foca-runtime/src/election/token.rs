@@ -1,4 +1,4 @@
-//! The fencing token of this node.
+//! The fencing token of the local node.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-/// A raised token lands at a pseudorandom one of this many values above its floor, so that the two sides of a partition
-/// do not pick the same one.
+/// Range of the jitter added when a token is raised, so that the two sides of a partition do not
+/// pick the same value.
 const SPREAD: u64 = 1 << 18;
 
-/// Largest backoff of [`Token::raise_blindly`]: a day and a half in milliseconds. Without a limit, a program that steps
-/// down after every job would overflow its tokens.
+/// Maximum backoff of [`Token::raise_blindly`]: a day and a half in milliseconds. Without a limit,
+/// an application that steps down after every job would overflow its tokens.
 const BACKOFF_MAX: u64 = 1 << 27;
 
-/// A token that is handed out again this long after its first use counts as accepted by the store.
+/// A token that is still in use this long after its first use is assumed to be accepted by the
+/// store.
 const ACCEPTED_AFTER: Duration = Duration::from_secs(1);
 
-/// A token that only grows.
+/// A monotonically increasing fencing token.
 pub(crate) struct Token {
     value: u64,
     /// Distinguishes the jitter of this process from that of all others.
@@ -28,7 +29,7 @@ pub(crate) struct Token {
 }
 
 impl Token {
-    /// The first token of a member is its generation, as in released versions.
+    /// Creates the initial token, which equals the generation for compatibility with version 0.1.0.
     pub(crate) const fn new(addr: SocketAddr, generation: u64) -> Self {
         Self {
             value: generation,
@@ -42,13 +43,13 @@ impl Token {
         self.value
     }
 
-    /// Hands the token to the application.
+    /// Returns the token for the application, and records the time of use.
     pub(crate) fn take(&mut self, now: Instant) -> u64 {
         self.used = Some((self.used.map_or(now, |(first, _)| first), now));
         self.value
     }
 
-    /// Makes the token greater than `floor`. Returns whether it was not.
+    /// Raises the token above `floor` if necessary. Returns whether it changed.
     pub(crate) fn raise_above(&mut self, floor: u64) -> bool {
         if self.value > floor {
             return false;
@@ -60,10 +61,10 @@ impl Token {
         true
     }
 
-    /// Raises the token after a rejection that did not name the store's token.
+    /// Raises the token after a rejection that did not reveal the store's token.
     ///
-    /// Jumping to the present time overtakes every writer with a correct clock. For the others the step doubles, for as
-    /// long as each token is rejected at its first use.
+    /// Jumping to the current time overtakes every writer with a correct clock. To overtake the
+    /// rest, the step doubles for as long as each new token is rejected on first use.
     pub(crate) fn raise_blindly(&mut self, floor: u64, clock_millis: u64) {
         self.backoff = match self.used {
             Some((first, last)) if last < first + ACCEPTED_AFTER => {

@@ -1,4 +1,4 @@
-//! Health checks of a [`Handle`] that never block.
+//! Health checks and failure detector diagnostics.
 
 use foca_core::{Broadcasts, Codec};
 
@@ -7,11 +7,13 @@ use crate::{Handle, Liveness, Peer};
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns whether the driver is running, for a health check such as `/livez`.
     ///
-    /// A driver is stalled once it is five probe periods late, and at least two seconds. This method does not take the
-    /// node lock, so it also answers while the driver is stuck holding it. Call it from another thread than the driver's.
+    /// The driver counts as stalled once it is five probe periods late, and at least two seconds.
+    /// This method does not take the node lock, so it works while the driver is stuck holding it.
+    /// Call it from a thread other than the driver's.
     ///
-    /// An idle driver has no deadline to miss. A call wakes it, and later calls report if it has not run since. Stalls
-    /// are only detected if the [`Io`](crate::Io) has a [`clock`](crate::Io::clock), as those for tokio and smol do.
+    /// An idle driver has no deadline to miss, so a call wakes it, and later calls report whether
+    /// it ran. Stall detection requires an [`Io`](crate::io::Io) with a
+    /// [`clock`](crate::io::Io::clock), which those for tokio and smol have.
     ///
     /// ```
     /// use foca_runtime::{Handle, Liveness};

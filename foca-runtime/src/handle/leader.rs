@@ -16,20 +16,20 @@ use crate::{Ended, Handle, MemberView, NodeId, Peer};
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Leadership {
-    /// The fencing token. It is greater than the token of every earlier leader that this node knows of, and of the
-    /// magnitude of its generation.
+    /// The fencing token. It exceeds the token of every earlier leader known to this node, and has
+    /// the same magnitude as the node's generation.
     pub token: u64,
     /// Identifies this process, as `ADDRESS#GENERATION`.
     pub holder: String,
 }
 
-/// A leader election among some of the members, made by [`Handle::election`].
+/// A leader election among a subset of the members. Created by [`Handle::election`].
 ///
-/// The most senior candidate leads, once it has been first for two seconds. A member that joins, steps down, or returns
-/// after it was declared down goes to the back of the line.
+/// The longest-running candidate leads, once it has been first in line for two seconds. A member
+/// that joins, steps down, or returns after being declared down goes to the back of the line.
 ///
-/// This is not consensus. During a partition or after a pause, two members can believe that they lead, so the store
-/// must fence writes by [`Leadership`].
+/// This is not consensus. During a partition or after a stall, two members can both believe that
+/// they lead, so the store must fence writes with the [`Leadership`] token.
 ///
 /// ```
 /// use foca_runtime::{Ended, Handle, Leadership};
@@ -49,13 +49,13 @@ pub struct Election<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts
     is_candidate: Arc<Filter<I>>,
     quorum: usize,
     newest: Watch<Newest<I>>,
-    /// The leader and the own token at the last [`changed`](Self::changed).
+    /// The leader and the local credentials as last reported by [`changed`](Self::changed).
     seen: (Option<I>, Option<Leadership>),
 }
 
 type Filter<I> = dyn Fn(&MemberView<I>) -> bool + Send + Sync;
 
-/// The leader, and its credentials if it is this node.
+/// The current leader, and its credentials if it is this node.
 type Outcome<I> = (Option<MemberView<I>>, Option<Leadership>);
 
 impl<I, C, B> Election<I, C, B>
@@ -64,8 +64,10 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// Requires this many reachable candidates, the leader included. With more than half of all candidates, the minority
-    /// side of a partition has no leader once it has detected the partition: see `docs/METADATA.md` for how long that takes.
+    /// Requires this many reachable candidates, including the leader.
+    ///
+    /// With a majority quorum, the minority side of a partition has no leader once it has detected
+    /// the partition. `docs/METADATA.md` in the repository gives the detection time.
     #[must_use]
     pub fn quorum(mut self, candidates: usize) -> Self {
         self.quorum = candidates;
@@ -76,25 +78,25 @@ where
         self
     }
 
-    /// The current leader as this node sees it. `None` during a handover, without a quorum, or while this node is not
-    /// [ready](Handle::ready).
+    /// Returns the current leader as seen by this node. Returns `None` during a handover, without a
+    /// quorum, or while this node is not [ready](Handle::ready).
     #[must_use]
     pub fn leader(&self) -> Option<MemberView<I>> {
         self.evaluate().0
     }
 
-    /// The credentials of this node while it leads. Call it before every write.
+    /// Returns the fencing credentials if this node is the leader. Call it before every write.
     #[must_use]
     pub fn leadership(&self) -> Option<Leadership> {
         self.evaluate().1
     }
 
-    /// Waits until the [`leader`](Self::leader) or the [`leadership`](Self::leadership) differs from what it was when this
-    /// method last returned. At first both count as `None`. Cancel safe.
+    /// Waits until the [`leader`](Self::leader) or [`leadership`](Self::leadership) has changed
+    /// since this method last returned. Both start as `None`. Cancel safe.
     ///
     /// # Errors
     ///
-    /// If the driver has ended, after the loss of the leader was reported.
+    /// Fails once the driver has stopped and the loss of the leader has been reported.
     pub async fn changed(&mut self) -> Result<(), Ended> {
         let seen = self.wait_for(|(leader, leadership)| {
             let current = (leader.map(|leader| leader.id), leadership);
@@ -104,19 +106,20 @@ where
         Ok(())
     }
 
-    /// Waits until this node leads. Returns at once if it does. Cancel safe.
+    /// Waits until this node is the leader, returning immediately if it already is. Cancel safe.
     ///
     /// # Errors
     ///
-    /// If the driver ends first.
+    /// Fails if the driver stops first.
     pub async fn elected(&mut self) -> Result<Leadership, Ended> {
         self.wait_for(|(_, leadership)| leadership).await
     }
 
     /// Reports that the store rejected a write because it holds `stored_token`.
     ///
-    /// This node stops leading for two seconds, in which it learns whether another member has taken over. If none has,
-    /// it leads again with a greater token. A token below the current one is an outdated report, and is ignored.
+    /// This node pauses its leadership for two seconds to learn whether another member has taken
+    /// over. If none has, it leads again with a greater token. A `stored_token` below the current
+    /// token is stale and is ignored.
     pub fn rejected(&self, stored_token: u64) {
         self.node
             .shared()
@@ -125,7 +128,7 @@ where
 
     /// Moves this node to the back of the line in all its elections, so that the next candidate leads.
     pub fn step_down(&self) {
-        // Finds out whether the next candidate can read our rank.
+        // Determines whether the next candidate is a version that cannot read our rank.
         self.evaluate();
         let shared = self.node.shared();
         shared.elect(|electorate, now, node, _| electorate.step_down(now, node));
@@ -138,7 +141,7 @@ where
 
     async fn wait_for<T>(&self, check: impl Fn(Outcome<I>) -> Option<T>) -> Result<T, Ended> {
         poll_fn(|cx| {
-            // Registers first, so that a change during the evaluation wakes us.
+            // Register the waker first, so that a change during the evaluation is not missed.
             let ended = self.newest.poll(cx, |newest| match newest.is_last {
                 true => Poll::Ready(Err(Ended)),
                 false => Poll::Pending,
@@ -178,8 +181,9 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// Joins the election among the members that `candidates` selects. All members must use the same filter. This node
-    /// need not be a candidate: then it only observes.
+    /// Joins the election among the members for which `candidates` returns `true`.
+    ///
+    /// All members must use the same filter. A node that is not a candidate only observes.
     #[must_use]
     pub fn election(
         &self,
@@ -195,8 +199,8 @@ where
         }
     }
 
-    /// The fencing token of this node while it leads these candidates. A shorthand for an [`election`](Self::election)
-    /// without a quorum.
+    /// Returns the fencing token if this node leads the given candidates. Shorthand for an
+    /// [`election`](Self::election) without a quorum.
     ///
     /// ```
     /// use foca_runtime::Handle;
@@ -215,10 +219,12 @@ where
         leadership.map(|leadership| leadership.token)
     }
 
-    /// Reports that the store rejected the token of [`leading`](Self::leading), and lets the next candidate lead.
+    /// Reports that the store rejected the token from [`leading`](Self::leading), and hands
+    /// leadership to the next candidate.
     ///
-    /// The next token has to be a guess: it is ahead of the present time, by more with each rejection in a row. Prefer
-    /// [`Election::rejected`], and [`Election::step_down`] for a planned handover.
+    /// The stored token is unknown, so the next one is a guess: the current time plus a margin that
+    /// grows with each consecutive rejection. Prefer [`Election::rejected`], or
+    /// [`Election::step_down`] for a planned handover.
     pub fn step_down(&self) {
         self.shared().elect(|electorate, now, node, stability| {
             electorate.step_down(now, node);

@@ -1,4 +1,4 @@
-//! The metadata of members, and events between them, for the application.
+//! The [`Handle`] methods for metadata and user events.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use crate::driver::shared::Phase;
 use crate::metadata::codec::Encoded;
 use crate::{Handle, Peer, UserEvents};
 
-/// Metadata of members, and events between them.
+/// Metadata and user events.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Sets what other members learn about this one, such as its zone, version or load: see
-    /// [`NodeConfig::meta`](crate::NodeConfig::meta). Call it as often as you like. Members learn
-    /// the latest value, and may skip earlier ones.
+    /// Replaces the typed metadata of this node. See [`NodeConfig::meta`](crate::NodeConfig::meta).
+    ///
+    /// It can be called at any rate. Peers converge on the latest value and may skip earlier ones.
     ///
     /// # Errors
     ///
-    /// See [`MetaError`]. Then nothing has changed.
+    /// See [`MetaError`]. On error the metadata is unchanged.
     pub fn set_meta(&self, value: &(impl Serialize + ?Sized)) -> Result<(), MetaError> {
-        // The value may lock something of the application: not under the lock of the node.
+        // Serialize outside the node lock, because the value may take application locks.
         let value = Encoded::of(value).ok_or(MetaError::Encoding)?;
         self.shared().command(|state, now| match state.phase {
             Phase::Running => state.node.set_encoded_meta(now, value),
@@ -29,17 +29,17 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Replaces the tags of this node: see [`NodeConfig::tags`](crate::NodeConfig::tags). Its name and
-    /// its own type stay.
+    /// Replaces the tags of this node, keeping its name and typed metadata. See
+    /// [`NodeConfig::tags`](crate::NodeConfig::tags).
     ///
     /// # Errors
     ///
-    /// See [`MetaError`]. Then nothing has changed.
+    /// See [`MetaError`]. On error the tags are unchanged.
     pub fn set_tags<K: Into<String>, V: Into<String>>(
         &self,
         tags: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(), MetaError> {
-        // The iterator is the application's: it does not run under the lock.
+        // The iterator is application code, so run it outside the node lock.
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
         let tags = tags.collect();
         self.shared().command(|state, now| match state.phase {
@@ -48,16 +48,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Sends an event to all members that are present, this one included. Each of them receives it
-    /// once.
+    /// Broadcasts a user event to all current members, including this node. Each receives it once.
     ///
-    /// Members that join later do not receive it. State that they need belongs in the
-    /// [metadata](Self::set_meta). A [graceful leave](Self::leave_gracefully) delivers accepted events
-    /// first.
+    /// Members that join later do not receive it, so put lasting state in the
+    /// [metadata](Self::set_meta). A [graceful leave](Self::leave_gracefully) flushes accepted
+    /// events first.
     ///
     /// # Errors
     ///
-    /// See [`EventError`]. Then nothing is sent.
+    /// See [`EventError`]. On error nothing is sent.
     pub fn send_event(&self, event: &(impl Serialize + ?Sized)) -> Result<(), EventError> {
         let event = Encoded::of(event).ok_or(EventError::Encoding)?;
         self.shared().command(|state, now| match state.phase {
@@ -66,14 +65,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Returns a new listener to the events of all members, from now on. All events of a cluster
-    /// have one type, such as an `enum`.
+    /// Subscribes to the user events that members send from now on. All user events in a cluster
+    /// must have one type, such as an `enum`.
     ///
-    /// These are not the events of the membership, for which there is [`events`](Self::events). On
-    /// `Wire::Foca2` there are none.
+    /// For membership events, see [`events`](Self::events). `Wire::Foca2` does not support user
+    /// events.
     #[must_use]
     pub fn user_events<E: DeserializeOwned>(&self) -> UserEvents<I, E> {
-        // Without metadata and events of its own, the node would receive none.
+        // The node receives user events only once the extension is enabled.
         let types = self.shared().command(|state, now| {
             let _ = state.node.begin_meta(now);
             Arc::clone(&state.node.event_types)
@@ -81,7 +80,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         UserEvents::new(self.shared().user_events.watch(), types)
     }
 
-    /// The counters of metadata and events.
+    /// Returns the counters for metadata, user events and queries.
     #[must_use]
     pub fn meta_stats(&self) -> MetaStats {
         self.shared().lock().node.meta_stats()

@@ -1,4 +1,4 @@
-//! The application's access to a running member.
+//! [`Handle`], the application's interface to a running node.
 
 pub(crate) mod health;
 pub(crate) mod leader;
@@ -24,20 +24,27 @@ use crate::driver::leave::{FLUSH_PERIODS, LeaveError};
 use crate::driver::shared::{Phase, Shared};
 use crate::{DriverStats, Events, NodeId, Peer, Secret, SecretError};
 
-/// A handle to a running member. Clones refer to the same member.
+/// A cloneable handle to a running node.
 ///
-/// # Where to call it
+/// # Blocking
 ///
-/// Every method that is not `async` returns at once and can be called from async code, plain
-/// threads, `Drop` and foreign functions. It locks the node for as long as one datagram, one
-/// deadline or a copy of the member list takes, and commands wake the driver. Never call one from inside a
-/// [`Broadcasts`] policy or a `tracing` subscriber: they run under that lock.
+/// Methods can be called from async code, plain threads, `Drop` and foreign functions. They share a
+/// lock with the driver, which holds it while it handles one datagram or deadline, and most return
+/// within microseconds. The exceptions are:
+///
+/// * [`set_secret`](Self::set_secret) with a passphrase, which takes up to 100 ms per passphrase.
+/// * Methods that copy the member list, including the first call to [`view`](Self::view), which
+///   take time in proportion to the cluster size.
+/// * Any method that needs the lock, while a callback blocks the driver.
+///
+/// Never call a method from a [`Broadcasts`] handler or a `tracing` subscriber: those run under the
+/// lock, so the call would deadlock.
 ///
 /// # Lifetime
 ///
-/// The member does not depend on its handles: it runs until its [`Driver`](crate::Driver) ends or
-/// is dropped. After that, questions return the last known state, and `join` and `broadcast` return
-/// `Stopped`.
+/// Dropping all handles does not stop the node. It runs until its [`Driver`](crate::Driver)
+/// completes or is dropped. After that, getters return the last known state, and `join` and
+/// `broadcast` fail with `Stopped`.
 pub struct Handle<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>(
     Arc<Shared<I, C, B>>,
 );
@@ -51,12 +58,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         &self.0
     }
 
-    /// Announces this node to an address, once. Use [`seeds`](crate::NodeConfig::seeds) for
-    /// addresses that should be tried again when the datagram is lost.
+    /// Sends one join request to an address, without retrying. Use
+    /// [`seeds`](crate::NodeConfig::seeds) for addresses that should be retried.
     ///
     /// # Errors
     ///
-    /// If the announcement would be pointless; see [`AnnounceError`].
+    /// See [`AnnounceError`].
     pub fn join(&self, addr: impl Into<I::Addr>) -> Result<(), AnnounceError> {
         let addr = addr.into();
         self.0.command(|state, now| match state.phase {
@@ -65,15 +72,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Starts to leave the cluster. [`left`](Self::left) and `Event::Left` report when the goodbye
-    /// has been sent. The driver goes on, and [`set_identity`](Self::set_identity) returns to the
-    /// cluster. Use only [`shut_down`](Self::shut_down) to end a program.
+    /// Starts a graceful leave, and keeps the driver running. To exit, use
+    /// [`shut_down`](Self::shut_down) instead.
     ///
-    /// Recent events and metadata are flushed first, for at most two probe periods: see
-    /// [`leave_gracefully`](Self::leave_gracefully).
+    /// Recent user events and metadata are flushed first, for at most two probe periods.
+    /// [`left`](Self::left) and `Event::Left` report when the leave notice has been sent. Call
+    /// [`set_identity`](Self::set_identity) to rejoin.
     ///
-    /// Nobody accepts a goodbye from a member that was declared down for good: [`left`](Self::left)
-    /// returns at once then, and there is no event.
+    /// Peers ignore a leave notice from a node that was permanently declared down. In that case
+    /// [`left`](Self::left) returns immediately and no event is emitted.
     pub fn leave(&self) {
         self.0.command(|state, now| {
             let period = state.node.config().probe_period;
@@ -81,8 +88,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         });
     }
 
-    /// Waits until the socket has taken the goodbye of [`leave`](Self::leave), or the driver has
-    /// ended. Add a time-out: a socket can stay blocked.
+    /// Waits until the notice of a [`leave`](Self::leave) has been sent, or the driver has stopped.
+    /// Use a timeout, because the socket can stay blocked.
     pub async fn left(&self) {
         let watch = self.0.goodbye.watch();
         let is_over = |is_over: &mut bool| match is_over {
@@ -92,18 +99,18 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         poll_fn(|cx| watch.poll(cx, is_over)).await;
     }
 
-    /// Number of members that the goodbye was sent to. If it is zero although there were members,
-    /// nothing could be sent, and the others will report a crash.
+    /// Returns the number of peers that the leave notice was sent to. If it is zero although there
+    /// were peers, they will report this node as failed.
     #[must_use]
     pub fn told_goodbye(&self) -> usize {
         self.0.lock().told_goodbye.len()
     }
 
-    /// Spreads a custom broadcast through the cluster.
+    /// Gossips a custom broadcast to the cluster.
     ///
     /// # Errors
     ///
-    /// If the broadcast cannot be spread.
+    /// See [`BroadcastError`].
     pub fn broadcast(&self, item: &[u8]) -> Result<Accepted, BroadcastError> {
         self.0.command(|state, now| match state.phase {
             Phase::Running => state.node.broadcast(now, item),
@@ -111,49 +118,51 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Changes the protocol configuration.
+    /// Replaces the protocol configuration.
     ///
     /// # Errors
     ///
-    /// If the node's identity does not fit into datagrams of the new size.
+    /// Fails if the node's identity does not fit into datagrams of the new size.
     pub fn set_config(&self, config: Config) -> Result<(), ConfigError> {
         self.0
             .command(|state, now| state.node.set_config(now, config))
     }
 
-    /// Continues with another secret, without a restart. The first line of its text seals from now
-    /// on, and all lines open.
+    /// Replaces the secret at runtime. Its first line is used to encrypt, and every line to
+    /// decrypt.
     ///
-    /// To replace the secret of a running cluster, give all members the old one and the new one, in
-    /// this order; then all of them the new one first; then the new one alone. Finish each step
-    /// everywhere before the next. [`keys`](Self::keys) tells when the old one is out of use.
+    /// To rotate the secret of a running cluster, complete each step on all members before the
+    /// next:
     ///
-    /// A passphrase takes up to a tenth of a second. Meanwhile the member runs on, but the calling
-    /// thread waits.
+    /// 1. Set the old secret followed by the new one.
+    /// 2. Set the new secret followed by the old one.
+    /// 3. Set the new secret alone, once [`keys`](Self::keys) shows that the old one is unused.
     ///
-    /// A member that was started without a secret seals from now on, and refuses plaintext.
+    /// Deriving a key from a passphrase blocks the caller, but not the node, for up to 100 ms. A
+    /// node that was started without a secret encrypts from now on and rejects plaintext.
     ///
     /// # Errors
     ///
-    /// If the secret cannot be used. Then nothing has changed.
+    /// Fails, without changing anything, if the secret is invalid.
     pub fn set_secret(&self, secret: impl Into<Secret>) -> Result<(), SecretError> {
         let cluster = self.0.lock().node.sealing.cluster;
         let keys = secret.into().keys(cluster)?;
         self.0.command(|state, now| state.node.set_keys(now, keys))
     }
 
-    /// The keys of the [`secret`](crate::NodeConfig::secret) in their order, and how many datagrams
-    /// of others came under each. Where plaintext is accepted, the last entry counts it.
+    /// Returns the keys of the [`secret`](crate::NodeConfig::secret) in order, each with the number
+    /// of datagrams received under it. If plaintext is accepted, a last entry counts it.
     #[must_use]
     pub fn keys(&self) -> Vec<KeyUse> {
         self.0.command(|state, now| state.node.keys(now))
     }
 
-    /// Continues with another identity, also after leaving or being declared down for good.
+    /// Switches to a new identity. This also rejoins after a leave or after being permanently
+    /// declared down.
     ///
     /// # Errors
     ///
-    /// If the node cannot adopt that identity.
+    /// See [`IdentityError`].
     pub fn set_identity(&self, next: I) -> Result<(), IdentityError> {
         self.0.command(|state, now| {
             state.rejoin(now, next)?;
@@ -164,20 +173,20 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Ends the driver without a goodbye as soon as it runs. Its future completes, and the events
-    /// end. [`shut_down`](Self::shut_down) says goodbye first.
+    /// Stops the driver at its next poll, without notifying peers. Use
+    /// [`shut_down`](Self::shut_down) for a graceful shutdown.
     pub fn stop(&self) {
         self.0.command(|state, _| state.stop());
     }
 
-    /// Flushes recent events and metadata, leaves the cluster and ends the driver, all within
-    /// `timeout` if the driver is polled. The port is free afterwards.
+    /// Flushes recent user events and metadata, leaves the cluster and stops the driver, which
+    /// frees the port. Completes within `timeout`, provided that the driver is polled.
     ///
-    /// The flush waits until every active peer has acknowledged them, for at most two thirds of
-    /// `timeout`. It takes no time if there are none. New events are refused from the first poll on.
+    /// The flush waits until every active peer has acknowledged the data, for at most two thirds of
+    /// `timeout`. It is skipped if there is nothing to flush.
     ///
-    /// Nothing happens before the first poll. After it, the member shuts down even if this future
-    /// is dropped.
+    /// Nothing happens until the future is first polled. From then on new user events are rejected,
+    /// and the node shuts down even if the future is dropped.
     ///
     /// # Errors
     ///
@@ -191,10 +200,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         }
     }
 
-    /// As [`leave_gracefully`](Self::leave_gracefully), but a failed flush is only logged.
+    /// Shuts down like [`leave_gracefully`](Self::leave_gracefully), but only logs a failed flush.
     ///
-    /// Returns whether a member can have received the leave: it was sent to at least one, or there
-    /// was none. Otherwise the others will report a crash.
+    /// Returns `true` if the leave notice was sent to at least one peer, or there were no peers.
+    /// Otherwise peers will report this node as failed.
     pub async fn shut_down(&self, within: Duration) -> bool {
         self.0.command(|state, now| {
             let is_sent = self.0.goodbye.with(|is_over| *is_over);
@@ -205,34 +214,35 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.members_count() == 0 || self.told_goodbye() > 0
     }
 
-    /// Waits for the next event; `None` when the driver has ended and all events were read.
+    /// Waits for the next membership event. Returns `None` once the driver has stopped and the
+    /// queue is drained.
     ///
-    /// Events are for one reader, because each is delivered once. [`watch`](Self::watch) serves any
-    /// number of listeners.
+    /// Each event is delivered to one reader only. Use [`watch`](Self::watch) for several
+    /// consumers.
     pub async fn next_event(&self) -> Option<Event<I>> {
         self.events().next().await
     }
 
-    /// Returns the next event if there is one.
+    /// Returns the next membership event without waiting, if one is queued.
     #[must_use]
     pub fn try_event(&self) -> Option<Event<I>> {
         self.0.events.with(EventQueue::pop)
     }
 
-    /// Returns the events as a stream, for one reader. It shares one queue with
+    /// Returns a stream of membership events. It shares one queue with
     /// [`next_event`](Self::next_event) and all other streams.
     #[must_use]
     pub fn events(&self) -> Events<I> {
         Events::new(self.0.events.watch())
     }
 
-    /// The identity of this node.
+    /// Returns the identity of this node.
     #[must_use]
     pub fn identity(&self) -> I {
         self.0.lock().node.identity().clone()
     }
 
-    /// Whether this node takes part in the cluster. It is `Left` from the start of a graceful leave.
+    /// Returns the membership status of this node. It is `Left` from the start of a graceful leave.
     #[must_use]
     pub fn status(&self) -> Status {
         let state = self.0.lock();
@@ -242,50 +252,50 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         }
     }
 
-    /// The protocol configuration.
+    /// Returns the protocol configuration.
     #[must_use]
     pub fn config(&self) -> Config {
         self.0.lock().node.config().clone()
     }
 
-    /// The record of the member at an address.
+    /// Returns the record of the peer at an address.
     #[must_use]
     pub fn member(&self, addr: impl Into<I::Addr>) -> Option<Member<I>> {
         self.0.lock().node.member(&addr.into()).cloned()
     }
 
-    /// Active members without this node, in no particular order.
+    /// Returns the active peers, in no particular order.
     #[must_use]
     pub fn members(&self) -> Vec<Member<I>> {
         self.0.lock().node.members().cloned().collect()
     }
 
-    /// Number of active members without this node. A [`view`](Self::view) counts this node as well.
+    /// Returns the number of active peers. Unlike a [`view`](Self::view), it excludes this node.
     #[must_use]
     pub fn members_count(&self) -> usize {
         self.0.lock().node.members().len()
     }
 
-    /// All remembered members without this node, to save for
+    /// Returns all known peers, including departed ones, for restoring with
     /// [`NodeConfig::saved`](crate::NodeConfig::saved) after a restart.
     #[must_use]
     pub fn all_members(&self) -> Vec<Member<I>> {
         self.0.lock().node.all_members().cloned().collect()
     }
 
-    /// Gives access to the application's broadcast policy. Return quickly: the member is locked
-    /// meanwhile.
+    /// Calls a function with the application's broadcast handler. Keep it short, because it runs
+    /// under the node lock.
     pub fn with_broadcasts<R>(&self, look: impl FnOnce(&mut B) -> R) -> R {
         look(self.0.lock().node.broadcasts_mut())
     }
 
-    /// The counters of the protocol.
+    /// Returns the protocol counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
         self.0.lock().node.stats()
     }
 
-    /// The counters of the driver.
+    /// Returns the driver counters.
     #[must_use]
     pub fn driver_stats(&self) -> DriverStats {
         let mut state = self.0.lock();
@@ -317,17 +327,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         }
     }
 
-    /// Why this node is not [`ready`](Self::ready), as a sentence for people. `None` once it is.
+    /// Returns whether this node is [`ready`](Self::ready), or else what it is waiting for.
     ///
     /// ```
     /// use foca_runtime::Handle;
     ///
-    /// /// The status and the text of `/readyz`.
+    /// /// Returns the status and body of `/readyz`.
     /// fn readyz(node: &Handle) -> (u16, String) {
-    ///     match node.not_ready() {
-    ///         None => (200, "ready".to_owned()),
-    ///         Some(why) => (503, why),
-    ///     }
+    ///     let readiness = node.readiness();
+    ///     (if readiness.is_ready() { 200 } else { 503 }, readiness.to_string())
     /// }
     /// ```
     #[must_use]
@@ -339,14 +347,18 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// The seeds in written form, if no other member has answered yet. Without seeds it is `the saved members`, if there
-    /// are any. A node that is [`ready`](Self::ready) all the same is the first member, or cut off from the others.
+    /// Returns the configured seeds as long as no peer at all has responded, and an empty list
+    /// afterwards. A node without seeds lists the addresses of its saved members instead.
+    ///
+    /// If the list is not empty and the node is [`ready`](Self::ready), the node is either the
+    /// first member or cut off from the cluster.
     #[must_use]
     pub fn unanswered(&self) -> Option<String> {
         self.0.command(|state, now| state.node.unanswered(now))
     }
 
-    /// When another member last had the same list of members. Nothing else proves that a list is complete.
+    /// Returns when an anti-entropy round last found a peer with the same member list. This is the
+    /// only evidence that the list is complete.
     #[must_use]
     pub fn agreed(&self) -> Option<SystemTime> {
         let ago = self.0.command(|state, now| {
@@ -356,13 +368,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         SystemTime::now().checked_sub(ago?)
     }
 
-    /// The name of the [`cluster`](crate::NodeConfig::cluster). It is empty if there is none.
+    /// Returns the [`cluster`](crate::NodeConfig::cluster) name, or an empty string if none is set.
     #[must_use]
     pub fn cluster(&self) -> String {
         self.0.lock().node.sealing.cluster_name.clone()
     }
 
-    /// Whether the driver has ended: stopped, failed, or dropped.
+    /// Returns whether the driver has stopped, failed or been dropped.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         self.0.lock().phase == Phase::Ended

@@ -1,4 +1,4 @@
-//! All counters, and what a node knows of the members, in the text format of Prometheus (0.0.4).
+//! The node's metrics in the Prometheus text format.
 
 use std::cmp::Reverse;
 use std::fmt::{Display, Write as _};
@@ -10,7 +10,8 @@ use siphasher::sip::SipHasher13;
 use crate::view::json::{state_name, unix_seconds};
 use crate::{Handle, MemberView, Peer, View};
 
-/// Most members that left and are listed one by one: the latest. Failed members are all listed, because alerts name them.
+/// Maximum number of gracefully departed members that get their own series, most recent first.
+/// Failed members are all listed, because alerts name them.
 const LEFT_LISTED_MAX: usize = 50;
 
 impl<I, C, B> Handle<I, C, B>
@@ -19,10 +20,11 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// All counters, and what this node knows of the members, in the text format of Prometheus. Answer it as
+    /// Renders all counters and the membership state in the Prometheus text format. Serve it as
     /// `text/plain; version=0.0.4`.
     ///
-    /// Members that went are in it if [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone) keeps them.
+    /// Departed members are included for as long as
+    /// [`NodeConfig::retain_departed`](crate::NodeConfig::retain_departed) retains them.
     ///
     /// ```
     /// use foca_runtime::Handle;
@@ -138,8 +140,8 @@ impl Page {
 }
 
 impl<I: Peer> View<I> {
-    /// A hash of all active members. Who has the same one sees the same cluster. It has 48 bits, which fit into a
-    /// floating point number.
+    /// Returns a hash of the identities of all active members. Nodes with equal fingerprints see
+    /// the same cluster. It has 48 bits, so it is exact as an `f64`.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         let of_member = |member: &MemberView<I>| {
@@ -170,7 +172,7 @@ mod tests {
         assert_eq!(of(&[1, 2, 3]), of(&[3, 1, 2]));
         assert_ne!(of(&[1, 2]), of(&[1, 3]));
         assert_eq!(of(&[]), 0);
-        // From the hashes of bytes in Python 3.11 with `PYTHONHASHSEED=0`.
+        // Computed with Python 3.11's `hash` of bytes and `PYTHONHASHSEED=0`.
         assert_eq!(of(&[1, 2]), 36_839_106_561_596);
     }
 

@@ -1,4 +1,4 @@
-//! Questions of other members, for the program that answers them.
+//! Request/response queries between members.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -16,18 +16,18 @@ use crate::notify::Watch;
 use crate::{Handle, NodeId, Peer};
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Returns the questions that members [`ask`](Self::ask) this one, from now on. While nobody reads them, the asking
-    /// members are told so.
+    /// Returns a stream of the queries that members send to this node with [`query`](Self::query).
+    /// While no such stream exists, incoming queries are declined.
     ///
     /// ```
     /// use foca_runtime::Handle;
     ///
-    /// async fn answer(node: Handle) {
-    ///     let mut questions = node.questions();
-    ///     while let Some(question) = questions.next().await {
-    ///         match question.name.as_str() {
-    ///             "load" => question.answer(b"0.7").expect("it is short"),
-    ///             _ => {} // Its member is told that nobody answers it.
+    /// async fn serve_queries(node: Handle) {
+    ///     let mut queries = node.queries();
+    ///     while let Some(query) = queries.next().await {
+    ///         match query.name.as_str() {
+    ///             "load" => query.respond(b"0.7").expect("a short response"),
+    ///             _ => {} // Dropping a query declines it.
     ///         }
     ///     }
     /// }
@@ -35,7 +35,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn questions(&self) -> Questions<I, C, B> {
         self.shared().command(|state, now| {
-            // Otherwise the node would be asked nothing.
+            // The node receives queries only once the extension is enabled.
             let _ = state.node.begin_meta(now);
             state.readers += 1;
         });
@@ -46,10 +46,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 }
 
-/// The questions of other members, made by [`Handle::questions`].
+/// A stream of incoming queries. Created by [`Handle::queries`].
 ///
-/// All readers of a node share one queue, and each question goes to one of them, if its member still waits then. At most 4,096 questions wait, 32 of each
-/// member. Others are asked again until there is room, or until their time is over.
+/// All streams of a node share one queue, and each query goes to one of them unless it has timed
+/// out. The queue holds 4,096 queries, at most 32 per sender. When it is full, senders retry until
+/// their timeout.
 pub struct Questions<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
 {
     node: Handle<I, C, B>,
@@ -57,14 +58,13 @@ pub struct Questions<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcast
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Questions<I, C, B> {
-    /// Waits for the next question. Returns `None` when the driver has ended. Dropping the future, as `select!` does, loses
-    /// nothing.
+    /// Waits for the next query. Returns `None` once the driver has stopped. Cancel safe.
     pub async fn next(&mut self) -> Option<Question<I, C, B>> {
         poll_fn(|cx| self.poll(cx)).await
     }
 
     fn poll(&self, cx: &mut Context<'_>) -> Poll<Option<Question<I, C, B>>> {
-        // Registers first, so that a question that arrives meanwhile wakes us.
+        // Register the waker first, so that a query that arrives meanwhile is not missed.
         let ended = self.ended.poll(cx, |ended| match ended {
             true => Poll::Ready(()),
             false => Poll::Pending,
@@ -81,7 +81,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Questions<I, C, B> {
     fn drop(&mut self) {
         self.node.shared().command(|state, _| {
             state.readers -= 1;
-            // Without another reader, those that wait are declined.
+            // Declines the queued queries if this was the last stream.
             state.collect();
         });
     }
@@ -101,18 +101,18 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Questions<I, C, B> {
     }
 }
 
-/// A question that a member asked with [`Handle::ask`]. If it is dropped without an answer, that member is told that nobody
-/// answers questions of this name.
+/// An incoming query, sent with [`Handle::query`]. Dropping it without a response tells the sender
+/// that this node has no handler for it.
 #[non_exhaustive]
 pub struct Question<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
 {
-    /// Who asks.
+    /// The sender.
     pub from: I,
-    /// What it is about.
+    /// The query name, which selects the handler.
     pub name: String,
-    /// What else the asking member says.
+    /// The request payload.
     pub payload: Vec<u8>,
-    /// How long that member still waits for the answer.
+    /// The time remaining until the sender's timeout.
     pub within: Duration,
     reply: Reply<I, C, B>,
 }
@@ -131,11 +131,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
         }
     }
 
-    /// Answers with at most 1,024 bytes. An answer that comes too late is ignored.
+    /// Sends a response of at most 1,024 bytes. The sender ignores it after its timeout.
     ///
     /// # Errors
     ///
-    /// [`AskError::TooLong`]. Then the asking member is told that this failed.
+    /// Fails with [`QueryError::TooLong`] if the response is too large, and reports that failure to
+    /// the sender.
     pub fn answer(self, bytes: impl AsRef<[u8]>) -> Result<(), AskError> {
         let Self { mut reply, .. } = self;
         let answered = reply.send(0, bytes.as_ref());
@@ -145,8 +146,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
         answered
     }
 
-    /// Says that there is no answer, and why: the other member gets [`AskError::Failed`] with this code, or 1 for 0, and
-    /// with the first 1,024 bytes of the text.
+    /// Sends an error response. The sender gets [`QueryError::Failed`] with `code` (0 becomes 1)
+    /// and the first 1,024 bytes of `text`.
     pub fn fail(self, code: u8, text: impl AsRef<[u8]>) {
         let Self { mut reply, .. } = self;
         let text = text.as_ref();
@@ -165,10 +166,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Question<I, C, B> {
     }
 }
 
-/// The way back to the asking member.
+/// Sends the response to a query, or declines the query when dropped.
 struct Reply<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
-    /// Until it is answered.
+    /// `None` once a response has been sent.
     question: Option<foca_meta::UserQuestion<I>>,
 }
 

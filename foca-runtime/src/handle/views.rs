@@ -1,4 +1,4 @@
-//! Views of the members, and waiting for them.
+//! The [`Handle`] methods for reading and awaiting membership views.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -12,36 +12,38 @@ use crate::view::publisher::Newest;
 use crate::view::treap;
 use crate::{Ended, Handle, MemberView, Peer, Updates, View};
 
-/// Views of the membership, for any number of listeners.
+/// Membership views, for any number of subscribers.
 ///
-/// The first call of one of these methods makes the node keep a view; before it, views cost
-/// nothing. That call copies all members while the node is locked, which takes half a second for
-/// 100,000 on a slow machine. Make it early.
+/// The node maintains a view only from the first call to one of these methods. That call copies all
+/// members under the node lock, which takes half a second for 100,000 members on a slow machine, so
+/// make it early.
 impl<I, C, B> Handle<I, C, B>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// The active members, this node included.
+    /// Returns a snapshot of the active members, including this node.
     #[must_use]
     pub fn view(&self) -> View<I> {
         self.shared().newest().with(|newest| newest.view.clone())
     }
 
-    /// Returns a new listener. Its first update has all active members, later ones what has changed. A suspicion is a
-    /// [`Change::Changed`](crate::Change::Changed) to the state `Suspect`. A member that the listener did not have yet is an
-    /// `Up`, suspected or not.
+    /// Subscribes to membership changes. The first update lists all active members, and later ones
+    /// what has changed.
     ///
-    /// A program that only watches needs no queue of events:
-    /// [`events_max(1)`](crate::NodeConfig::events_max) saves its memory.
+    /// A suspicion is a [`Change::Changed`](crate::Change::Changed) to the state `Suspect`. A
+    /// member that is new to the subscriber is an `Up`, even if it is suspected.
+    ///
+    /// An application that only watches can save the memory of the event queue with
+    /// [`events_max(1)`](crate::NodeConfig::events_max).
     #[must_use]
     pub fn watch(&self) -> Updates<I> {
         Updates::new(self.shared().newest().watch())
     }
 
-    /// Takes a member out of [`View::gone`] before its time, because it will not return. Returns whether it was there.
-    /// Only this node forgets it.
+    /// Removes a departed member from [`View::gone`] before its retention time ends, on this node
+    /// only. Returns whether it was listed.
     ///
     /// ```
     /// use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
@@ -61,12 +63,13 @@ where
             .command(|state, _| state.gone().is_some_and(|members| members.forget(gone)))
     }
 
-    /// Applies a decision to forget a member that was made on another node, which lists it as `name` and `id`. Returns the
-    /// entries that were removed.
+    /// Applies another node's decision to forget the member that it lists as `name` and `id`.
+    /// Returns the removed entries.
     ///
-    /// Unlike [`forget`](Self::forget), this works if that node knows more: it covers earlier processes of the member, and
-    /// one whose failure this node detects, or detects again, in the next two minutes. To forget a member everywhere, send `name` and
-    /// `id` in an [event](Self::send_event), and call this on each node that receives it.
+    /// Unlike [`forget`](Self::forget), this works when the other node is ahead of this one: it
+    /// also covers earlier processes of the member, and one whose failure this node detects within
+    /// the next two minutes. To forget a member cluster-wide, send `name` and `id` in a [user
+    /// event](Self::send_event) and call this on each receiver.
     pub fn forget_member(&self, name: &str, id: &I) -> Vec<Arc<MemberView<I>>> {
         let is_meant = |member: &MemberView<I>| {
             let is_same = match member.name() {
@@ -94,9 +97,12 @@ where
         })
     }
 
-    /// Puts a member into [`View::gone`] that was down before this node started, if you have saved that. It stays for the
-    /// rest of [`keep_gone`](crate::NodeConfig::keep_gone), or until it returns. Only this node learns of it. Returns whether
-    /// there was a place for it: not if it is active or its tags are too long.
+    /// Restores a member that failed before this node started into [`View::gone`], on this node
+    /// only.
+    ///
+    /// It stays until it returns or the rest of
+    /// [`retain_departed`](crate::NodeConfig::retain_departed) has passed. Returns `false` if the
+    /// member is active, its retention time is over, or its tags are too large.
     ///
     /// ```
     /// use foca_runtime::{Handle, NodeId, State, View};
@@ -131,12 +137,13 @@ where
         })
     }
 
-    /// Waits until this node knows what the others know, or seems to be the first member. Then it can serve.
+    /// Waits until this node has caught up with the cluster, or appears to be its first member.
     ///
-    /// It is ready when it has found the cluster, a peer has had the same list of members, and their metadata has
-    /// arrived. That usually takes less than a second. A node that has met only other newcomers waits until all its seeds
-    /// have answered or the join timeout ([`patience`](crate::NodeConfig::patience)) ends. If no seed and no saved member
-    /// answers in that time, it counts as the first member. It stays ready until it leaves.
+    /// A node is ready when it has found the cluster, a peer has had the same member list, and the
+    /// metadata of those members has arrived. That usually takes less than a second. A node that
+    /// has met only other joining nodes waits until all its seeds have responded or the
+    /// [`join_timeout`](crate::NodeConfig::join_timeout) expires. If no seed or saved member
+    /// responds by then, it counts as the first member. It stays ready until it leaves.
     ///
     /// ```
     /// use foca_runtime::{Ended, Handle};
@@ -150,7 +157,7 @@ where
     ///
     /// # Errors
     ///
-    /// If this node stops taking part first.
+    /// Fails if this node leaves or stops first.
     pub async fn ready(&self) -> Result<View<I>, Ended> {
         let newest = self.shared().newest().watch();
         self.shared()
@@ -166,21 +173,21 @@ where
         .await
     }
 
-    /// Waits until this many members are active, this node included.
+    /// Waits until at least `count` members are active, including this node.
     ///
     /// # Errors
     ///
-    /// If this node stops taking part first.
+    /// Fails if this node leaves or stops first.
     pub async fn wait_for_members(&self, count: usize) -> Result<View<I>, Ended> {
         self.wait_until(|view| view.len() >= count).await
     }
 
-    /// Waits for a view that contains this node and satisfies the condition. The membership may
-    /// have changed again when it returns.
+    /// Waits for a view that includes this node and satisfies `check`. The membership may have
+    /// changed again by the time this returns.
     ///
     /// # Errors
     ///
-    /// If this node stops taking part first.
+    /// Fails if this node leaves or stops first.
     pub async fn wait_until(
         &self,
         mut check: impl FnMut(&View<I>) -> bool,

@@ -1,20 +1,20 @@
-//! The address that a member announces to others.
+//! Selection and validation of the address that a node advertises to its peers.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use crate::macros::plain_error;
 
-/// Returns the address that a member announces, for a socket bound to `bound`: `named` if given,
-/// else `bound`. Port 0 stands for the port of the socket.
+/// Returns the address to advertise for a socket bound to `bound`: `named` if given, otherwise
+/// `bound`. Port 0 is replaced with the bound port.
 ///
-/// Name an address if the member is bound to all addresses of its host, runs in a container or is
-/// behind address translation. An IPv4 name for a socket bound to all IPv6 addresses is refused
-/// here, because only some hosts deliver IPv4 to it; `start` accepts the mix.
+/// Pass `named` if the node binds a wildcard address, runs in a container or is behind NAT. An IPv4
+/// address for a socket bound to `[::]` is rejected here, because not every host is dual-stack,
+/// although `start` accepts the combination.
 ///
 /// # Errors
 ///
-/// If members cannot send to the address, or it cannot belong to the socket.
+/// Fails if peers cannot send to the address, or its family differs from the socket's.
 pub fn advertised(
     bound: SocketAddr,
     named: Option<SocketAddr>,
@@ -32,7 +32,7 @@ pub fn advertised(
     Ok(addr)
 }
 
-/// Why an address does not lead other hosts to a single host; `None` if it does.
+/// Describes why `ip` cannot be advertised, or returns `None` if it can.
 fn unusable(ip: IpAddr) -> Option<&'static str> {
     match ip {
         IpAddr::V6(v6) if v6.is_unicast_link_local() => {
@@ -42,7 +42,7 @@ fn unusable(ip: IpAddr) -> Option<&'static str> {
     }
 }
 
-/// What an address is that no host has for itself alone.
+/// Describes `ip` if it is a wildcard, multicast or broadcast address.
 pub(crate) fn no_single_host(ip: IpAddr) -> Option<&'static str> {
     let ip = ip.to_canonical();
     if ip.is_unspecified() {
@@ -55,22 +55,23 @@ pub(crate) fn no_single_host(ip: IpAddr) -> Option<&'static str> {
     is_broadcast.then_some("a broadcast address")
 }
 
-/// Why a member cannot announce an address.
+/// An address that cannot be advertised to peers.
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum AdvertisedError {
-    /// The address does not lead other hosts to a single host.
+    /// The address does not identify a single host: it is a wildcard, multicast, broadcast or
+    /// link-local address.
     Unusable {
-        /// The address.
+        /// The rejected address.
         addr: SocketAddr,
-        /// What kind of address it is.
+        /// A description of the kind of address.
         problem: &'static str,
     },
-    /// One address is IPv4 and the other IPv6.
+    /// The advertised and bound addresses are of different IP families.
     Family {
-        /// The address.
+        /// The rejected address.
         addr: SocketAddr,
-        /// Where the socket is bound.
+        /// The bound address of the socket.
         bound: SocketAddr,
     },
 }

@@ -1,13 +1,13 @@
-//! Binds sockets, with errors that say what to do.
+//! Socket binding with actionable error messages.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
 
-/// Binds a UDP socket. Port 0 lets the system choose.
+/// Binds a UDP socket. Port 0 lets the operating system choose.
 ///
 /// # Errors
 ///
-/// The system's error, with a text that names the address and a remedy.
+/// Returns the system error, with the address and a remedy added to its message.
 pub fn bind_udp(addr: SocketAddr) -> io::Result<UdpSocket> {
     UdpSocket::bind(addr).map_err(|error| {
         let kind = error.kind();

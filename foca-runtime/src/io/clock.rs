@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use foca_core::Instant;
 
-/// Reads the time of an [`Io`](crate::Io) from any thread.
+/// A shareable function that reads the time of an [`Io`](crate::io::Io) from any thread.
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> Instant + Send + Sync>);
 
@@ -15,7 +15,7 @@ impl Clock {
         Self(Arc::new(now))
     }
 
-    /// The time.
+    /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Instant {
         (self.0)()

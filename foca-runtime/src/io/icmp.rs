@@ -1,30 +1,30 @@
-//! Datagrams that the host at their destination refused: no process listens there.
-//!
-//! Linux tells an unconnected UDP socket, if the socket asks for it.
+//! ICMP port unreachable errors on unconnected UDP sockets. Linux only.
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 
-/// Has the system report refused datagrams, for [`take_refusal`]. Without effect where it cannot.
+/// Enables ICMP error reporting (`IP_RECVERR`), for [`recv_icmp_error`]. Does nothing except on
+/// Linux.
 ///
-/// Only for a socket whose [`Io`](crate::Io) does every operation [`despite_reports`].
+/// Every later operation on the socket must be wrapped in [`retry_on_icmp_error`].
 pub fn hear_refusals(socket: &UdpSocket) {
     system::hear(socket);
 }
 
-/// Does an operation on a socket, again if it failed, because the error may be about an earlier datagram.
+/// Runs a socket operation, and retries it a few times if it fails.
 ///
-/// Linux reports what became of a datagram by an error of the next operation, whatever that is, and does not do it.
+/// With ICMP errors enabled, Linux reports an error for an earlier datagram by failing the next
+/// operation on the socket, without performing it.
 ///
 /// # Errors
 ///
-/// Those of `operation`.
+/// Returns the error of the last attempt.
 pub fn despite_reports<T>(operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     system::repeat(operation)
 }
 
-/// Reads the next report about a refused datagram, without waiting. Writes the beginning of the datagram to the front of
-/// `quoted`, and returns how much that is, and where the datagram was sent.
+/// Reads the next ICMP port unreachable error without blocking. Writes the start of the datagram
+/// that caused it to `quoted`, and returns the length written and the datagram's destination.
 #[must_use]
 pub fn take_refusal(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, SocketAddr)> {
     system::take(socket, quoted)
@@ -42,11 +42,12 @@ mod system {
     use nix::sys::socket::sockopt::{Ipv4RecvErr, Ipv6RecvErr};
     use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt};
 
-    /// Attempts at one operation. Each report makes one fail, and more can arrive at any time.
+    /// Maximum attempts per operation. Each pending ICMP error fails one, and more can arrive at
+    /// any time.
     const ATTEMPTS_MAX: usize = 4;
 
     pub(super) fn hear(socket: &UdpSocket) {
-        // A system that refuses reports nothing. A socket for IPv6 can send to IPv4 as well.
+        // Failure only means that no errors are reported. An IPv6 socket can also send to IPv4.
         let _ = setsockopt(socket, Ipv4RecvErr, &true);
         if socket.local_addr().is_ok_and(|addr| addr.is_ipv6()) {
             let _ = setsockopt(socket, Ipv6RecvErr, &true);
@@ -90,7 +91,7 @@ mod system {
         error.ee_errno == Errno::ECONNREFUSED as u32
     }
 
-    /// An IPv4 address in the form of IPv6 becomes IPv4 again.
+    /// Converts a socket address, mapping IPv4-mapped IPv6 addresses back to IPv4.
     fn address(name: &SockaddrStorage) -> Option<SocketAddr> {
         let v4 = name.as_sockaddr_in().map(|it| SocketAddr::V4((*it).into()));
         let v6 = || {

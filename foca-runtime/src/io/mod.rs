@@ -1,4 +1,6 @@
-//! The socket of a member: what it has to do, its errors, and the clock beside it.
+//! The interface between the driver and an executor, and socket helpers.
+//!
+//! To support another executor, implement [`Io`] and pass it to [`start`](crate::start).
 
 pub(crate) mod advertised_addr;
 pub(crate) mod bind;

@@ -1,4 +1,4 @@
-//! What an executor must provide.
+//! The trait that adapts an executor's socket and timer to the driver.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,33 +9,32 @@ use foca_core::Instant;
 
 use crate::Clock;
 
-/// A datagram socket, a timer and a clock.
+/// A UDP socket, a timer and a clock, as provided by an executor.
 ///
-/// Every `poll_` method that returns `Pending` must arrange for the task of `cx` to be woken. The
-/// [`Driver`](crate::Driver) retries, classifies errors and delays; an implementation does none of
-/// that.
+/// Every `poll_` method that returns `Pending` must arrange for the task in `cx` to be woken.
+/// Retries, backoff and error classification are left to the [`Driver`](crate::Driver).
 pub trait Io {
-    /// The time. It must never go backwards.
+    /// Returns the current time, which must never go backwards.
     fn now(&self) -> Instant;
 
-    /// Receives one datagram into the front of `buf` and returns its length and source.
+    /// Receives one datagram into `buf`, and returns its length and source.
     ///
-    /// It must not return `Pending` while a datagram waits in the socket: an answer that has
-    /// arrived counts, even if its deadline passed while the process was busy. An implementation
-    /// that only checks a cached readiness flag of its executor violates this.
+    /// This must not return `Pending` while a datagram is in the socket buffer, so that an ack that
+    /// arrived in time counts even if the process was busy. Checking only the executor's cached
+    /// readiness flag is not enough.
     fn poll_recv(
         &mut self,
         cx: &mut Context<'_>,
         buf: &mut [u8],
     ) -> Poll<io::Result<(usize, SocketAddr)>>;
 
-    /// Whether [`poll_recv`](Self::poll_recv) cuts off what does not fit into its buffer. Then a short one will do. By default
-    /// the buffer has room for every datagram.
+    /// Returns whether [`poll_recv`](Self::poll_recv) truncates a datagram that exceeds its buffer
+    /// instead of failing, which lets the driver use a small buffer. The default is `false`.
     fn cuts_off(&self) -> bool {
         false
     }
 
-    /// Hands one datagram to the socket.
+    /// Sends one datagram.
     fn poll_send(
         &mut self,
         cx: &mut Context<'_>,
@@ -43,11 +42,10 @@ pub trait Io {
         to: SocketAddr,
     ) -> Poll<io::Result<()>>;
 
-    /// Receives a report that the host at a destination refused a datagram of ours: no process listens
-    /// there. Writes the beginning of that datagram to the front of `quoted`, and returns how much that
-    /// is, and the destination.
+    /// Receives an ICMP port unreachable error. Writes the start of the datagram that caused it to
+    /// `quoted`, and returns the length written and the datagram's destination.
     ///
-    /// Crashed processes are noticed sooner with it. By default there are no reports.
+    /// These errors speed up the detection of crashed processes. The default never reports any.
     fn poll_refused(
         &mut self,
         _: &mut Context<'_>,
@@ -56,45 +54,45 @@ pub trait Io {
         Poll::Pending
     }
 
-    /// Returns `Ready` when `deadline` has passed. A call with another deadline replaces the
-    /// earlier one.
+    /// Returns `Ready` once `deadline` has passed. A call with a new deadline replaces the previous
+    /// one.
     fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()>;
 
-    /// How long the machine has been suspended, as far as [`now`](Self::now) leaves that out. Only the growth counts:
-    /// without it, events between members would seem younger than they are.
+    /// Returns the total time that the machine has spent suspended, if [`now`](Self::now) excludes
+    /// it. The driver uses increases in this value to age user events correctly.
     fn suspended(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// The local address of the socket, if known. [`start`](crate::start) refuses an identity that
-    /// cannot belong to it.
+    /// Returns the local address of the socket, if known. [`start`](crate::start) checks the
+    /// identity against it.
     fn bound_to(&self) -> Option<SocketAddr> {
         None
     }
 
-    /// Yields: has the task of `cx` woken after other tasks had their turn.
+    /// Yields to the executor: wakes the task in `cx` after other tasks have run.
     ///
-    /// Override it for an executor that polls a task that wakes itself many times before it serves
-    /// sockets, timers and signals again.
+    /// Override this if the executor repeatedly polls a self-waking task before it serves sockets,
+    /// timers and signals.
     fn give_way(&mut self, cx: &mut Context<'_>) {
         cx.waker().wake_by_ref();
     }
 
-    /// The clock behind [`now`](Self::now), for commands given outside the driver.
+    /// Returns the clock behind [`now`](Self::now), for use by handles on other threads.
     ///
-    /// Without one, commands are dated with the time of the driver's last round, and
+    /// Without one, commands use the time of the driver's last round, and
     /// [`Handle::liveness`](crate::Handle::liveness) cannot detect a stall.
     fn clock(&self) -> Option<Clock> {
         None
     }
 }
 
-/// Tries an operation on a non-blocking socket, and again whenever the executor reports the socket
-/// ready.
+/// Tries an operation on a non-blocking socket, and retries while `poll_ready` reports readiness.
 ///
 /// # Errors
 ///
-/// Errors of `attempt` other than [`io::ErrorKind::WouldBlock`], and those of `poll_ready`.
+/// Returns any error of `poll_ready`, and any error of `attempt` except
+/// [`io::ErrorKind::WouldBlock`].
 pub fn poll_nonblocking<T>(
     mut attempt: impl FnMut() -> io::Result<T>,
     mut poll_ready: impl FnMut() -> Poll<io::Result<()>>,

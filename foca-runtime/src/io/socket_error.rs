@@ -1,11 +1,11 @@
-//! Classifies socket errors: passing or fatal, local or remote.
+//! Classification of socket errors as transient or fatal, and local or remote.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
 
 use foca_core::{Listed, Reading};
 
-/// The kinds of socket error that are counted.
+/// A category of socket error, as counted in the driver's statistics.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[non_exhaustive]
 pub enum SocketError {
@@ -17,9 +17,9 @@ pub enum SocketError {
     NoBuffers,
     /// Any other error.
     Other,
-    /// No process listens at the destination, according to an ICMP message.
+    /// ICMP port unreachable: no process listens at the destination.
     Refused,
-    /// The same, as Windows reports it.
+    /// Connection reset, which is how Windows reports ICMP port unreachable.
     Reset,
     /// The operation timed out.
     TimedOut,
@@ -46,7 +46,7 @@ impl SocketError {
         Self::WouldBlock,
     ];
 
-    /// The kind of an error.
+    /// Classifies an I/O error.
     #[must_use]
     pub fn of(error: &io::Error) -> Self {
         if let Some(kind) = error.raw_os_error().and_then(of_code) {
@@ -56,15 +56,16 @@ impl SocketError {
         known.map_or(Self::Other, |(_, kind)| *kind)
     }
 
-    /// Whether a socket that reports this on receiving is known to recover by itself.
+    /// Returns whether a socket is known to recover from this receive error by itself.
     #[must_use]
     pub const fn is_transient(self) -> bool {
         !matches!(self, Self::Other)
     }
 
-    /// Whether a socket that reports this on receiving will never receive again. For errors of the
-    /// system this is a list of codes. Any other error, from an executor or an [`Io`](crate::Io),
-    /// is fatal unless its kind is known to pass.
+    /// Returns whether a receive error means that the socket is permanently unusable.
+    ///
+    /// OS errors are checked against a list of fatal codes. Any other error, from an executor or an
+    /// [`Io`](crate::io::Io), is fatal unless its kind is transient.
     #[must_use]
     pub fn is_fatal(error: &io::Error) -> bool {
         match error.raw_os_error() {
@@ -73,8 +74,8 @@ impl SocketError {
         }
     }
 
-    /// Whether the cause is local, so that it says nothing about the destination: this socket, or
-    /// the length of the datagram.
+    /// Returns whether the cause is local (the socket or the datagram's size), and so says nothing
+    /// about the destination.
     #[must_use]
     pub const fn is_our_own(self) -> bool {
         matches!(
@@ -83,7 +84,7 @@ impl SocketError {
         )
     }
 
-    /// The kind as a label, such as `timed_out`.
+    /// Returns the metric label, such as `timed_out`.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -100,7 +101,7 @@ impl SocketError {
         }
     }
 
-    /// The kind in a few words.
+    /// Returns a short description, such as `timed out`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -139,9 +140,9 @@ const OF_KIND: [(ErrorKind, SocketError); 12] = [
     (ErrorKind::WouldBlock, SocketError::WouldBlock),
 ];
 
-/// Error codes that mean that there is no socket.
+/// OS error codes that mean that the socket is unusable.
 ///
-/// A code that an ICMP message can produce must not be here, or any router could end the driver.
+/// No code that an ICMP message can produce may be listed, or any router could stop the driver.
 #[cfg(unix)]
 const FATAL_CODES: [i32; 6] = [
     libc::EBADF,
@@ -152,15 +153,15 @@ const FATAL_CODES: [i32; 6] = [
     libc::ESHUTDOWN,
 ];
 
-/// The same on Windows: `WSAEBADF`, `WSAEFAULT`, `WSAEINVAL`, `WSAENOTSOCK`, `WSAEOPNOTSUPP`,
-/// `WSAESHUTDOWN`, `WSANOTINITIALISED`.
+/// The fatal codes on Windows: `WSAEBADF`, `WSAEFAULT`, `WSAEINVAL`, `WSAENOTSOCK`,
+/// `WSAEOPNOTSUPP`, `WSAESHUTDOWN`, `WSANOTINITIALISED`.
 #[cfg(windows)]
 const FATAL_CODES: [i32; 7] = [10_009, 10_014, 10_022, 10_038, 10_045, 10_058, 10_093];
 
 #[cfg(not(any(unix, windows)))]
 const FATAL_CODES: [i32; 0] = [];
 
-/// Error codes for which the standard library has no kind.
+/// Classifies the OS error codes that have no `ErrorKind`.
 #[cfg(unix)]
 const fn of_code(code: i32) -> Option<SocketError> {
     match code {
@@ -176,7 +177,7 @@ const fn of_code(code: i32) -> Option<SocketError> {
     }
 }
 
-/// Error codes for which the standard library has no kind.
+/// Classifies the OS error codes that have no `ErrorKind`.
 #[cfg(windows)]
 const fn of_code(code: i32) -> Option<SocketError> {
     const WSAEMSGSIZE: i32 = 10_040;
@@ -197,18 +198,18 @@ const fn of_code(_: i32) -> Option<SocketError> {
     None
 }
 
-/// The number of errors of each kind.
+/// Socket error counters, by category.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct SocketErrors([u64; SocketError::ALL.len()]);
 
 impl SocketErrors {
-    /// The number of errors of this kind.
+    /// Returns the number of errors of this kind.
     #[must_use]
     pub const fn of(&self, kind: SocketError) -> u64 {
         self.0[kind as usize]
     }
 
-    /// The number of errors of all kinds.
+    /// Returns the total number of errors.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.0.iter().sum()
@@ -250,7 +251,7 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn linux_icmp_and_queue_errors_are_transient() {
-        // Numbers from errno(3) of Linux on common machines; names in the order of the list.
+        // Linux error numbers on common architectures.
         let codes = [
             (1, SocketError::Denied),        // EPERM
             (4, SocketError::Interrupted),   // EINTR

@@ -1,4 +1,4 @@
-//! Announcing to seeds, and tracking which of them have answered.
+//! Join requests to seeds, and tracking of their responses.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,22 +8,22 @@ use foca_core::{Broadcasts, Codec, Instant, Status};
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::{Node, Peer};
 
-/// Members that a newcomer asks in each round whether they have found the cluster. More than one, because saved members
-/// may be gone.
+/// Number of peers that a joining node asks per round whether they have found the cluster. More
+/// than one, because saved members may no longer exist.
 const PEERS_PER_ROUND: usize = 2;
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// Returns the names of seeds to look up now, if it is time. Look them up without blocking and
-    /// pass the results to [`handle_lookup`](Self::handle_lookup).
+    /// Returns the seed names that are due for resolution. Resolve them without blocking, and pass
+    /// the results to [`handle_lookup`](Self::handle_lookup).
     pub fn poll_lookup(&mut self) -> Option<Vec<String>> {
         self.seeds.poll_lookup()
     }
 
-    /// Handles the result of looking up a name. Returns how many addresses were ignored because
-    /// there were more than [`ADDRS_PER_NAME_MAX`].
+    /// Handles the result of resolving a seed name. Returns the number of addresses dropped because
+    /// of [`ADDRS_PER_NAME_MAX`].
     ///
-    /// Addresses of another family than the node's are ignored. A name without usable addresses
-    /// keeps its earlier ones, and there is one log line about it until it has usable ones again.
+    /// Addresses of the other IP family are ignored. A name without usable addresses keeps its
+    /// previous ones, and is logged once until it resolves again.
     pub fn handle_lookup(
         &mut self,
         now: Instant,
@@ -51,7 +51,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         ignored
     }
 
-    /// Runs a round of announcements if one is due.
+    /// Sends a round of join requests if one is due.
     pub(crate) fn serve_seeds(&mut self, now: Instant) {
         if self.seeds.poll_timeout().is_none_or(|due| now < due) {
             return;
@@ -69,8 +69,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Marks seeds that have become members as answered, up to the first one that has not. That keeps the cost per
-    /// datagram constant.
+    /// Marks seeds that have become members as responsive. Stops at the first that has not, which
+    /// keeps the cost per datagram constant.
     pub(crate) fn note_answers(&mut self, now: Instant) {
         if !self.seeds.is_retrying() && !self.joining.is_newcomer() {
             return;
@@ -88,10 +88,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Ends the wait for seeds, all of which are members.
+    /// Ends the wait for seeds once all of them are members.
     ///
-    /// A seed becomes a member halfway through the handshake, before it has named its peers. Two newcomers could agree on
-    /// a list without those, so the `Feed` gets one probe timeout to arrive. After that, anti-entropy takes its place.
+    /// A seed becomes a member halfway through the handshake, before it has sent its peers. Two
+    /// joining nodes could agree on a list that lacks those, so the `Feed` gets one probe timeout
+    /// to arrive. After that, anti-entropy replaces it.
     fn finish_handshakes(&mut self, now: Instant) {
         let Some(addr) = self.seeds.first_unconfirmed(self.foca.identity().addr()) else {
             return self.establish(now, None);
@@ -103,7 +104,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// The seeds that have not answered, in written form.
+    /// Returns the addresses and unresolved names of the seeds that have not responded.
     pub(crate) fn silent_seeds(&self) -> Vec<String> {
         self.seeds
             .silent()
@@ -113,32 +114,33 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .collect()
     }
 
-    /// Whether the member at `addr` is active. Saved members count only once a peer has reached this node.
+    /// Returns whether the member at `addr` is active. Saved members count only once a peer has
+    /// reached this node.
     pub(crate) fn is_active(&self, addr: &I::Addr) -> bool {
         let member = self.foca.member(addr);
         self.known_status() == Status::Joined
             && member.is_some_and(|member| member.state.is_active())
     }
 
-    /// Whether a seed leads to an active member or to this node.
+    /// Returns whether a seed leads to an active member or to this node.
     fn has_answered(&self, seed: &I::Addr) -> bool {
         let addr = self.seeds.resolve(seed);
         addr == self.foca.identity().addr() || self.is_active(addr) || self.is_active(seed)
     }
 
-    /// Announces to the seeds that do not lead to an active member.
+    /// Sends join requests to the seeds that do not lead to an active member.
     fn announce_to_seeds(&mut self, now: Instant, seeds: Vec<I::Addr>) {
         for seed in seeds {
             if self.is_active(&seed) {
                 self.seeds.forget_alias(&seed);
             } else if !self.is_active(self.seeds.resolve(&seed)) && !self.is_self(&seed) {
-                // A full outbox costs one attempt of many.
+                // If the send queue is full, the next round retries.
                 let _ = self.foca.announce(now, &seed);
             }
         }
     }
 
-    /// Asks a few members for a `Feed`, which shows whether they are still newcomers.
+    /// Requests a `Feed` from a few peers, which reveals whether they are still joining.
     fn poll_peers(&mut self, now: Instant) {
         let members = self.foca.members();
         let spare = members.len().saturating_sub(PEERS_PER_ROUND);

@@ -1,32 +1,35 @@
 //! The last step of readiness: waiting for the metadata of peers.
 //!
-//! A member without metadata looks the same as one whose metadata has not arrived. So if values are missing and no more
-//! arrive, the node waits until a peer confirms that it has no more either.
+//! A member without metadata looks the same as one whose metadata has not arrived. If values are
+//! missing and no more arrive, the node waits until a *sync check* (a digest comparison) confirms
+//! that a peer has no more either.
 
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 use foca_meta::Meta;
 
-/// Shortest wait while a member has no metadata, because it may be about to publish some.
+/// Minimum wait for a member without metadata, which may be about to publish some.
 pub(crate) const META_WAIT: Duration = Duration::from_secs(1);
 
-/// Time without a new value before a sync check, and between two checks.
+/// Interval between metadata sync checks, and from the last new value to the first check.
 const CHECK_PERIOD: Duration = Duration::from_millis(200);
 
-/// Sync checks without a new value after which the node gives up. Digests may never match if metadata changes constantly.
-/// Checks are counted instead of time, so that a stalled process does not use them up.
+/// Number of sync checks without a new value after which the node stops waiting, because digests
+/// may never match under constant updates. Counting checks instead of time keeps a stall from using
+/// up the wait.
 const CHECKS_MAX: usize = 25;
 
-/// The same limit if no peer is known to support metadata.
+/// Replaces [`CHECKS_MAX`] while no peer is known to support metadata.
 const CHECKS_WITHOUT_PEER_MAX: usize = 4;
 
-/// Members asked in one check whether they support metadata.
+/// Number of peers asked per sync check whether they support metadata.
 const GREETINGS_PER_CHECK: usize = 8;
 
 pub(crate) struct MetadataWait {
     started: Instant,
-    /// The fewest missing values so far. Only a new minimum is progress, so churn cannot prolong the wait forever.
+    /// The lowest number of missing values so far. Only a new minimum is progress, so churn cannot
+    /// prolong the wait forever.
     fewest_missing: usize,
     progress_at: Instant,
     check_at: Instant,

@@ -1,4 +1,4 @@
-//! The progress of a join, and the log lines about it.
+//! Join progress tracking, and warnings about unresponsive seeds.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -10,56 +10,55 @@ use crate::Peer;
 use crate::config::Common;
 use crate::join::metadata_wait::MetadataWait;
 
-/// Default of [`NodeConfig::patience`](crate::NodeConfig::patience).
 pub(crate) const PATIENCE_DEFAULT: Duration = Duration::from_secs(10);
 
-/// Most seeds that a line names.
+/// Maximum number of seeds listed in one message.
 const SEEDS_SHOWN_MAX: usize = 10;
 
-/// Shortest and longest time between two warnings.
+/// Bounds of the interval between warnings about unresponsive seeds.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// Follows whether a node that has seeds knows another member.
+/// The progress of a node from startup to readiness.
 pub(crate) struct Joining {
-    /// The seeds in written form, or `the saved members` if there are only those. Empty for a node that waits for nobody.
+    /// The configured seeds other than this node.
     pub(super) seeds: String,
-    /// The join timeout, which is also the time before the first warning. The time to each further one doubles.
+    /// The join timeout. It is also the delay of the first warning, which then doubles.
     pub(super) patience: Duration,
     pub(super) status: Status,
-    /// When the node was alone last.
+    /// Time of the last status change.
     pub(super) since: Instant,
     /// When the next warning is due.
     due: Option<Instant>,
-    /// Whether joining is worth a line. Strangers could make up members that come and go, so it is only the first
-    /// time, and after a warning.
+    /// Whether to log the next join. Only the first join and those after a warning are logged,
+    /// because unauthenticated senders can fake members that come and go.
     is_news: bool,
-    /// The end of the join timeout, while the node is a newcomer: it has not met an established member, and not all of
-    /// its seeds have answered.
+    /// The end of the join timeout, while the node is a newcomer: it has not met an established
+    /// member, and some seeds have not responded.
     pub(super) newcomer_until: Option<Instant>,
-    /// Whether the join timeout has ended that state, until the node is ready.
+    /// Set when the join timeout expires, and cleared when the node becomes ready.
     pub(super) has_timed_out: bool,
-    /// How long a newcomer whose seeds have all answered waits for the rest of their handshakes. The periodic readiness
-    /// check serves this deadline.
+    /// Deadline for the remaining join handshakes once all seeds have responded. It is polled by
+    /// the periodic readiness check.
     pub(super) handshakes_until: Option<Instant>,
-    /// Stays until the node leaves.
+    /// Once set, stays set until the node leaves.
     pub(super) is_ready: bool,
     /// When the node found the cluster or, before that, its first peer.
     pub(super) answered: Option<Instant>,
-    /// Comparisons that found another member with the same list.
+    /// Number of anti-entropy rounds that found a peer with the same member list.
     equal: u64,
-    /// When the last of them ended.
+    /// Time of the latest such round.
     pub(super) agreed: Option<Instant>,
-    /// Whether one of them counts towards readiness.
+    /// Whether such a round happened since the node found the cluster.
     pub(super) has_agreed: bool,
-    /// Present while only metadata is missing.
+    /// Present while metadata is all that readiness still waits for.
     pub(super) metadata: Option<MetadataWait>,
     pub(crate) metadata_timeouts: u64,
-    /// When to check again whether the node is ready.
+    /// Time of the next readiness check.
     pub(super) check_at: Option<Instant>,
 }
 
-/// Lists seeds for a log line.
+/// Formats seeds for a message, abbreviating a long list.
 pub(super) fn list_seeds(seeds: &[String]) -> String {
     match seeds.len().checked_sub(SEEDS_SHOWN_MAX) {
         None | Some(0) => seeds.join(", "),
@@ -73,7 +72,7 @@ pub(super) fn list_seeds(seeds: &[String]) -> String {
 impl Joining {
     pub(crate) fn new<I: Peer, C>(now: Instant, config: &Common<I, C>) -> Self {
         let (mut seeds, patience) = (config.others_to_join(), config.patience);
-        // The saved members of an agent can be among its seeds.
+        // An agent also passes its saved members as seeds, which can duplicate them.
         let mut seen = BTreeSet::new();
         seeds.retain(|seed| seen.insert(seed.clone()));
         if seeds.is_empty() && config.saved.iter().any(|member| member.state.is_active()) {
@@ -100,7 +99,7 @@ impl Joining {
         }
     }
 
-    /// Follows the status of the node, and ends the join timeout when it is due.
+    /// Records the status of the node, and expires the join timeout.
     pub(crate) fn observe(&mut self, now: Instant, status: Status) {
         self.has_timed_out |= self.newcomer_until.take_if(|until| *until <= now).is_some();
         if status == self.status {
@@ -136,7 +135,8 @@ impl Joining {
         }
     }
 
-    /// Takes note of comparisons that found another member with the same list.
+    /// Records `equal`, the total of anti-entropy rounds that found a peer with the same member
+    /// list.
     pub(super) fn compared(&mut self, now: Instant, equal: u64) {
         if equal > std::mem::replace(&mut self.equal, equal) {
             self.agreed = Some(now);
@@ -144,7 +144,8 @@ impl Joining {
         }
     }
 
-    /// Warns if it is time, and returns whether it did. `addr` is where the others reach this node.
+    /// Logs that no seed responds, if a warning is due, and returns whether it did. `addr` is the
+    /// advertised address of this node.
     pub(super) fn warn(&mut self, now: Instant, addr: SocketAddr) -> bool {
         if self.due.is_none_or(|due| now < due) {
             return false;
@@ -174,7 +175,7 @@ impl Joining {
         self.newcomer_until.is_some()
     }
 
-    /// Whether there are seeds or saved members to wait for.
+    /// Returns whether there are seeds or saved members to wait for.
     pub(crate) const fn has_others(&self) -> bool {
         !self.seeds.is_empty()
     }

@@ -1,4 +1,5 @@
-//! The readiness of a node: it has found the cluster, has the same members as a peer, and has their metadata.
+//! Readiness: the node has found the cluster, has the same member list as a peer, and has the
+//! metadata of those members.
 
 use std::time::Duration;
 
@@ -8,13 +9,13 @@ use crate::join::metadata_wait::{META_WAIT, MetadataWait};
 use crate::join::progress::{Joining, list_seeds};
 use crate::{Node, Peer};
 
-/// How long a node waits for a peer with the same list of members.
+/// Maximum time that readiness waits for a peer with the same member list.
 const AGREEMENT_WAIT: Duration = Duration::from_secs(60);
 
-/// How often a node that is not ready checks again, once it has a peer or a caller waits.
+/// Interval of the readiness check, which runs once the node has a peer or a caller is waiting.
 const CHECK_PERIOD: Duration = Duration::from_millis(50);
 
-/// What keeps a node from being ready.
+/// The condition that keeps a node from being ready.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Missing {
     Left,
@@ -26,7 +27,7 @@ enum Missing {
 }
 
 impl Joining {
-    /// What is missing apart from metadata. `compares` tells whether the node runs anti-entropy.
+    /// Returns the first unmet readiness condition, ignoring metadata.
     fn waits_for(&self, now: Instant, compares: bool) -> Option<Missing> {
         let answered = self.answered.unwrap_or(now);
         match self.status {
@@ -45,7 +46,7 @@ impl Joining {
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// Why this node is not ready: see [`Handle::not_ready`](crate::Handle::not_ready).
+    /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
     pub(crate) fn not_ready(&mut self, now: Instant) -> Option<String> {
         self.follow_status(now);
         self.joining.check_at = Some(now);
@@ -68,7 +69,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Some(reason.to_owned())
     }
 
-    /// What [`Handle::unanswered`](crate::Handle::unanswered) returns.
+    /// Returns whether there are seeds or saved members and no peer has responded yet.
     pub(crate) fn unanswered(&mut self, now: Instant) -> Option<String> {
         self.follow_status(now);
         let joining = &self.joining;
@@ -76,7 +77,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         waits.then(|| joining.seeds.clone())
     }
 
-    /// When another member last had the same list.
+    /// Returns when a peer last had the same member list.
     pub(crate) fn agreed(&mut self, now: Instant) -> Option<Instant> {
         self.joining
             .compared(now, self.foca.stats().comparisons_equal);
@@ -87,7 +88,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.joining.is_ready
     }
 
-    /// Does what is due at `now`. `equal` counts the comparisons that found another member with the same list.
+    /// Runs the readiness check and join warnings that are due. `equal` is the total of
+    /// anti-entropy rounds that found a peer with the same member list.
     pub(crate) fn serve_joining(&mut self, now: Instant, equal: u64) {
         self.joining.compared(now, equal);
         if !self.joining.is_ready {
@@ -122,7 +124,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .compared(now, self.foca.stats().comparisons_equal);
         let mut missing = self.joining.waits_for(now, compares);
         if missing.is_none() && !self.joining.is_ready && self.joining.status == Status::Joined {
-            // Without anti-entropy nothing shows that the list is complete, so updates get some time.
+            // Without anti-entropy nothing proves the list complete, so allow time for gossip.
             let answered = self.joining.answered.unwrap_or(now);
             let is_settled = compares || now >= answered + META_WAIT;
             missing = (!self.poll_metadata(now) || !is_settled).then_some(Missing::Meta);
@@ -152,7 +154,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Whether all metadata has arrived that can be expected.
+    /// Returns whether the wait for the metadata of peers is over.
     fn poll_metadata(&mut self, now: Instant) -> bool {
         let Some(meta) = &mut self.meta else {
             return true;

@@ -1,4 +1,4 @@
-//! Looks up the names of seeds on threads of their own.
+//! Resolution of seed names on background threads.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -10,17 +10,18 @@ use std::thread;
 use crate::io::advertised_addr::no_single_host;
 use crate::notify::{Watch, Watched};
 
-/// Addresses used of one name. One that answers is enough. Resolvers change the order, so the
-/// others get their turn.
+/// Maximum number of addresses used per seed name. One responsive seed is enough, and resolvers
+/// rotate their results.
 pub const ADDRS_PER_NAME_MAX: usize = 64;
 
-/// Names looked up at the same time, each on a thread of its own. Others wait.
+/// Maximum number of concurrent seed name lookups, each on its own thread. Further names are
+/// queued.
 pub const LOOKUPS_MAX: usize = 16;
 
-/// Turns `HOST:PORT` into addresses.
+/// Resolves `HOST:PORT` to socket addresses.
 type Resolve = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 
-/// Resolves names; the default is the system's resolver.
+/// A shared resolver function. Defaults to the system resolver.
 #[derive(Clone)]
 pub(crate) struct Resolver(Arc<Resolve>);
 
@@ -40,11 +41,11 @@ impl Default for Resolver {
 
 type Found = io::Result<Vec<SocketAddr>>;
 
-/// The result of looking up one name.
+/// A name and the result of resolving it.
 type Answer = (String, Found);
 
-/// Looks up names, each on a thread of its own, so that a slow resolver blocks neither the executor
-/// nor other names.
+/// Resolves each name on its own thread, so that a slow lookup blocks neither the executor nor
+/// other names.
 pub(crate) struct Lookup {
     resolver: Resolver,
     answers: Watch<Vec<Answer>>,
@@ -62,8 +63,8 @@ impl Lookup {
         }
     }
 
-    /// Starts looking up these names, except those that are being looked up already. Returns how
-    /// many have to wait.
+    /// Starts resolving the names that are not already in progress. Returns the number of queued
+    /// names.
     pub(crate) fn begin(&mut self, names: Vec<String>) -> usize {
         for name in names {
             if !self.running.contains(&name) && !self.waiting.contains(&name) {
@@ -88,13 +89,14 @@ impl Lookup {
             let thread = thread::Builder::new().name("foca-names".to_owned());
             let _ = thread.spawn(move || {
                 pending.found = Some((resolver.0)(&pending.name));
-                // Dropping it answers the name, also after a panic or if no thread can be started.
+                // Dropping reports the result, even after a panic or if the thread cannot be
+                // spawned.
                 drop(pending);
             });
         }
     }
 
-    /// The next result. Wakes the task when there is one.
+    /// Returns the next completed lookup, or registers the waker of `cx`.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Answer> {
         if self.running.is_empty() {
             return None;
@@ -109,7 +111,7 @@ impl Lookup {
     }
 }
 
-/// A name that is being looked up. Dropping it answers the name.
+/// A lookup in progress. Reports its result, or a failure, when dropped.
 struct Pending {
     answers: Watch<Vec<Answer>>,
     name: String,
@@ -125,7 +127,7 @@ impl Drop for Pending {
     }
 }
 
-/// The addresses that a node at `own` can send to, or an error if there are none.
+/// Keeps the unicast addresses in the IP family of `own`. Fails if none remain.
 pub(crate) fn reachable(
     own: SocketAddr,
     mut addrs: Vec<SocketAddr>,
@@ -147,7 +149,7 @@ mod tests {
     use std::task::Waker;
     use std::time::{Duration, Instant};
 
-    /// Polls until this many names are answered. Returns them with the number of their addresses.
+    /// Polls until `count` lookups complete. Returns each name with its number of addresses.
     fn answered(lookup: &mut Lookup, count: usize) -> Vec<(String, Option<usize>)> {
         let start = Instant::now();
         let mut names = Vec::new();

@@ -1,47 +1,48 @@
-//! Decides when to announce to which seeds.
+//! The retry schedule for join requests to seeds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use foca_core::{Config, Instant, Status};
 
-/// Seeds announced to at the same time. A longer list is processed in turns.
+/// Maximum number of seeds contacted at once. A longer list is processed round-robin.
 pub const SEEDS_PER_ROUND_MAX: usize = 16;
 
-/// Shortest pause between two rounds, whatever the configuration says.
+/// Minimum interval between rounds of join requests, regardless of the configuration.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 
-/// The seeds, and the time of the next attempt.
+/// The seeds of a node, and when to contact them next.
 ///
-/// While the node knows no active member, the pauses are those of `Config::announce_pause`. After it has joined, seeds
-/// that never answered are retried with a backoff that ends at `period`, because the cluster may be behind one of them.
-/// From then on inactive seeds are tried every `period`, so that two halves of a cluster find each other that never met
-/// or were separated for longer than they remember. Every pause is shortened by a random part of at most one half, so
-/// that nodes that start together do not retry together.
+/// While the node knows no active peer, the backoff is `Config::announce_pause`. After it has
+/// joined, seeds that never responded are retried with a backoff capped at `period`, because the
+/// cluster may be behind one of them. From then on inactive seeds are tried every `period`, which
+/// merges halves of a cluster that never met or have forgotten each other. Jitter shortens each
+/// interval by up to half, so that nodes that start together do not retry together.
 pub(crate) struct Seeds<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
-    /// Seeds that have not answered since the node started or came back.
+    /// Seeds that have not responded since the node started or rejoined.
     silent: BTreeSet<A>,
-    /// Seeds with which no join handshake was completed since then, in either direction.
+    /// Seeds without a completed join handshake in either direction since the node started or
+    /// rejoined.
     unconfirmed: BTreeSet<A>,
     /// The advertised address behind each seed that is an alias.
     aliases: BTreeMap<A, A>,
-    /// Whether the next round is an early retry of the silent seeds.
+    /// Whether the next round is an early retry of the unresponsive seeds.
     is_retrying: bool,
-    /// Whether names are due to be looked up.
+    /// Whether the names are due for resolution.
     asks: bool,
-    /// Where the next round begins.
+    /// Index of the first seed of the next round.
     cursor: usize,
     due: Option<Instant>,
     status: Status,
-    /// Rounds since the status changed, which determine the backoff.
+    /// Number of rounds since the status changed, which determines the backoff.
     unanswered: u32,
     period: Duration,
     random: u64,
 }
 
-/// A seed given by name.
+/// The resolution state of a seed host name.
 struct Name<A> {
     /// The addresses of the last successful lookup.
     addrs: Vec<A>,
@@ -84,7 +85,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.due
     }
 
-    /// Adapts the next attempt to the status of this node.
+    /// Reschedules the next round if the status of the node has changed.
     pub(crate) fn observe(&mut self, now: Instant, status: Status, config: &Config) {
         if status == self.status || (self.addrs.is_empty() && self.names.is_empty()) {
             return;
@@ -98,7 +99,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.schedule(now, config);
     }
 
-    /// Returns the addresses to announce to now, if it is time.
+    /// Returns the seeds to contact now, or none if no round is due.
     pub(crate) fn handle_timeout(&mut self, now: Instant, config: &Config) -> Vec<A> {
         if self.due.is_none_or(|due| now < due) {
             return Vec::new();
@@ -116,14 +117,14 @@ impl<A: Clone + Ord> Seeds<A> {
         turn
     }
 
-    /// Seeds given as addresses, then those of the names, without duplicates.
+    /// Returns the distinct seed addresses, configured ones before resolved ones.
     fn all(&self) -> Vec<A> {
         let mut seen = BTreeSet::new();
         let distinct = self.iter().filter(|addr| seen.insert(*addr));
         distinct.cloned().collect()
     }
 
-    /// The addresses of all seeds, possibly with duplicates.
+    /// Iterates over the addresses of all seeds, possibly with duplicates.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &A> {
         let resolved = self.names.values().flat_map(|name| &name.addrs);
         self.addrs.iter().chain(resolved)
@@ -137,7 +138,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.silent.first().cloned()
     }
 
-    /// Names that have never had an address.
+    /// Iterates over the names that have never resolved.
     pub(crate) fn unresolved(&self) -> impl Iterator<Item = &String> {
         self.names
             .iter()
@@ -156,7 +157,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.silent.remove(seed);
     }
 
-    /// Records a complete handshake with the member that advertises `addr`.
+    /// Records a completed join handshake with the member that advertises `addr`.
     pub(crate) fn confirm(&mut self, addr: &A) {
         self.unconfirmed.remove(addr);
         for (alias, _) in self.aliases.iter().filter(|(_, target)| *target == addr) {
@@ -164,13 +165,14 @@ impl<A: Clone + Ord> Seeds<A> {
         }
     }
 
-    /// The advertised address of a seed without a complete handshake, other than `own`.
+    /// Returns the advertised address of a seed, other than `own`, whose join handshake is
+    /// incomplete.
     pub(crate) fn first_unconfirmed(&self, own: &A) -> Option<&A> {
         let mut advertised = self.unconfirmed.iter().map(|seed| self.resolve(seed));
         advertised.find(|addr| *addr != own)
     }
 
-    /// Returns to the regular period if no seed is silent any more.
+    /// Ends the backoff and returns to the regular period once all seeds have responded.
     pub(crate) fn finish_retries(&mut self, now: Instant) {
         if self.is_retrying && self.have_all_answered() {
             self.is_retrying = false;
@@ -178,7 +180,7 @@ impl<A: Clone + Ord> Seeds<A> {
         }
     }
 
-    /// The address that the member behind a seed advertises, as far as it is known.
+    /// Returns the advertised address behind a seed, or the seed itself if it is not a known alias.
     pub(crate) fn resolve<'a>(&'a self, seed: &'a A) -> &'a A {
         self.aliases.get(seed).unwrap_or(seed)
     }
@@ -187,7 +189,8 @@ impl<A: Clone + Ord> Seeds<A> {
         self.aliases.iter()
     }
 
-    /// Records where `alias` leads. Only seeds are recorded, which bounds the map.
+    /// Records the advertised address behind `alias`. Only seeds are recorded, which bounds the
+    /// map.
     pub(crate) fn set_alias(&mut self, alias: &A, advertised: A) {
         if *alias != advertised && self.iter().any(|seed| seed == alias) {
             self.aliases.insert(alias.clone(), advertised);
@@ -198,12 +201,13 @@ impl<A: Clone + Ord> Seeds<A> {
         self.aliases.remove(alias);
     }
 
-    /// Returns the names to look up, if it is time; once per round.
+    /// Returns the names to resolve, once per round.
     pub(crate) fn poll_lookup(&mut self) -> Option<Vec<String>> {
         std::mem::take(&mut self.asks).then(|| self.names.keys().cloned().collect())
     }
 
-    /// Stores the current addresses of a name. Returns the new ones, to announce to at once.
+    /// Stores the resolved addresses of a name. Returns the new ones, which should be contacted
+    /// immediately.
     pub(crate) fn lookup_succeeded(&mut self, name: &str, addrs: Vec<A>) -> Vec<A> {
         let Some(known) = self.names.get_mut(name) else {
             return Vec::new();
@@ -222,8 +226,8 @@ impl<A: Clone + Ord> Seeds<A> {
         new
     }
 
-    /// Records that a name has no usable address. It keeps its earlier ones. Returns whether this
-    /// is new.
+    /// Records a failed lookup, keeping the name's previous addresses. Returns `true` unless the
+    /// previous lookup failed too.
     pub(crate) fn lookup_failed(&mut self, name: &str) -> bool {
         let known = self.names.get_mut(name);
         known.is_some_and(|known| !std::mem::replace(&mut known.is_missing, true))
@@ -249,7 +253,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.due = Some(now + self.jittered(pause).max(PAUSE_MIN));
     }
 
-    /// A random time between one half and the whole of `pause`.
+    /// Returns a random duration between half and all of `pause`.
     fn jittered(&mut self, pause: Duration) -> Duration {
         let half = pause / 2;
         half + half.mul_f64((self.next_random() >> 11) as f64 / (1_u64 << 53) as f64)
@@ -275,7 +279,7 @@ mod tests {
         Seeds::new(Instant::from_micros(1_000), addrs, Vec::new(), PERIOD, 7)
     }
 
-    /// Handles this many deadlines. Returns the pauses between them.
+    /// Runs this many rounds and returns the intervals between them.
     fn pauses(seeds: &mut Seeds<u16>, rounds: usize) -> Vec<Duration> {
         let mut before = None;
         let mut pauses = Vec::new();
@@ -299,7 +303,7 @@ mod tests {
 
     #[test]
     fn retry_pauses_double_with_jitter() {
-        // `Config::simple` has pauses of 1 s to 30 s. The first ones are shorter, because datagrams get lost.
+        // `Config::simple` backs off from 1 s to 30 s, after a few quick retries for packet loss.
         let bounds = [
             125, 250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000,
         ];

@@ -1,4 +1,4 @@
-//! A seed in written form.
+//! Parsing and validation of seed addresses and host names.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -7,8 +7,11 @@ use std::str::FromStr;
 use crate::io::advertised_addr::no_single_host;
 use crate::macros::plain_error;
 
-/// A member to join through, in written form: `10.0.0.5:7000`, `[::1]:7000` or
-/// `cache.default.svc:7000`. For [`NodeConfig::join_through`](crate::NodeConfig::join_through).
+/// The address or host name of a member to join through, such as `10.0.0.5:7000`, `[::1]:7000` or
+/// `cache.default.svc:7000`.
+///
+/// Parse it from a string and pass it to
+/// [`NodeConfig::join_through`](crate::NodeConfig::join_through).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Seed(Written);
 
@@ -49,7 +52,7 @@ impl Written {
     fn check(&self) -> Result<(), SeedError> {
         let (port, is_nobody) = match self {
             Self::Addr(addr) => (addr.port(), addr.ip().to_canonical().is_unspecified()),
-            // Resolvers take it for 0.0.0.0.
+            // Resolvers treat such a name as 0.0.0.0.
             Self::Name { host, port } => (*port, host.trim_matches(['0', '.']).is_empty()),
         };
         if is_nobody {
@@ -78,7 +81,7 @@ fn bad(problem: &str) -> SeedError {
 }
 
 impl Seed {
-    /// The address, unless it is a name.
+    /// Returns the socket address, or `None` if the seed is a host name.
     #[must_use]
     pub const fn addr(&self) -> Option<SocketAddr> {
         match self.0 {
@@ -87,12 +90,12 @@ impl Seed {
         }
     }
 
-    /// Checks whether a socket bound to `bound` can ever reach this seed. A name may have no
-    /// address yet, or get another one.
+    /// Checks that a socket bound to `bound` could reach this seed. Host names are not resolved,
+    /// because their addresses may change.
     ///
     /// # Errors
     ///
-    /// If the address is of another family, or the name is not a valid host name.
+    /// Fails if the address is of another IP family, or the host name is invalid.
     pub fn check(&self, bound: SocketAddr) -> Result<(), SeedError> {
         match &self.0 {
             Written::Addr(addr) if addr.is_ipv4() != bound.is_ipv4() => {
@@ -118,7 +121,7 @@ impl fmt::Display for Seed {
     }
 }
 
-/// Why a seed is not usable. The message does not repeat the text.
+/// An invalid seed. The message does not include the input.
 #[derive(Clone, Eq, PartialEq)]
 pub struct SeedError(String);
 
@@ -130,13 +133,13 @@ impl fmt::Display for SeedError {
 
 plain_error!(SeedError, InvalidInput);
 
-/// Whether resolvers take it for an address, and not for a name.
+/// Returns whether `host` has only digits and dots, so that resolvers parse it as an address.
 fn is_numeric(host: &str) -> bool {
     host.bytes()
         .all(|byte| byte.is_ascii_digit() || byte == b'.')
 }
 
-/// An address in numbers without leading zeros, if it has any.
+/// Strips leading zeros from the parts of a numeric host. Returns `None` if there are none.
 fn without_leading_zeros(host: &str) -> Option<String> {
     let decimal = |number: &str| match number.trim_start_matches('0') {
         "" if !number.is_empty() => "0".to_owned(),
@@ -147,7 +150,8 @@ fn without_leading_zeros(host: &str) -> Option<String> {
     (is_numeric(host) && plain != host).then_some(plain)
 }
 
-/// Whether it is a valid host name (RFC 1123, section 2.1). Names of services may have underscores.
+/// Returns whether `host` is a valid host name (RFC 1123, section 2.1). Underscores are allowed,
+/// for service names.
 fn can_be_a_name(host: &str) -> bool {
     if is_numeric(host) {
         return is_short_ipv4(host);
@@ -164,8 +168,8 @@ fn can_be_a_name(host: &str) -> bool {
     host.len() <= 253 && host.split('.').all(is_label)
 }
 
-/// Whether resolvers take it for an IPv4 address: up to four numbers, the last of which fills the
-/// remaining bytes, as in 127.1.
+/// Returns whether resolvers accept `host` as an IPv4 address: up to four numbers, the last of
+/// which fills the remaining bytes, as in 127.1.
 fn is_short_ipv4(host: &str) -> bool {
     let numbers: Option<Vec<u64>> = host.split('.').map(|it| it.parse().ok()).collect();
     let Some((last, first)) = numbers.as_deref().and_then(|it| it.split_last()) else {

@@ -1,4 +1,4 @@
-//! Joining through an alias: an address that reaches a member but is not the one it advertises.
+//! Joining through an alias: an address that reaches a member but is not its advertised address.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -9,14 +9,12 @@ use foca_core::{Broadcasts, Codec, Instant, JoinSignal, Status};
 use crate::join::schedule::SEEDS_PER_ROUND_MAX;
 use crate::{NOTICE_INTERVAL, Node, Peer};
 
-/// How long a peer must keep announcing to an alias in vain before that is logged.
+/// How long a peer must keep sending join requests to an alias of this node before a warning is
+/// logged.
 const REDIRECT_GRACE: Duration = Duration::from_secs(2);
 
-/// Addresses for which redirects are expected, besides the seeds, and the peer that was redirected last.
 pub(crate) struct Redirects<A> {
-    /// The latest addresses given to [`Node::join`].
     joins: VecDeque<A>,
-    /// A peer that announced to an alias, and since when. One is enough for a log line.
     watched: Option<(A, Instant)>,
     quiet_until: Instant,
 }
@@ -53,15 +51,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Whether a seed is certain to be this node. An alias that is not on loopback may be a load balancer, which can pick
-    /// another member next time.
+    /// Returns whether a seed is certainly this node. A non-loopback alias may be a load balancer,
+    /// which can pick another member next time.
     pub(crate) fn is_self(&self, seed: &I::Addr) -> bool {
         let own = self.foca.identity().addr();
         let ip = || seed.clone().into().ip().to_canonical();
         seed == own || self.seeds.resolve(seed) == own && ip().is_loopback()
     }
 
-    /// Explains why seeds that sent a redirect have not let this node join.
+    /// Warns about seeds whose advertised address does not respond.
     pub(crate) fn warn_about_aliases(&self) {
         let own = self.foca.identity().addr();
         let aliases = self.seeds.aliases().filter(|(_, addr)| *addr != own);
@@ -75,14 +73,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Announces to `advertised` if the redirect answers a pending attempt to join. Any other redirect may be the result of
-    /// an `Announce` that was replayed to another node.
+    /// Announces to `advertised` if the redirect matches a pending join request. Any other redirect
+    /// may stem from an `Announce` that was replayed to another node.
     fn follow_redirect(&mut self, now: Instant, advertised: &I::Addr, nonce: u32) {
         let Some(alias) = self.pending_attempt(now, nonce).cloned() else {
             return;
         };
         self.redirects.joins.retain(|addr| *addr != alias);
-        // The address of a known member stays a seed of its own, because that member may return.
+        // A known member's address is never treated as an alias, because that member may return.
         if self.foca.member(&alias).is_none() {
             self.seeds.set_alias(&alias, advertised.clone());
         }
@@ -91,7 +89,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// The address that was sent `nonce`, if it does not lead to an active member yet.
+    /// Returns the address that `nonce` was sent to, unless it already leads to an active member.
     fn pending_attempt(&self, now: Instant, nonce: u32) -> Option<&I::Addr> {
         self.seeds.iter().chain(&self.redirects.joins).find(|addr| {
             !self.is_active(addr)
@@ -112,7 +110,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Warns about a peer that keeps announcing to an alias, which a peer that follows redirects does not do.
+    /// Warns about a peer that keeps announcing to an alias of this node instead of following the
+    /// redirect.
     fn watch_joiner(&mut self, now: Instant, joiner: &I::Addr, alias: I::Addr) {
         if self.is_active(joiner) {
             return;

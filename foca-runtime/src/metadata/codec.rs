@@ -1,4 +1,4 @@
-//! The types of metadata and events: values become bytes, and come back.
+//! Postcard encoding of typed metadata and user events.
 
 use std::any::type_name;
 use std::sync::Mutex;
@@ -9,10 +9,11 @@ use serde::de::DeserializeOwned;
 
 use crate::notify::lock;
 
-/// Zeros that stand for fields that the sender does not know: they decode as 0, `None` and empty.
+/// Number of zero bytes appended to a short value, so that fields unknown to its sender decode as
+/// 0, `None` or empty.
 const FIELDS_MORE_BYTES: usize = 4_096;
 
-/// A value as bytes.
+/// A serialized value and the name of its type.
 pub(crate) struct Encoded {
     pub(crate) bytes: Vec<u8>,
     type_name: &'static str,
@@ -27,17 +28,19 @@ impl Encoded {
     }
 }
 
-/// What a node learns of the type of its metadata, or of its events.
+/// A decoder for either metadata or user events, which counts failures and warns about types that
+/// do not round-trip.
 #[derive(Default)]
 pub(crate) struct Types {
-    /// Our own last value, until somebody reads a value of its type.
+    /// The last value sent by this node, kept until its type is first decoded.
     sent: Mutex<Option<Encoded>>,
     is_reported: AtomicBool,
     undecodable: AtomicU64,
 }
 
 impl Types {
-    /// This node sends a value. The writer of a type cannot tell whether it can be read, but its first reader can.
+    /// Keeps an outgoing value for a round-trip check. The check has to wait for a reader, because
+    /// only readers have a `Deserialize` bound.
     pub(crate) fn send(&self, value: Encoded) {
         *lock(&self.sent) = Some(value);
     }
@@ -52,7 +55,7 @@ impl Types {
         value
     }
 
-    /// Values that had another type than the application asked for.
+    /// Returns the number of values that failed to decode as the requested type.
     pub(crate) fn undecodable(&self) -> u64 {
         self.undecodable.load(Ordering::Relaxed)
     }
@@ -79,7 +82,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     }
 }
 
-/// Decodes a value that has the same fields as its type.
+/// Decodes a value strictly, allowing neither missing fields nor trailing bytes.
 pub(crate) fn decode_whole<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
@@ -136,7 +139,7 @@ mod tests {
         assert_eq!(decode::<After>(&new), Some(after));
     }
 
-    /// As the page on metadata says.
+    /// Pins the list of types in `docs/METADATA.md`.
     #[test]
     fn some_types_cannot_be_appended() {
         use std::net::SocketAddr;
@@ -153,7 +156,7 @@ mod tests {
         assert_eq!(decode::<Empty>(&old), Some(empty));
     }
 
-    /// Whether the first reader of a type reports it.
+    /// Returns whether decoding `T` warns that `value` does not round-trip.
     fn report<T: DeserializeOwned + Serialize>(value: &T) -> bool {
         let types = Types::default();
         types.send(Encoded::of(value).expect("encodes"));

@@ -1,4 +1,7 @@
-//! What members tell, send and ask each other.
+//! Types for member metadata, user events and queries.
+//!
+//! Start with [`Handle::set_meta`](crate::Handle::set_meta),
+//! [`Handle::send_event`](crate::Handle::send_event) and [`Handle::query`](crate::Handle::query).
 
 pub(crate) mod codec;
 pub(crate) mod named_event;

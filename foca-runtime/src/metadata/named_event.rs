@@ -1,26 +1,29 @@
-//! Events that programs in all languages understand.
+//! A language-neutral user event format, shared with the agent and Python.
 
 use std::fmt;
 
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// No text, list, variant or long number begins like this. So a program that sends events of a type of its own does not take
-/// these for them.
+/// Prefix of a named event. No postcard string, list, enum or varint starts with these bytes, so
+/// applications with their own event type do not misread it.
 const MARK: [u8; 10] = [0xFF; 10];
 
-/// An event with a name and a payload, as members in Python send it. In Rust, send it with
-/// [`Handle::send_event`](crate::Handle::send_event), and listen with `user_events::<NamedEvent>()`.
+/// A user event with a name and a payload, as sent by Python members and the agent.
+///
+/// Send it with [`Handle::send_event`](crate::Handle::send_event), and receive it with
+/// `user_events::<NamedEvent>()`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct NamedEvent {
-    /// What happened.
+    /// The event name, such as `deploy`.
     pub name: String,
-    /// What else there is to know.
+    /// Application-defined data.
     pub payload: Vec<u8>,
 }
 
 impl NamedEvent {
-    /// Name and payload together have about a kilobyte at most: see [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX).
+    /// Creates an event. Name and payload together are limited to about a kilobyte: see
+    /// [`EVENT_BYTES_MAX`](crate::limits::EVENT_BYTES_MAX).
     pub fn new(name: impl Into<String>, payload: impl Into<Vec<u8>>) -> Self {
         let (name, payload) = (name.into(), payload.into());
         Self { name, payload }
@@ -40,8 +43,10 @@ impl<'de> Deserialize<'de> for NamedEvent {
     }
 }
 
-/// An event of any type, which may be a named one. Programs that listen to `user_events::<AnyEvent>()` do not count the events
-/// of other programs as undecodable.
+/// A user event of any type: `Some` for a [`NamedEvent`], otherwise `None`.
+///
+/// Subscribe with `user_events::<AnyEvent>()` to keep events of other types from being counted as
+/// undecodable.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AnyEvent(pub Option<NamedEvent>);
 

@@ -1,6 +1,7 @@
-//! Names and tags: facts in text that people, agents and programs in any language read about a member.
+//! Encoding of member names and tags: string metadata that any language can read.
 //!
-//! They are in one value with the program's own type, behind it. `docs/PROTOCOL.md` has the bytes.
+//! Tags follow the application's typed metadata in a single value. `docs/PROTOCOL.md` specifies the
+//! format.
 
 use std::collections::BTreeMap;
 
@@ -12,24 +13,24 @@ use crate::metadata::codec::decode_whole;
 
 pub(crate) type Tags = BTreeMap<String, String>;
 
-/// The tag with the name of a member.
+/// The key of the tag that holds the member name.
 pub(crate) const NAME: &str = "name";
 
-/// The tag with the election record. It comes last, whatever the order of the keys.
+/// The key of the tag that holds the election record. It is always encoded last.
 const ELECTION: &str = "_election";
 
-/// Ends a value that has tags. No text ends like this, because `FF` is never in UTF-8.
+/// Suffix of a value that has tags. No string ends like this, because `FF` never occurs in UTF-8.
 const MARK: [u8; 4] = [0xFF, 0xF0, 0xCA, 0x01];
 
-/// The length of the tags, and the mark.
+/// Size of the trailer: the length of the tags, then [`MARK`].
 const END_BYTES: usize = 2 + MARK.len();
 
-/// What a node tells about itself.
+/// The metadata that the local node publishes.
 #[derive(Clone, Default)]
 pub(crate) struct Own {
-    /// The program's own type, encoded.
+    /// The application's typed metadata, encoded.
     pub(crate) facts: Vec<u8>,
-    /// Stays when the tags change.
+    /// Kept apart from `tags`, so that replacing them keeps the name.
     pub(crate) name: Option<String>,
     pub(crate) tags: Tags,
     /// The election record, once the node uses elections.
@@ -41,13 +42,13 @@ impl Own {
         self.name.is_some() || !self.tags.is_empty()
     }
 
-    /// The name that others read.
+    /// Returns the published name, if it is not empty.
     pub(crate) fn name(&self) -> Option<&str> {
         let name = self.name.as_ref().or_else(|| self.tags.get(NAME))?;
         (!name.is_empty()).then_some(name)
     }
 
-    /// Both parts as one value. Without tags it is the program's own type alone.
+    /// Encodes the typed metadata and the tags as one value. Without tags there is no trailer.
     pub(crate) fn to_value(&self) -> Result<Vec<u8>, MetaError> {
         let mut tags = self.tags.clone();
         if let Some(name) = &self.name {
@@ -63,7 +64,7 @@ impl Own {
     }
 }
 
-/// Appends tags to the program's own type.
+/// Appends the tags and the trailer to encoded typed metadata.
 fn join(facts: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
     let mut value = facts.to_vec();
     // A value that ends with the mark by accident must not seem to have tags.
@@ -80,7 +81,8 @@ fn join(facts: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
     }
 }
 
-/// Separates the election record from the rest of a value, so that a change of leader is no change of metadata.
+/// Splits the election record off a value, so that a change of leader does not appear as a metadata
+/// change.
 pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
     let (facts, tags) = split(value)?;
     let tags: Vec<(&str, &str)> = postcard::from_bytes(tags).ok()?;
@@ -91,17 +93,17 @@ pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
     }
 }
 
-/// The program's own type and the tags of a value that has both parts.
+/// Splits a value into typed metadata and encoded tags. Returns `None` if it has no trailer.
 fn split(value: &[u8]) -> Option<(&[u8], &[u8])> {
     let (rest, end) = value.split_last_chunk::<END_BYTES>()?;
     let len = end.strip_suffix(&MARK)?.try_into().ok()?;
     rest.split_at_checked(rest.len().checked_sub(u16::from_be_bytes(len).into())?)
 }
 
-/// What a value has for a program that asks for its own type.
+/// The part of a value from which typed metadata is decoded.
 pub(crate) enum Facts<'a> {
     Encoded(&'a [u8]),
-    /// An agent, or a program without a type of its own.
+    /// The member publishes only tags, as agents do.
     Tags(&'a [u8]),
 }
 
@@ -113,20 +115,22 @@ pub(crate) fn facts(value: &[u8]) -> Facts<'_> {
     }
 }
 
-/// The bytes of the program's own type, or those of the tags if there is none.
+/// Returns the encoded typed metadata, or the encoded tags if there is none.
 pub(crate) fn facts_bytes(value: &[u8]) -> &[u8] {
     match facts(value) {
         Facts::Encoded(bytes) | Facts::Tags(bytes) => bytes,
     }
 }
 
-/// The tags of a member. A value that is nothing but a map of texts is tags, too: released agents send that.
+/// Decodes the tags of a value. A bare string map also counts as tags, because version 0.1.0 agents
+/// send that.
 pub(crate) fn tags(value: &[u8]) -> Tags {
     let tags = split(value).map_or(value, |(_, tags)| tags);
     decode_whole(tags).unwrap_or_default()
 }
 
-/// Fills a type by the names of its fields, which can be texts or what is read from text.
+/// Deserializes a struct from tags, matching keys to field names. Fields must deserialize from
+/// strings.
 pub(crate) fn fill<T: DeserializeOwned>(tags: &Tags) -> Option<T> {
     let fields = tags
         .iter()

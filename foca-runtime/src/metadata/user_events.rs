@@ -1,4 +1,4 @@
-//! Events that members send each other.
+//! Subscriptions to the user events that members broadcast.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -15,23 +15,23 @@ use serde::de::DeserializeOwned;
 use crate::metadata::codec::Types;
 use crate::notify::{Watch, Watched};
 
-/// An event that a member sent with [`Handle::send_event`](crate::Handle::send_event).
+/// A received user event, sent with [`Handle::send_event`](crate::Handle::send_event).
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Received<I, E> {
-    /// Who sent it. It may have left since.
+    /// The sender, which may have left since.
     pub from: I,
-    /// When, as a Lamport time: if its sender had received another event, that one has an earlier
-    /// time. Two events can have the same time.
+    /// The Lamport timestamp: greater than that of every event that the sender had received. It is
+    /// not unique.
     pub time: u32,
-    /// What was sent.
+    /// The decoded event.
     pub value: E,
 }
 
-/// The latest events. Every listener remembers how far it has read.
+/// A ring buffer of recent user events. Each subscriber tracks its own position.
 pub(crate) struct EventLog<I> {
     latest: VecDeque<UserEvent<I>>,
-    /// Events ever written.
+    /// Total number of events pushed.
     written: u64,
     ended: bool,
 }
@@ -57,7 +57,7 @@ impl<I> EventLog<I> {
         self.ended = true;
     }
 
-    /// The event with this number, or the first after it that is still there, and its number.
+    /// Returns the oldest retained event with at least this sequence number, and its number.
     fn read(&self, number: u64) -> Option<(u64, UserEvent<I>)>
     where
         I: Clone,
@@ -69,13 +69,11 @@ impl<I> EventLog<I> {
     }
 }
 
-/// A listener to the events that members send, made by
-/// [`Handle::user_events`](crate::Handle::user_events).
+/// A subscription to user events. Created by [`Handle::user_events`](crate::Handle::user_events).
 ///
-/// A listener receives the events that arrive after it was created, so keep it for as long as you
-/// listen. At most 512 events wait for it. Earlier ones are lost, and [`missed`](Self::missed) counts
-/// them. Events that cannot be decoded as `E` are skipped, and [`undecodable`](Self::undecodable)
-/// counts those.
+/// It receives the events that arrive after its creation, and buffers up to 512. Older ones are
+/// dropped and counted by [`missed`](Self::missed). Events that do not decode as `E` are skipped
+/// and counted by [`undecodable`](Self::undecodable).
 pub struct UserEvents<I, E> {
     log: Watch<EventLog<I>>,
     next: u64,
@@ -97,19 +95,19 @@ impl<I: Clone, E: DeserializeOwned> UserEvents<I, E> {
         }
     }
 
-    /// Waits for the next event. Returns `None` when the driver has ended and all events were read.
-    /// Dropping the future, as `select!` does, loses nothing.
+    /// Waits for the next event. Returns `None` once the driver has stopped and the buffer is
+    /// drained. Cancel safe.
     pub async fn next(&mut self) -> Option<Received<I, E>> {
         poll_fn(|cx| self.poll(cx)).await
     }
 
-    /// Events that were lost because this listener did not read for too long.
+    /// Returns the number of events dropped because this subscriber lagged behind.
     #[must_use]
     pub const fn missed(&self) -> u64 {
         self.missed
     }
 
-    /// Events that were skipped because they are of another type.
+    /// Returns the number of events skipped because they did not decode as `E`.
     #[must_use]
     pub const fn undecodable(&self) -> u64 {
         self.undecodable

@@ -1,4 +1,4 @@
-//! Metadata of the application: its own, and that of a member.
+//! Metadata configuration, and lazily decoded metadata values.
 
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
@@ -9,10 +9,10 @@ use serde::de::DeserializeOwned;
 use crate::metadata::codec::{Encoded, Types};
 use crate::metadata::tags::{self, Facts, Own, Tags};
 
-/// What a configuration says about metadata.
+/// The metadata settings of a `NodeConfig`.
 #[derive(Default)]
 pub(crate) struct MetaConfig {
-    /// The metadata of the node.
+    /// The encoded typed metadata, or the encoding error to report at startup.
     pub(crate) value: Option<Result<Encoded, MetaError>>,
     /// Name and tags.
     pub(crate) own: Own,
@@ -20,13 +20,13 @@ pub(crate) struct MetaConfig {
 }
 
 impl MetaConfig {
-    /// Whether the node takes part in metadata and events.
+    /// Returns whether any setting enables metadata and user events.
     pub(crate) fn is_used(&self) -> bool {
         self.value.is_some() || self.settings.is_some() || self.own.has_tags()
     }
 }
 
-/// The metadata of a member, and what it was decoded to.
+/// The raw metadata of a member, with its decoded value and tags cached.
 pub(crate) struct Metadata {
     pub(crate) bytes: Arc<[u8]>,
     types: Arc<Types>,
@@ -44,7 +44,8 @@ impl Metadata {
         })
     }
 
-    /// The value, if it has the type that was asked for first. A member that only reads the metadata of others has `()`.
+    /// Decodes the value on first use and caches it. Returns `None` if `T` differs from the type
+    /// first requested, or the value is empty and `T` is not zero-sized.
     pub(crate) fn get<T: DeserializeOwned + Send + Sync + 'static>(&self) -> Option<&T> {
         if self.bytes.is_empty() && size_of::<T>() > 0 {
             return None;
@@ -56,7 +57,7 @@ impl Metadata {
                 Facts::Encoded(bytes) => self.types.decode::<T>(bytes),
             };
             if value.is_none() {
-                // Agents among programs are no mistake.
+                // Not a warning: agents and applications with other types may share a cluster.
                 tracing::debug!(bytes = self.bytes.len(), "metadata has another type");
             }
             Some(Box::new(value?) as Box<dyn Any + Send + Sync>)

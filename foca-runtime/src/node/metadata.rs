@@ -1,4 +1,4 @@
-//! The metadata, events and questions of a [`Node`].
+//! The [`Node`] methods for metadata, user events and queries.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,15 +15,15 @@ use crate::metadata::codec::Encoded;
 use crate::metadata::tags::Own;
 use crate::{Node, Peer};
 
-/// Metadata, and the protocol that carries it.
+/// The metadata extension and the membership protocol that carries it, borrowed together.
 type Parts<'a, I, C, B> = (&'a mut Meta<I>, &'a mut Foca<I, C, B>);
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// Sets this node's metadata: see [`Handle::set_meta`](crate::Handle::set_meta).
+    /// Replaces the typed metadata of this node. See [`Handle::set_meta`](crate::Handle::set_meta).
     ///
     /// # Errors
     ///
-    /// See [`MetaError`]. Then nothing has changed.
+    /// See [`MetaError`]. On error the metadata is unchanged.
     pub fn set_meta(
         &mut self,
         now: Instant,
@@ -44,11 +44,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// Replaces the tags of this node: see [`Handle::set_tags`](crate::Handle::set_tags).
+    /// Replaces the tags of this node. See [`Handle::set_tags`](crate::Handle::set_tags).
     ///
     /// # Errors
     ///
-    /// See [`MetaError`]. Then nothing has changed.
+    /// See [`MetaError`]. On error the tags are unchanged.
     pub fn set_tags<K: Into<String>, V: Into<String>>(
         &mut self,
         now: Instant,
@@ -59,7 +59,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.tell(now, |own| own.tags = tags)
     }
 
-    /// Changes what this node tells about itself.
+    /// Applies `change` to the local metadata and publishes the result.
     pub(crate) fn tell(
         &mut self,
         now: Instant,
@@ -74,11 +74,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// Sends an event to all members: see [`Handle::send_event`](crate::Handle::send_event).
+    /// Broadcasts a user event to all members. See
+    /// [`Handle::send_event`](crate::Handle::send_event).
     ///
     /// # Errors
     ///
-    /// See [`EventError`]. Then nothing is sent.
+    /// See [`EventError`]. On error nothing is sent.
     pub fn send_event(
         &mut self,
         now: Instant,
@@ -99,7 +100,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// Starts to flush events and metadata before a leave: see [`Meta::start_flush`].
+    /// Starts flushing user events and metadata before a leave. See [`Meta::start_flush`].
     pub(crate) fn start_flush(&mut self, now: Instant, deadline: Instant) {
         if let Some(meta) = &mut self.meta {
             if self.joining.has_others() {
@@ -138,14 +139,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         );
     }
 
-    /// Takes note that the machine was suspended for this time, if `now` leaves it out.
+    /// Reports time that the machine spent suspended, for clocks that do not count it.
     pub fn handle_suspension(&mut self, suspended: Duration) {
         if let Some(meta) = &mut self.meta {
             meta.handle_suspension(suspended);
         }
     }
 
-    /// Takes part in metadata and events from now on. `None` where the wire has no room for them.
+    /// Enables metadata, user events and queries. Returns `None` if the wire format does not
+    /// support them.
     pub(crate) fn begin_meta(&mut self, now: Instant) -> Option<Parts<'_, I, C, B>> {
         if self.meta.is_none() {
             let config = with_extensions(self.foca.config()).ok()?;
@@ -159,30 +161,31 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Box::new(Meta::new(settings.clone(), *seed, now, &self.foca))
     }
 
-    /// The metadata of an active member, or of this node, as it was encoded, with its tags.
+    /// Returns the encoded metadata, including tags, of this node or an active peer.
     pub fn meta_bytes(&self, addr: &I::Addr) -> Option<&Arc<[u8]>> {
         let placeholder = I::placeholder(addr);
         self.meta.as_ref()?.get(placeholder.addr(), &self.foca)
     }
 
-    /// The address of a member whose metadata is another one now, or of this node.
+    /// Returns the address of the next member whose metadata has changed, which may be this node.
     #[must_use]
     pub fn poll_meta_change(&mut self) -> Option<I::Addr> {
         self.meta.as_mut()?.poll_change()
     }
 
-    /// The next event that a member sent with `send_event`.
+    /// Returns the next received user event.
     #[must_use]
     pub fn poll_user_event(&mut self) -> Option<UserEvent<I>> {
         self.meta.as_mut()?.poll_user_event()
     }
 
-    /// Asks a member: see [`Handle::ask`](crate::Handle::ask). [`poll_answer`](Self::poll_answer) returns the answer with
-    /// the same number.
+    /// Sends a query to a member, and returns the ID under which
+    /// [`poll_response`](Self::poll_response) reports the result. See
+    /// [`Handle::query`](crate::Handle::query).
     ///
     /// # Errors
     ///
-    /// See [`AskError`]. Then nothing is sent.
+    /// See [`QueryError`]. On error nothing is sent.
     pub fn ask(
         &mut self,
         now: Instant,
@@ -194,35 +197,36 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         meta.ask(now, member, question, within, foca)
     }
 
-    /// Nobody waits for this answer any more.
+    /// Cancels an outgoing query, discarding its response.
     pub fn forget_question(&mut self, number: u32) {
         if let Some(meta) = &mut self.meta {
             meta.forget_question(number);
         }
     }
 
-    /// The number of a question that has ended, and the answer.
+    /// Returns the ID and result of the next completed outgoing query.
     #[must_use]
     pub fn poll_answer(&mut self) -> Option<(u32, Result<Vec<u8>, AskError>)> {
         self.meta.as_mut()?.poll_answer()
     }
 
-    /// Whether [`poll_question`](Self::poll_question) has one.
+    /// Returns whether an incoming query is queued.
     pub(crate) fn has_question(&self) -> bool {
         self.meta.as_ref().is_some_and(|meta| meta.has_question())
     }
 
-    /// The next question of a member that still waits for the answer.
+    /// Returns the next incoming query that has not timed out.
     #[must_use]
     pub fn poll_question(&mut self) -> Option<UserQuestion<I>> {
         self.meta.as_mut()?.poll_question(self.now)
     }
 
-    /// Answers a question, once. A `code` other than 0 says that this failed: see [`AskError::Failed`].
+    /// Sends the response to a query. A non-zero `code` reports a failure, which the sender sees as
+    /// [`QueryError::Failed`].
     ///
     /// # Errors
     ///
-    /// [`AskError::TooLong`]. Then nothing has changed.
+    /// Fails with [`QueryError::TooLong`] if the response is too large. The query then stays open.
     pub fn answer(
         &mut self,
         question: &UserQuestion<I>,
@@ -235,14 +239,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Says that nobody here answers questions of this name.
+    /// Tells the sender of a query that this node has no handler for it.
     pub fn decline(&mut self, question: &UserQuestion<I>) {
         if let Some(meta) = &mut self.meta {
             meta.decline(question);
         }
     }
 
-    /// The counters of metadata and events.
+    /// Returns the counters for metadata, user events and queries.
     #[must_use]
     pub fn meta_stats(&self) -> MetaStats {
         self.meta
@@ -252,7 +256,6 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 }
 
-/// The same configuration with extensions, which metadata and events are.
 pub(crate) fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
     config.with(|settings| settings.extensions = true)
 }

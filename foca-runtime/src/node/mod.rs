@@ -1,4 +1,4 @@
-//! A member without I/O: the protocol, its seeds, and the log line about rejected datagrams.
+//! The sans-I/O node: the membership protocol combined with seeds, metadata and encryption.
 
 pub(crate) mod metadata;
 pub(crate) mod name_conflict;
@@ -31,19 +31,18 @@ use crate::node::reject_log::Notice;
 use crate::view::departed::Retention;
 use crate::{NodeConfig, Peer, Secret, SecretError, StartError};
 
-/// A cluster member as a state machine, with the methods and the contract of [`Foca`]. `now` never
-/// goes backwards. After any number of inputs and commands, drain the outputs in the order
-/// `poll_transmit`, `poll_event`, `poll_timeout`. With metadata or events, drain `poll_meta_change` and
-/// `poll_user_event` as well.
+/// A cluster node as a sans-I/O state machine, for event loops in which [`Driver`](crate::Driver)
+/// does not fit.
 ///
-/// Use it directly to run a member where [`Driver`](crate::Driver) does not fit.
+/// It follows the contract of [`Foca`]. `now` must never go backwards. After any number of inputs
+/// and commands, drain `poll_transmit`, `poll_event` and `poll_timeout`, in that order. With
+/// metadata or user events, also drain `poll_meta_change` and `poll_user_event`.
 pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) foca: Foca<I, C, B>,
-    /// Present in a node that takes part in metadata and events.
+    /// Present once metadata and user events are enabled.
     pub(crate) meta: Option<Box<Meta<I>>>,
-    /// What it needs if it begins to take part: its settings, and a seed.
+    /// The settings and random seed with which `meta` is created.
     pub(crate) meta_setup: Box<(MetaSettings, u64)>,
-    /// What this node tells about itself.
     pub(crate) own: Box<Own>,
     pub(crate) meta_types: Arc<Types>,
     pub(crate) event_types: Arc<Types>,
@@ -51,29 +50,28 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) now: Instant,
     pub(crate) contact: Contact,
     pub(crate) retention: Retention,
-    /// Who did not answer us.
     pub(crate) silence: Silence<I>,
     pub(crate) seeds: Seeds<I::Addr>,
     pub(crate) redirects: Redirects<I::Addr>,
     pub(crate) joining: Joining,
-    /// Whether another member has sent us anything since we started or came back. Strangers that we challenge do not count.
+    /// Whether a verified peer has sent us anything since we started or rejoined.
     was_reached: bool,
     pub(crate) namesake: Namesake<I>,
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     notice: Notice,
-    /// Limits the line that says that others have suspected us.
+    /// Throttles the warning that peers suspected this node.
     suspicion_notice: Outage,
-    /// `Stats::refutations` when we last looked.
+    /// The last seen value of `Stats::refutations`.
     refutations: u64,
     pub(crate) sealing: Sealing,
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// Creates a node. Its first deadline is `now` if there are seeds to announce to.
+    /// Creates a node. If there are seeds, its first deadline is `now`.
     ///
     /// # Errors
     ///
-    /// If the configuration is invalid.
+    /// Fails if the configuration is invalid.
     pub fn new(config: NodeConfig<I, C, B>, now: Instant) -> Result<Self, StartError> {
         let NodeConfig {
             broadcasts,
@@ -93,8 +91,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         };
         let joining = Joining::new(now, &config);
         let (envelope, sealing) = config.wrapping.build(now)?;
-        // Equal addresses may be written differently; `placeholder` gives the form that identities
-        // use.
+        // `placeholder` normalizes an address to the form that identities use.
         let seeds = config
             .seeds
             .iter()
@@ -144,21 +141,21 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(node)
     }
 
-    /// Handles a datagram.
+    /// Handles an incoming datagram.
     ///
     /// # Errors
     ///
-    /// The reason for a rejection. A rejected datagram changes nothing but counters, and causes at
-    /// most one log line per [`NOTICE_INTERVAL`](crate::NOTICE_INTERVAL).
+    /// Returns the reason if the datagram is rejected. That changes only counters, and logs at most
+    /// one line per [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
     pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
         self.take_in(now, None, datagram)
     }
 
-    /// Handles a datagram, and names its sender if there is a log line about it.
+    /// Handles an incoming datagram, and includes its source address in the log if it is rejected.
     ///
     /// # Errors
     ///
-    /// As [`handle_datagram`](Self::handle_datagram).
+    /// See [`handle_datagram`](Self::handle_datagram).
     pub fn handle_datagram_from(
         &mut self,
         now: Instant,
@@ -182,8 +179,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
         let signal = self.foca.take_join_signal();
         if let Some(before) = unproved {
-            // A datagram that we challenged, or that may be a recording, does not show that its sender hears us. Neither
-            // does one about an alias.
+            // A challenged or possibly replayed datagram does not prove that its sender can receive
+            // from us. Nor does one about an alias.
             let is_from_member = matches!(
                 signal,
                 None | Some(JoinSignal::Feed { .. } | JoinSignal::Announced { .. })
@@ -202,7 +199,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         result
     }
 
-    /// Does what is due at `now`.
+    /// Handles all timers that have expired at `now`.
     pub fn handle_timeout(&mut self, now: Instant) {
         if self.foca.poll_timeout().is_some_and(|due| due <= now) {
             self.foca.handle_timeout(now);
@@ -223,17 +220,19 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.look_for_namesake(now);
     }
 
-    /// Reports that the last datagram of [`poll_transmit`](Self::poll_transmit) was not sent.
+    /// Reports that the last datagram from [`poll_transmit`](Self::poll_transmit) was not sent.
     pub fn handle_unsent(&mut self, now: Instant, why: Unsent) {
         self.foca.handle_unsent(now, why);
     }
 
-    /// Says that [`handle_refused`](Self::handle_refused) will be called. It has no effect without.
+    /// Enables the handling of ICMP errors. Until then, [`handle_refused`](Self::handle_refused)
+    /// has no effect.
     pub fn expect_refusals(&mut self) {
         self.foca.expect_refusals();
     }
 
-    /// Reports that the host at its destination refused a datagram that begins with `quoted`.
+    /// Reports an ICMP port unreachable error. `quoted` is the start of the datagram that caused
+    /// it.
     pub fn handle_refused(&mut self, now: Instant, quoted: &[u8]) {
         self.foca.handle_refused(now, quoted);
         self.note_silent();
@@ -250,11 +249,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.foca.handle_sent(now);
     }
 
-    /// Announces this node to an address, once. Seeds are tried again.
+    /// Sends one join request to an address, without retrying.
     ///
     /// # Errors
     ///
-    /// If the announcement would be pointless; see [`AnnounceError`].
+    /// See [`AnnounceError`].
     pub fn join(&mut self, now: Instant, addr: &I::Addr) -> Result<(), AnnounceError> {
         let addr = I::placeholder(addr).addr().clone();
         self.foca.announce(now, &addr)?;
@@ -262,17 +261,17 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// Starts to leave the cluster. `Event::Left` reports when the goodbye has been sent.
+    /// Starts a graceful leave. `Event::Left` reports when the leave notice has been sent.
     pub fn leave(&mut self, now: Instant) {
         self.foca.leave(now);
         self.follow_status(now);
     }
 
-    /// Continues with another identity.
+    /// Switches to a new identity.
     ///
     /// # Errors
     ///
-    /// If the node cannot adopt that identity.
+    /// See [`IdentityError`].
     pub fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
         self.foca.set_identity(now, next)?;
         if let Some(meta) = &mut self.meta {
@@ -282,11 +281,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// Changes the protocol configuration.
+    /// Replaces the protocol configuration.
     ///
     /// # Errors
     ///
-    /// If the node's identity does not fit into datagrams of the new size.
+    /// Fails if the node's identity does not fit into datagrams of the new size.
     pub fn set_config(&mut self, now: Instant, config: Config) -> Result<(), ConfigError> {
         let config = match self.meta {
             Some(_) => with_extensions(&config)?,
@@ -300,11 +299,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// Continues with another secret: see [`Handle::set_secret`](crate::Handle::set_secret).
+    /// Replaces the secret. See [`Handle::set_secret`](crate::Handle::set_secret).
     ///
     /// # Errors
     ///
-    /// If the secret cannot be used. Then nothing has changed.
+    /// Fails, without changing anything, if the secret is invalid.
     pub fn set_secret(
         &mut self,
         now: Instant,
@@ -325,27 +324,27 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Ok(())
     }
 
-    /// What each key is used for: see [`Handle::keys`](crate::Handle::keys).
+    /// Returns the usage of each encryption key. See [`Handle::keys`](crate::Handle::keys).
     pub fn keys(&self, now: Instant) -> Vec<KeyUse> {
         self.sealing.keys(now)
     }
 
-    /// Spreads a custom broadcast through the cluster.
+    /// Gossips a custom broadcast to the cluster.
     ///
     /// # Errors
     ///
-    /// If the broadcast cannot be spread.
+    /// See [`BroadcastError`].
     pub fn broadcast(&mut self, now: Instant, item: &[u8]) -> Result<Accepted, BroadcastError> {
         self.foca.broadcast(now, item)
     }
 
-    /// Writes the next datagram to the front of `out`. Returns its destination and length.
+    /// Writes the next outgoing datagram to the start of `out`. Returns its destination and length.
     #[must_use]
     pub fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         if let Some(transmit) = self.foca.poll_transmit(now, out) {
             return Some((transmit.to.clone().into(), transmit.len));
         }
-        // Metadata never delays a probe.
+        // Metadata goes last, so that it never delays a probe.
         let (to, len) = self
             .meta
             .as_mut()?
@@ -353,7 +352,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Some((to.into(), len))
     }
 
-    /// The next event.
+    /// Returns the next membership event.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<Event<I>> {
         let event = self.foca.poll_event()?;
@@ -363,7 +362,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         Some(event)
     }
 
-    /// When to call [`handle_timeout`](Self::handle_timeout).
+    /// Returns the time at which to call [`handle_timeout`](Self::handle_timeout).
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         let meta = self.meta.as_ref().and_then(|meta| meta.poll_timeout());
@@ -381,61 +380,61 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .min()
     }
 
-    /// The identity of this node.
+    /// Returns the identity of this node.
     pub fn identity(&self) -> &I {
         self.foca.identity()
     }
 
-    /// Whether this node takes part in the cluster.
+    /// Returns the membership status of this node.
     pub fn status(&self) -> Status {
         self.foca.status()
     }
 
-    /// The protocol configuration.
+    /// Returns the protocol configuration.
     pub fn config(&self) -> &Config {
         self.foca.config()
     }
 
-    /// The record of the member at an address.
+    /// Returns the record of the peer at an address.
     pub fn member(&self, addr: &I::Addr) -> Option<&Member<I>> {
         self.foca.member(I::placeholder(addr).addr())
     }
 
-    /// Active members without this node.
+    /// Iterates over the active peers.
     pub fn members(&self) -> impl ExactSizeIterator<Item = &Member<I>> {
         self.foca.members()
     }
 
-    /// All remembered members without this node, to save for a restart.
+    /// Iterates over all known peers, including departed ones, for saving across a restart.
     pub fn all_members(&self) -> impl Iterator<Item = &Member<I>> {
         self.foca.all_members()
     }
 
-    /// The application's broadcast policy.
+    /// Returns the application's broadcast handler.
     pub fn broadcasts_mut(&mut self) -> &mut B {
         self.foca.broadcasts_mut()
     }
 
-    /// The counters of the protocol.
+    /// Returns the protocol counters.
     pub fn stats(&self) -> Stats {
         self.foca.stats()
     }
 
-    /// Applies records as if another member had sent them.
+    /// Applies member records as if a peer had sent them.
     #[cfg(test)]
     pub(crate) fn merge(&mut self, now: Instant, records: impl IntoIterator<Item = Member<I>>) {
         self.foca.merge(now, records);
         self.follow_status(now);
     }
 
-    /// Counters of datagrams whose senders may not hear us.
+    /// Returns the number of datagrams received from unverified senders or possibly replayed.
     fn unproved(&self) -> u64 {
         let stats = self.foca.stats();
         stats.challenges + stats.datagrams_old
     }
 
-    /// Our status, as far as we know. Members that we knew before may be gone, so a node with seeds or saved members counts
-    /// them once it was reached.
+    /// Returns the status, but `Alone` instead of `Joined` until a peer has actually reached this
+    /// node, because saved members may no longer exist.
     pub(crate) fn known_status(&self) -> Status {
         let status = self.foca.status();
         match status == Status::Joined && !self.was_reached && self.joining.has_others() {
@@ -444,15 +443,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Takes note of the time, and tells seeds and joining about our status.
+    /// Records the time, and passes the node's status on to the seed schedule and the join
+    /// progress.
     pub(crate) fn follow_status(&mut self, now: Instant) {
         self.now = now;
-        // Who comes back may find nobody of those that it knew.
+        // After a rejoin, the previously known peers may all be gone.
         self.was_reached &= !matches!(self.foca.status(), Status::Left | Status::Defunct);
         let status = self.known_status();
         self.joining.observe(now, status);
-        // An attempt that is due is made before the next one is planned, whatever the new status
-        // is.
+        // Rescheduling must not skip a round that is already due.
         if self.seeds.poll_timeout().is_none_or(|due| now < due) {
             self.seeds.observe(now, status, self.foca.config());
         }

@@ -1,4 +1,4 @@
-//! Warns if another member has our name.
+//! Detection of a peer that has the same name as the local node.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use crate::node::reject_log::NOTICE_INTERVAL;
 use crate::text::sanitize;
 use crate::{Node, Peer};
 
-/// How long two members can have one name by chance: one that restarts elsewhere is there before the others know that it
-/// had ended.
+/// How long two members may share a name without a conflict. A member that restarts at another
+/// address appears before its old process is declared down.
 pub(crate) const TOGETHER_MAX: Duration = Duration::from_secs(30);
 
-/// How often a node looks for one.
+/// Interval between name conflict checks.
 const LOOK_PERIOD: Duration = Duration::from_secs(10);
 
 pub(crate) struct Namesake<I> {
-    /// Who has our name, and since when.
+    /// The peer with our name, and when it was first seen.
     found: Option<(I, Instant)>,
     look_at: Instant,
 }
@@ -32,18 +32,19 @@ impl<I> Namesake<I> {
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// When to look for a namesake. Who has no name never does.
+    /// Returns the time of the next check.
     pub(crate) fn namesake_due(&self) -> Option<Instant> {
         self.own.name().map(|_| self.namesake.look_at)
     }
 
-    /// Warns of a member that has had our name for a while.
+    /// Warns if a peer has had `name` for longer than [`NAME_OVERLAP_MAX`].
     pub(crate) fn look_for_namesake(&mut self, now: Instant) {
         let is_due = self.namesake.look_at <= now;
         let Some(name) = self.own.name().filter(|_| is_due) else {
             return;
         };
-        // There may be thousands of members: decode only values that contain the name, and look for its first byte first.
+        // There may be thousands of members, so decode only values that contain the name. Comparing
+        // the first byte first speeds up the search.
         let is_name = |it: &[u8]| it.first() == name.as_bytes().first() && it == name.as_bytes();
         let may_have = |value: &[u8]| value.windows(name.len()).any(is_name);
         // Only active members have metadata.

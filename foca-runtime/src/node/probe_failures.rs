@@ -1,4 +1,4 @@
-//! Members that gave this node no answer.
+//! Per-peer statistics of failed probes.
 
 use std::time::SystemTime;
 
@@ -6,26 +6,27 @@ use foca_core::{Broadcasts, Codec};
 
 use crate::{Handle, Peer};
 
-/// Silent members that a node remembers. More replace those that were silent the longest time ago.
+/// Maximum number of peers whose failed probes are tracked. The least recently failed is evicted
+/// first.
 pub const SILENT_MAX: usize = 256;
 
-/// A member that did not answer probes of this node.
+/// The probes from this node that one peer did not acknowledge.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Silent<I> {
-    /// Which member.
+    /// The peer.
     pub id: I,
-    /// How many probes it did not answer.
+    /// The number of failed probes.
     pub times: u64,
-    /// When the last of them failed.
+    /// The time of the latest failure.
     pub last: SystemTime,
 }
 
-/// The silent members, the latest last.
+/// Failed probes by peer, with the most recent failure last.
 pub(crate) struct Silence<I> {
     members: Vec<Silent<I>>,
     pub(crate) forgotten: u64,
-    /// Failed probes of all members.
+    /// Total number of failed probes, across all peers.
     pub(crate) total: u64,
 }
 
@@ -55,10 +56,10 @@ impl<I: PartialEq> Silence<I> {
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Which members did not answer the probes of this node, how often, and when last. The latest is the first.
+    /// Returns the peers that did not acknowledge probes from this node, most recent failure first.
     ///
-    /// That a member is in this list does not mean that it is down: others may reach it. Compare the lists of several
-    /// members to find out who cannot reach whom.
+    /// A listed peer is not necessarily down, because others may reach it. Compare the lists of
+    /// several nodes to locate broken network paths.
     #[must_use]
     pub fn silent(&self) -> Vec<Silent<I>> {
         let state = self.shared().lock();

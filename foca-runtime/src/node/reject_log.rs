@@ -1,4 +1,4 @@
-//! One log line for many rejected datagrams.
+//! Rate-limited logging of rejected datagrams.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,21 +8,19 @@ use std::time::Duration;
 use foca_codec::KeyId;
 use foca_core::{Instant, Reject};
 
-/// Shortest time between two log lines about rejected datagrams.
 pub const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Decides when to log rejected datagrams: the first at once, and then at most one line per
-/// [`NOTICE_INTERVAL`] about all since.
-///
-/// Reasons that occur in normal operation are only counted.
+/// Logs the first rejected datagram immediately, then one summary per
+/// [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL). Rejections that occur in normal operation are not
+/// logged.
 #[derive(Default)]
 pub(crate) struct Notice {
-    /// For each reason, by its index in [`Reject::all`].
+    /// Rejections not logged yet, by the index of their reason in [`Reject::all`].
     waiting: BTreeMap<usize, Rejected>,
     quiet_until: Instant,
 }
 
-/// How many datagrams were rejected for one reason, and of the last one its sender and its key.
+/// The number of datagrams rejected for one reason, with the sender and key of the latest.
 #[derive(Default)]
 struct Rejected {
     datagrams: u64,
@@ -55,8 +53,8 @@ impl Notice {
         from: Option<SocketAddr>,
         datagram: &[u8],
     ) {
-        // Normal operation: members restart, rename and leave while datagrams are on their way, and
-        // networks duplicate some.
+        // These are normal: members restart and leave while datagrams are in flight, and networks
+        // duplicate packets.
         if matches!(
             reject,
             Reject::NotForMe | Reject::Stopped | Reject::Replayed

@@ -1,15 +1,15 @@
-//! A broadcast policy that remembers all broadcasts.
+//! A broadcast handler that records all broadcasts.
 
 use std::cmp::Ordering;
 
 use foca_core::{Broadcasts, Verdict};
 
-/// Spreads every broadcast once, and remembers it.
+/// A broadcast handler that records each distinct broadcast and gossips it once.
 #[derive(Clone, Debug, Default)]
 pub struct Heard(Vec<Vec<u8>>);
 
 impl Heard {
-    /// Whether a broadcast was received or sent.
+    /// Returns whether `item` was sent or received.
     #[must_use]
     pub fn has(&self, item: &[u8]) -> bool {
         self.0.iter().any(|heard| heard == item)
@@ -28,7 +28,7 @@ impl<I> Broadcasts<I> for Heard {
     }
 }
 
-/// A key without order: no broadcast replaces another.
+/// A broadcast key that never compares equal, so that no broadcast supersedes another.
 #[derive(Clone, Copy, Debug)]
 pub struct Apart;
 

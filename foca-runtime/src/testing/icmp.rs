@@ -1,4 +1,4 @@
-//! Reports about refused datagrams, for executors that pass them on.
+//! The conformance scenario for ICMP port unreachable errors.
 
 use std::future::poll_fn;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -9,17 +9,21 @@ use std::time::Duration;
 use crate::Io;
 use crate::testing::shell::{PATIENCE, Shell, in_time};
 
-/// Datagrams to each port.
+/// Number of datagrams sent to each port.
 const DATAGRAMS: u8 = 50;
 
-/// How long a task must stay asleep after it has read all reports.
+/// How long a task is observed for spurious wakeups after it has drained all errors.
 const REST: Duration = Duration::from_millis(300);
 
-/// Polls of a task that rests: the end of its sleep, and events that came while it read.
+/// Maximum polls of an idle task: one for its timer, and some for events that arrived while it was
+/// reading.
 const POLLS_MAX: usize = 10;
 
-/// Datagrams to a closed port are reported, cost no datagram to another port, and keep no task awake. Not in
-/// [`conformance!`](crate::conformance), because [`Io::poll_refused`] is optional.
+/// Checks that datagrams to a closed port produce ICMP errors, without losing datagrams to other
+/// ports or causing a busy loop.
+///
+/// It is not part of [`conformance!`](crate::conformance), because [`Io::poll_refused`] is
+/// optional.
 pub fn refused_datagrams_are_reported(shell: &impl Shell) {
     for ip in [
         IpAddr::from(Ipv4Addr::LOCALHOST),
@@ -39,14 +43,14 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
             for number in 0..DATAGRAMS {
                 let mut quoted = [0; 64];
                 let report = poll_fn(|cx| {
-                    // As the driver does, which waits for all of them.
+                    // The driver also polls both.
                     assert!(io.poll_recv(cx, &mut [0; 64]).is_pending());
                     io.poll_refused(cx, &mut quoted)
                 });
                 let report = in_time(shell, report, "a report").await;
                 assert_eq!((report, quoted[0]), ((1, closed), number));
             }
-            // More than the queue of reports holds.
+            // Overflow the socket's error queue.
             for _ in 0..100 * u16::from(DATAGRAMS) {
                 let sent = poll_fn(|cx| io.poll_send(cx, b"again", closed));
                 let sent = in_time(shell, sent, "a datagram leaves").await;
@@ -70,7 +74,7 @@ fn socket(ip: IpAddr) -> UdpSocket {
     socket
 }
 
-/// Sends to both ports in turn.
+/// Sends alternately to the closed and the open port.
 fn send_all(
     io: &mut impl Io,
     cx: &mut Context<'_>,

@@ -1,14 +1,14 @@
-//! Conformance suite for executors (feature `testing`, for tests only).
+//! Conformance suite for executor adapters (feature `testing`).
 //!
-//! Implement [`Shell`] for your executor: how it binds, spawns, sleeps and blocks.
-//! [`conformance!`](crate::conformance) then makes a test of each scenario:
+//! Implement [`Shell`] to say how your executor binds, spawns, sleeps and blocks.
+//! [`conformance!`](crate::conformance) then generates a test for each scenario:
 //!
 //! ```text
 //! foca_runtime::conformance!(MyShell);
 //! ```
 //!
-//! Every scenario uses real UDP sockets on loopback and takes a few seconds at most. It panics and
-//! names the condition that did not hold within [`PATIENCE`].
+//! Each scenario uses real UDP sockets on loopback and takes at most a few seconds. If a condition
+//! does not hold within the [`PATIENCE`] timeout, the scenario panics and names it.
 
 mod broadcast_log;
 mod icmp;
@@ -24,8 +24,8 @@ pub use scenarios::{
 };
 pub use shell::{PATIENCE, Running, Shell, next_event, run, within};
 
-/// Makes a test of every scenario of the conformance suite, on the [`Shell`](crate::testing::Shell)
-/// that the expression makes.
+/// Generates a `#[test]` for each conformance scenario, run on the given
+/// [`Shell`](crate::testing::Shell).
 #[macro_export]
 macro_rules! conformance {
     ($shell:expr) => {

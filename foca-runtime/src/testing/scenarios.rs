@@ -1,4 +1,4 @@
-//! What every executor must get right, over real sockets.
+//! The conformance scenarios that every executor adapter must pass.
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -10,11 +10,11 @@ use foca_core::{Accepted, Event, Status};
 
 use crate::testing::shell::{Running, Shell, in_time, next_event, run, run_with, within};
 
-/// How long the slow resolver takes, unless it may go on earlier.
+/// How long the slow resolver blocks unless it is released.
 const SLOW_LOOKUP: Duration = Duration::from_secs(10);
 
-/// Three members find each other. One leaves and the others are told. Stopping a driver completes
-/// it and ends its events.
+/// Checks that three nodes join, that a graceful leave reaches the others, and that stopping a
+/// driver completes it and ends its event stream.
 pub fn members_meet_and_part(shell: &impl Shell) {
     shell.block_on(async {
         let [first, second, third] = three(shell, "meet and part").await;
@@ -38,7 +38,7 @@ pub fn members_meet_and_part(shell: &impl Shell) {
     });
 }
 
-/// All others declare a member down whose process dies.
+/// Checks that all peers declare a crashed node down.
 pub fn crashes_are_detected(shell: &impl Shell) {
     shell.block_on(async {
         let [first, second, third] = three(shell, "crash").await;
@@ -61,7 +61,7 @@ pub fn crashes_are_detected(shell: &impl Shell) {
     });
 }
 
-/// A custom broadcast of one member reaches the others.
+/// Checks that a custom broadcast reaches all peers.
 pub fn broadcasts_arrive(shell: &impl Shell) {
     shell.block_on(async {
         let [first, second, third] = three(shell, "broadcast").await;
@@ -75,7 +75,8 @@ pub fn broadcasts_arrive(shell: &impl Shell) {
     });
 }
 
-/// All members know the metadata of each, also one that joins later. An event reaches all of them.
+/// Checks that metadata reaches all members, including a late joiner, and that a user event does
+/// too.
 pub fn metadata_and_events_arrive(shell: &impl Shell) {
     const CLUSTER: &str = "metadata";
     shell.block_on(async {
@@ -110,7 +111,7 @@ pub fn metadata_and_events_arrive(shell: &impl Shell) {
     });
 }
 
-/// Handles work on threads outside the executor, and wake the driver from there.
+/// Checks that handles work on threads outside the executor, and wake the driver from there.
 pub fn commands_come_from_plain_threads(shell: &impl Shell) {
     shell.block_on(async {
         let first = run(shell, "threads", &[]);
@@ -143,7 +144,7 @@ pub fn commands_come_from_plain_threads(shell: &impl Shell) {
     });
 }
 
-/// Seeds can be names without an address yet, and a slow resolver blocks nothing else.
+/// Checks that a seed name may resolve late, and that a slow resolver does not block the node.
 pub fn late_names(shell: &impl Shell) {
     const NAME: &str = "first.late:7946";
     shell.block_on(async {
@@ -194,7 +195,7 @@ pub fn late_names(shell: &impl Shell) {
     });
 }
 
-/// Binding a port that is in use returns an error.
+/// Checks that binding a port in use fails with `AddrInUse`.
 pub fn ports_in_use_are_errors(shell: &impl Shell) {
     shell.block_on(async {
         let taken = UdpSocket::bind("127.0.0.1:0").expect("a free port on loopback");
@@ -204,7 +205,7 @@ pub fn ports_in_use_are_errors(shell: &impl Shell) {
     });
 }
 
-/// Datagrams that are not part of the protocol are counted, and change nothing.
+/// Checks that invalid datagrams are counted and have no other effect.
 pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
     const GARBAGE: u64 = 500;
     shell.block_on(async {
@@ -221,7 +222,7 @@ pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
                 .send_to(&garbage, first.addr())
                 .expect("loopback takes datagrams");
             if number % 50 == 49 {
-                // As much as any socket buffer holds.
+                // Send in batches that fit into any socket buffer.
                 within(shell, "the garbage is counted", || rejected() > number).await;
             }
         }
@@ -234,7 +235,7 @@ pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
     });
 }
 
-/// Sending to a closed port, which the system may report as an error, ends nothing.
+/// Checks that errors from sending to a closed port do not stop the driver.
 pub fn closed_ports_are_survived(shell: &impl Shell) {
     shell.block_on(async {
         let [first, second, _third] = three(shell, "closed port").await;
@@ -257,7 +258,7 @@ pub fn closed_ports_are_survived(shell: &impl Shell) {
     });
 }
 
-/// Three members of a cluster that know each other and have no updates to send.
+/// Starts three nodes, waits until they have joined, and drains their events.
 async fn three(shell: &impl Shell, cluster: &str) -> [Running; 3] {
     let first = run(shell, cluster, &[]);
     let second = run(shell, cluster, &[first.addr()]);
@@ -287,7 +288,7 @@ fn count(member: &Running) -> usize {
     member.handle.members_count()
 }
 
-/// Reads events up to the expected one.
+/// Consumes events until the expected one arrives.
 async fn wait_for(
     shell: &impl Shell,
     member: &Running,

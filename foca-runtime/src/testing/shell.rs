@@ -1,4 +1,4 @@
-//! What the suite needs of an executor, and waiting with a time-out.
+//! The executor interface of the conformance suite, and helpers that wait with a timeout.
 
 use std::future::{Future, poll_fn};
 use std::io;
@@ -14,52 +14,51 @@ use crate::notify::Watched;
 use crate::testing::broadcast_log::Heard;
 use crate::{Handle, Io, NodeConfig, NodeId, PostcardCodec, start};
 
-/// Time-out of each condition in a scenario.
+/// Timeout for each condition in a scenario.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Time between two checks of a condition without notification.
+/// Polling interval for conditions that have no notification.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// An executor under test.
 pub trait Shell {
-    /// Its sockets and timers.
+    /// The executor's socket and timer type.
     type Io: Io + Unpin + Send + 'static;
 
     /// Binds a socket. Called within [`block_on`](Self::block_on).
     ///
     /// # Errors
     ///
-    /// Those of the system.
+    /// Returns the system error.
     fn bind(&self, addr: SocketAddr) -> io::Result<Self::Io>;
 
-    /// Where a socket is bound.
+    /// Returns the local address of a socket.
     ///
     /// # Errors
     ///
-    /// Those of the system.
+    /// Returns the system error.
     fn local_addr(&self, io: &Self::Io) -> io::Result<SocketAddr>;
 
-    /// Runs a future beside the caller, in the way recommended to users. Called within
+    /// Spawns a future the way that users of the executor would. Called within
     /// [`block_on`](Self::block_on).
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static);
 
-    /// Sleeps.
+    /// Sleeps for `duration`.
     fn sleep(&self, duration: Duration) -> impl Future<Output = ()>;
 
-    /// Runs a future to its end on this thread.
+    /// Runs a future to completion on the current thread.
     fn block_on<T>(&self, future: impl Future<Output = T>) -> T;
 }
 
-/// A member that runs on a shell.
+/// A node running on the executor under test.
 pub struct Running {
-    /// The handle of the member.
+    /// The handle of the node.
     pub handle: Handle<NodeId, PostcardCodec, Heard>,
     run_state: Arc<Watched<RunState>>,
 }
 
 type Configured = NodeConfig<NodeId, PostcardCodec, Heard>;
 
-/// The state of a driver.
 #[derive(Debug)]
 enum RunState {
     Running,
@@ -68,19 +67,19 @@ enum RunState {
 }
 
 impl Running {
-    /// The address at which it receives.
+    /// Returns the address of the node.
     #[must_use]
     pub fn addr(&self) -> SocketAddr {
         self.handle.identity().socket_addr()
     }
 
-    /// Drops its driver without a goodbye, as when the process dies.
+    /// Drops the driver without leaving, to simulate a crash.
     pub fn kill(&self) {
         self.run_state
             .change(|run_state| *run_state = RunState::Killed);
     }
 
-    /// Whether its driver has completed without an error.
+    /// Returns whether the driver has completed successfully.
     #[must_use]
     pub fn has_completed(&self) -> bool {
         self.run_state
@@ -88,16 +87,16 @@ impl Running {
     }
 }
 
-/// Starts a member on loopback, in a cluster of the given name.
+/// Starts a node on loopback, in the named cluster.
 ///
 /// # Panics
 ///
-/// If it cannot be bound or started.
+/// Panics if the node cannot be bound or started.
 pub fn run(shell: &impl Shell, cluster: &str, seeds: &[SocketAddr]) -> Running {
     run_with(shell, cluster, |config| config.seeds(seeds.iter().copied()))
 }
 
-/// Starts a member on loopback, in a cluster of the given name, with further configuration.
+/// Like [`run`], but lets the caller adjust the configuration.
 pub(super) fn run_with(
     shell: &impl Shell,
     cluster: &str,
@@ -135,11 +134,11 @@ pub(super) fn run_with(
     Running { handle, run_state }
 }
 
-/// Waits until `check` holds.
+/// Waits until `check` returns `true`.
 ///
 /// # Panics
 ///
-/// If that takes longer than [`PATIENCE`].
+/// Panics after the [`PATIENCE`] timeout.
 pub async fn within(shell: &impl Shell, what: &str, mut check: impl FnMut() -> bool) {
     let start = Instant::now();
     while !check() {
@@ -151,16 +150,16 @@ pub async fn within(shell: &impl Shell, what: &str, mut check: impl FnMut() -> b
     }
 }
 
-/// The next event of a member, or the end of its events.
+/// Waits for the next event of a node. Returns `None` if its event stream has ended.
 ///
 /// # Panics
 ///
-/// If that takes longer than [`PATIENCE`].
+/// Panics after the [`PATIENCE`] timeout.
 pub async fn next_event(shell: &impl Shell, member: &Running, what: &str) -> Option<Event<NodeId>> {
     in_time(shell, member.handle.next_event(), what).await
 }
 
-/// The output of a future that is ready within [`PATIENCE`].
+/// Awaits a future, and panics after the [`PATIENCE`] timeout.
 pub(super) async fn in_time<T>(
     shell: &impl Shell,
     future: impl Future<Output = T>,

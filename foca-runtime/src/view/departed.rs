@@ -10,19 +10,21 @@ use crate::node::name_conflict::TOGETHER_MAX;
 use crate::view::treap::{self, Tree};
 use crate::{MemberView, View, Why};
 
-/// Most members in [`View::gone`](crate::View::gone). Beyond it, members that left are evicted before failed ones, the
-/// oldest first.
+/// Maximum number of departed members in [`View::gone`](crate::View::gone). Members that left are
+/// evicted before failed ones, oldest first.
 pub const GONE_MAX: usize = 1_024;
 
-/// Most bytes of metadata that members in [`View::gone`](crate::View::gone) have together. Beyond it, members are evicted
-/// as for [`GONE_MAX`].
+/// Maximum total size of the metadata in [`View::gone`](crate::View::gone). Members are evicted in
+/// the same order as for [`GONE_MAX`].
 pub const GONE_BYTES_MAX: usize = 4_194_304;
 
-/// Most names taken lately that are remembered, so that a member that goes later is known to be replaced.
+/// Maximum number of recently named members tracked to recognise that a departing member was
+/// replaced.
 const NAMED_MAX: usize = 1_024;
 
-/// How long a forgotten process is not retained again. This node may not have detected its failure yet, or a peer that was
-/// cut off may revive it for a moment. After that it was evidently alive, and its next failure counts.
+/// How long a forgotten process is kept out of the departed list. This node may not have detected
+/// its failure yet, or a partitioned peer may briefly revive it. If it departs after that, it was
+/// evidently alive.
 const FORGET_WINDOW: Duration = Duration::from_secs(120);
 
 /// How long departed members are retained.
@@ -32,23 +34,23 @@ pub(crate) struct Retention {
     pub(crate) left: Duration,
 }
 
-/// Members in the order in which they expire.
+/// Departed members with their expiry times, earliest first.
 type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
 
 pub(crate) struct Gone<I: Identity> {
     retention: Retention,
-    /// Both queues by address, for views.
+    /// The members of both queues, indexed by address for views.
     members: Tree<I>,
     failed: Queue<I>,
     left: Queue<I>,
     meta_bytes: usize,
-    /// Active members that took a name lately, and when.
+    /// Active members that recently acquired a name, and when.
     named: VecDeque<(Instant, I)>,
     /// Processes forgotten within [`FORGET_WINDOW`], and when. At most [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,
-    /// Members evicted before their time.
+    /// Number of members evicted before their retention time.
     pub(crate) dropped: u64,
-    /// Entries dropped from `named` and `forgotten` at their limits.
+    /// Number of entries evicted from `named` and `forgotten`.
     pub(crate) names_forgotten: u64,
 }
 
@@ -67,7 +69,7 @@ impl<I: Identity> Gone<I> {
         }
     }
 
-    /// Adds a member that departed so long ago. Returns whether it has time left.
+    /// Adds a member that departed `ago`. Returns `false` if its retention time has already passed.
     pub(crate) fn add(&mut self, now: Instant, member: MemberView<I>, ago: Duration) -> bool {
         self.remove_if(|other| {
             other.id.addr() == member.id.addr()
@@ -117,7 +119,8 @@ impl<I: Identity> Gone<I> {
         }
     }
 
-    /// Removes the departed members that an active one continues. `before` is the roster's last entry for its address.
+    /// Removes the departed entries that an active member succeeds, now that its name is known.
+    /// `before` is the roster's previous entry at its address.
     pub(crate) fn on_identified(
         &mut self,
         now: Instant,
@@ -132,7 +135,7 @@ impl<I: Identity> Gone<I> {
             return;
         }
         let continued = self.remove_if(|other| member.continues(other));
-        // A member that shares its name with a departed one does not become that one by restarting.
+        // A restart alone must not take over a departed entry that happens to have the same name.
         let had_name =
             before.is_some_and(has_name) || continued.iter().any(|other| has_name(other));
         if had_name || member.name().is_empty() {
@@ -154,19 +157,19 @@ impl<I: Identity> Gone<I> {
         members.find(|member| member.id == *id)
     }
 
-    /// Whether a failed member is listed at this address.
+    /// Returns whether a failed member is retained at this address.
     pub(crate) fn has_failed_at(&self, addr: &I::Addr) -> bool {
         self.failed
             .iter()
             .any(|(_, member)| member.id.addr() == addr)
     }
 
-    /// Removes this very process. Returns whether it was there.
+    /// Removes the entry with exactly this identity. Returns whether there was one.
     pub(crate) fn forget(&mut self, id: &I) -> bool {
         !self.remove_if(|member| member.id == *id).is_empty()
     }
 
-    /// Does not retain this process if it departs soon.
+    /// Prevents this process from being retained if it departs within [`FORGET_WINDOW`].
     pub(crate) fn forget_on_departure(&mut self, now: Instant, id: &I) {
         self.names_forgotten += push_recent(&mut self.forgotten, now, id, FORGET_WINDOW, GONE_MAX);
     }
@@ -201,7 +204,7 @@ impl<I: Identity> Gone<I> {
         expired.iter().for_each(|(_, member)| self.unlist(member));
     }
 
-    /// When the next member expires.
+    /// Returns the time at which the next entry expires.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let first = self.failed.front().into_iter().chain(self.left.front());
         first.map(|(expiry, _)| *expiry).min()
@@ -212,12 +215,13 @@ impl<I: Identity> Gone<I> {
     }
 }
 
-/// Whether `id` can be the successor of `other`. A process that started earlier is a second member with that name.
+/// Returns whether `id` started after `other`, and so can be its successor rather than a duplicate
+/// of its name.
 fn is_later<I: Identity>(id: &I, other: &I) -> bool {
     (id.generation(), id.addr()) > (other.generation(), other.addr())
 }
 
-/// Appends to a list of recent identities. Returns how many were dropped before their time.
+/// Appends to a bounded list of recent identities. Returns the number of unexpired entries evicted.
 fn push_recent<I: Clone>(
     recent: &mut VecDeque<(Instant, I)>,
     now: Instant,

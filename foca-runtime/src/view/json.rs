@@ -1,4 +1,4 @@
-//! Members in the form that people and other programs read, such as JSON.
+//! `Serialize` implementations for views, intended for JSON.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -21,9 +21,8 @@ struct Entry<'a> {
     pending: bool,
 }
 
-/// An object such as `{"addr":"10.0.0.3:7946","generation":1798044355044,"state":"alive","me":false,
-/// "tags":{"name":"db3"},"name":"db3","since":1798044362.0}`. Times are seconds since the Unix epoch. A member
-/// whose metadata has not arrived yet also has `"pending":true`.
+/// Serializes as an object with `addr`, `generation`, `state`, `me`, `tags`, `name` and `since`
+/// (Unix time in seconds). A member whose metadata has not arrived also has `"pending":true`.
 impl<I: Peer> Serialize for MemberView<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let entry = Entry {
@@ -40,7 +39,7 @@ impl<I: Peer> Serialize for MemberView<I> {
     }
 }
 
-/// A list of the active members.
+/// Serializes as a list of the active members.
 impl<I: Peer> Serialize for View<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.iter())

@@ -15,33 +15,34 @@ use crate::notify::lock;
 use crate::text::sanitize;
 use crate::{NodeId, Why};
 
-/// Longest name of a member in text that others may read. Its member chooses it.
+/// Maximum length of a member name in logs and metrics, in characters. Names are untrusted input.
 const NAME_CHARS_MAX: usize = 64;
 
 /// A member in a [`View`](crate::View).
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct MemberView<I = NodeId> {
-    /// The identity.
+    /// The identity of the member.
     pub id: I,
-    /// `Alive`, or `Suspect` while the member has time to refute. Both are active. `Down` or `Left` in
+    /// `Alive` or `Suspect` for an active member. `Down` or `Left` in
     /// [`View::gone`](crate::View::gone).
     pub state: State,
-    /// Whether it is this node itself.
+    /// Whether this is the local node.
     pub is_me: bool,
-    /// Why it is gone, once it is. All views share it, and so do successive generations of an
-    /// address, so that a listener learns the reason however old its view is.
+    /// The reason for the member's departure. It is shared by all views and by successive
+    /// generations of an address, so that a subscriber with an old view still learns it.
     end: Arc<Mutex<Why>>,
     since: SystemTime,
     meta: MetaState<I>,
-    /// Marks the departed entry of a process whose successor is pending. The roster does not list it, because the
-    /// member may only have restarted.
+    /// Marks the departed entry of a process whose successor's metadata is pending. The roster
+    /// omits it, because the member may only have restarted.
     pub(crate) is_provisional: bool,
 }
 
 #[derive(Clone)]
 enum MetaState<I> {
-    /// Not arrived yet. Holds the entry that the roster lists meanwhile: that of the previous process at this address.
+    /// The metadata has not arrived. Holds the entry of the previous process at this address, which
+    /// the roster lists meanwhile.
     Pending(Option<Arc<MemberView<I>>>),
     Absent,
     Present(Arc<Metadata>),
@@ -60,7 +61,7 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// The entry that replaces this one: the same member in another state, or its next generation.
+    /// Returns the entry that replaces this one, for a new state or the next generation.
     pub(crate) fn followed_by(&self, id: I, state: State, is_me: bool) -> Self
     where
         I: PartialEq,
@@ -83,12 +84,12 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// The same as of another time.
+    /// Overrides the time of the last state change.
     pub(crate) fn known_since(self, since: SystemTime) -> Self {
         Self { since, ..self }
     }
 
-    /// The last entry of a member that went.
+    /// Returns the final entry of this member, which departed in `state`.
     pub(crate) fn gone(&self, state: State) -> Self
     where
         I: Clone + PartialEq,
@@ -96,7 +97,7 @@ impl<I> MemberView<I> {
         self.followed_by(self.id.clone(), state, self.is_me)
     }
 
-    /// The entry with this metadata. What was decoded already is kept if it is the same.
+    /// Sets the raw metadata, keeping the decoded cache if the bytes are unchanged.
     pub(crate) fn with_meta(self, bytes: Option<&Arc<[u8]>>, types: &Arc<Types>) -> Self {
         let same = self
             .metadata()
@@ -116,7 +117,7 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// The entry that stands for this one in the changes of the roster.
+    /// Returns the entry that represents this one in roster changes, if any.
     pub(crate) fn listed(self: &Arc<Self>) -> Option<Arc<Self>> {
         match &self.meta {
             MetaState::Pending(previous) => previous.clone(),
@@ -133,65 +134,67 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// Whether the name, tags and metadata of this process have yet to arrive. They read as empty meanwhile.
+    /// Returns whether the name, tags and metadata of this member have yet to arrive. They read as
+    /// empty meanwhile.
     ///
-    /// That usually takes a fraction of a second. A member that publishes none is pending for up to 15 seconds, or for one
-    /// second if no member has any. To avoid that, publish an empty value with `NodeConfig::meta(&())`.
+    /// They usually arrive within a fraction of a second. A member that publishes none is pending
+    /// for up to 15 seconds, or for one second if no member has any. To avoid that, publish an
+    /// empty value with `NodeConfig::meta(&())`.
     #[must_use]
     pub const fn is_pending(&self) -> bool {
         matches!(self.meta, MetaState::Pending(_))
     }
 
-    /// What the member tells about itself with [`NodeConfig::meta`](crate::NodeConfig::meta). It is
-    /// decoded once.
+    /// Returns the typed metadata that the member set with
+    /// [`NodeConfig::meta`](crate::NodeConfig::meta). It is decoded once and cached.
     ///
-    /// `None` if the member has none, or is still [pending](Self::is_pending).
-    /// Ask with the type that the member uses, and always with the
-    /// same: another type gives `None`, or a wrong value.
+    /// Returns `None` if the member has none or is still [pending](Self::is_pending). Always use
+    /// the type that the member published: another type yields `None` or a wrong value.
     #[must_use]
     pub fn meta<M: DeserializeOwned + Send + Sync + 'static>(&self) -> Option<&M> {
         self.metadata()?.get()
     }
 
-    /// The same as it was encoded. A member that has only tags has those here.
+    /// Returns the encoded typed metadata, or the encoded tags if the member has only those.
     #[must_use]
     pub fn meta_bytes(&self) -> Option<&[u8]> {
         self.value().map(tags::facts_bytes)
     }
 
-    /// What the member tells in text, such as its zone or version: see
-    /// [`NodeConfig::tags`](crate::NodeConfig::tags). Agents and Python have these as well.
+    /// Returns the member's tags, such as its zone or version. See
+    /// [`NodeConfig::tags`](crate::NodeConfig::tags).
     #[must_use]
     pub fn tags(&self) -> &BTreeMap<String, String> {
         static NONE: BTreeMap<String, String> = BTreeMap::new();
         self.metadata().map_or(&NONE, |meta| meta.tags())
     }
 
-    /// One of the [`tags`](Self::tags). A missing one is empty.
+    /// Returns the value of one of the [`tags`](Self::tags), or an empty string if it is not set.
     #[must_use]
     pub fn tag(&self, key: &str) -> &str {
         self.tags().get(key).map_or("", String::as_str)
     }
 
-    /// The name of the member, which is the tag `name`. It is empty if it has none. Two members may
-    /// have the same name.
+    /// Returns the member's name (the tag `name`), or an empty string. Names are not guaranteed to
+    /// be unique.
     #[must_use]
     pub fn name(&self) -> &str {
         self.tag(tags::NAME)
     }
 
-    /// The name, which nobody can use to steer a terminal or to fill a page.
+    /// Returns the name, truncated and sanitized for display.
     pub(crate) fn short_name(&self) -> String {
         sanitize(&String::from_iter(self.name().chars().take(NAME_CHARS_MAX)))
     }
 
-    /// When this node learned of the present state, by the clock of its host. `==` ignores it.
+    /// Returns the local time at which this node learned of the member's current state. `==`
+    /// ignores it.
     #[must_use]
     pub const fn since(&self) -> SystemTime {
         self.since
     }
 
-    /// Everything that the member tells, as it came.
+    /// Returns the raw metadata value, including tags.
     pub(crate) fn value(&self) -> Option<&[u8]> {
         self.metadata().map(|meta| &*meta.bytes)
     }
@@ -200,7 +203,7 @@ impl<I> MemberView<I> {
         *lock(&self.end)
     }
 
-    /// The state in which the member departed.
+    /// Returns the state in which the member departed.
     pub(crate) fn final_state(&self) -> State {
         match self.why() {
             Why::Left => State::Left,
@@ -214,14 +217,14 @@ impl<I> MemberView<I> {
 }
 
 impl<I: Identity> MemberView<I> {
-    /// Whether this is the same member as an earlier entry at its address.
+    /// Returns whether this entry is the same logical member as an earlier one at its address.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         self.id.addr() == earlier.id.addr()
             && (self.id == earlier.id || earlier.name().is_empty() || earlier.name() == self.name())
     }
 }
 
-/// Compares what the member is, not how this node learned of it.
+/// Compares identity, state and metadata only.
 impl<I: PartialEq> PartialEq for MemberView<I> {
     fn eq(&self, other: &Self) -> bool {
         (&self.id, self.state) == (&other.id, other.state) && self.value() == other.value()

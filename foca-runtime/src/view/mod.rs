@@ -1,4 +1,4 @@
-//! What listeners see of the members, and what follows from it.
+//! Immutable snapshots of the membership, and subscriptions to their changes.
 
 pub(crate) mod departed;
 pub(crate) mod json;

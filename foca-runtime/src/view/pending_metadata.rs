@@ -11,18 +11,19 @@ use crate::{Node, Peer};
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 
-/// Checks before a member can count as having no metadata.
+/// Minimum number of checks before a member is assumed to have no metadata.
 const CHECKS_MIN: u8 = 2;
 
-/// Checks after which it does. Checks are counted instead of time, so that a stalled process does not use them up.
+/// Number of checks after which a member is assumed to have no metadata. Counting checks instead of
+/// time keeps a stall from using up the wait.
 const CHECKS_MAX: u8 = 30;
 
 pub(crate) struct Pending<I: Peer> {
-    /// The checks so far, for active members only.
+    /// The number of checks so far, for each active member that is pending.
     checks: BTreeMap<I::Addr, u8>,
     check_at: Instant,
     was_ready: bool,
-    /// Members that reached [`CHECKS_MAX`].
+    /// Number of members that reached [`CHECKS_MAX`].
     pub(crate) timeouts: u64,
 }
 
@@ -55,13 +56,14 @@ impl<I: Peer> Pending<I> {
         (!self.checks.is_empty()).then_some(self.check_at)
     }
 
-    /// Removes and returns the members that count as having no metadata from now on.
+    /// Removes and returns the members that are now assumed to have no metadata.
     pub(crate) fn expire<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         node: &Node<I, C, B>,
     ) -> Vec<I::Addr> {
-        // Readiness includes a peer's confirmation that it has no more metadata than this node, unless it timed out.
+        // Unless it timed out, readiness means that a peer confirmed having no more metadata than
+        // we do.
         let became_ready = !std::mem::replace(&mut self.was_ready, node.is_ready())
             && self.was_ready
             && node.joining.metadata_timeouts == 0;

@@ -1,4 +1,4 @@
-//! Keeps the newest view up to date with the node.
+//! The publisher, which applies the node's events to the view that subscribers see.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,43 +15,43 @@ use crate::view::pending_metadata::Pending;
 use crate::view::treap;
 use crate::{MemberView, Node, Peer, View, Why};
 
-/// The newest view, whether the node is ready, and whether the driver has ended.
+/// The latest published view, with whether the node is ready and whether the driver has stopped.
 pub(crate) struct Newest<I: Peer> {
     pub(crate) view: View<I>,
     pub(crate) is_ready: bool,
     pub(crate) is_last: bool,
 }
 
-/// A [`Follower`], as the shared state sees it. It is a trait only so that nodes without listeners work with identities
-/// that are not `Sync`.
+/// The interface of a [`Publisher`]. It is a trait only so that nodes without views can use
+/// identities that are not `Sync`.
 pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
-    /// Updates the entry of the member that the event names.
+    /// Updates the view entry of the member that `event` refers to.
     fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>);
 
-    /// Reads the metadata of the member at this address again.
+    /// Reloads the metadata of the member at `addr`.
     fn note_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr);
 
-    /// Publishes the recorded changes and the status of the node itself. Wake the returned tasks
-    /// without holding a lock.
+    /// Publishes the accumulated changes. Returns the tasks to wake once the lock is released.
     fn show(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Waiting;
 
-    /// The members that went.
+    /// Returns the retained departed members.
     fn gone(&mut self) -> &mut Gone<I>;
 
     fn pending(&self) -> &Pending<I>;
 
-    /// When a departed member expires, or pending ones are checked.
+    /// Returns the next deadline for expiring departed members or checking pending ones.
     fn poll_timeout(&self) -> Option<Instant>;
 
-    /// The view with the changes that are not published yet.
+    /// Returns the working view, including unpublished changes.
     fn view(&self) -> &View<I>;
 
-    /// Maintains an [`Electorate`] from now on.
+    /// Starts maintaining the leader election state.
     fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability);
 
     fn electorate(&mut self) -> Option<&mut Electorate<I>>;
 
-    /// Whether the result of an election may have changed since the last [`show`](Self::show).
+    /// Returns whether an election result may have changed since the last
+    /// [`publish`](Self::publish).
     fn has_election_news(&self) -> bool;
 
     fn newest(&self) -> Arc<Watched<Newest<I>>>;
@@ -64,14 +64,14 @@ pub(crate) struct Follower<I: Peer> {
     /// Whether a new member without metadata is pending.
     awaits_metadata: bool,
     electorate: Option<Box<Electorate<I>>>,
-    /// The version of the electorate at the last publication.
+    /// The version of the election state at the last publication.
     election_version: u64,
     newest: Arc<Watched<Newest<I>>>,
 }
 
 impl<I: Peer> Follower<I> {
     pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self {
-        // `show` publishes the first view.
+        // A placeholder until `publish` runs.
         let newest = Newest {
             view: View::new(),
             is_ready: false,
@@ -92,7 +92,7 @@ impl<I: Peer> Follower<I> {
         follower
     }
 
-    /// When a node moves, its old address belongs to nobody or to another member.
+    /// Handles a change of the local address, whose old entry is removed or now belongs to a peer.
     fn follow_address<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
         if let Some(earlier) = self.view.set_own_addr(node.identity().addr()) {
             self.update(node, &earlier);
@@ -114,7 +114,7 @@ impl<I: Peer> Follower<I> {
         }
     }
 
-    /// Updates the entry of an address.
+    /// Synchronizes the view entry at `addr` with the node's member table.
     fn update<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
         let is_me = addr == node.identity().addr();
         let member = if is_me {
@@ -137,8 +137,8 @@ impl<I: Peer> Follower<I> {
         let shown = treap::get(&self.view.tree, addr).cloned();
         let same = shown.as_deref().filter(|shown| shown.id == *id);
         let (meta, record) = read_meta(node, addr);
-        // The value of a later generation displaces this one's in the store, possibly before that generation is active.
-        // It may also have been dropped while this process was wrongly held to be down.
+        // Fall back to the known value: a later generation's value can displace it in the store
+        // before that generation is active, and a false failure can drop it.
         let meta = meta.or_else(|| {
             let known = same.or_else(|| self.gone.get(id))?;
             Some(Arc::clone(&known.metadata()?.bytes))
@@ -165,7 +165,7 @@ impl<I: Peer> Follower<I> {
             Some(shown) => shown.followed_by(id.clone(), state, is_me),
         };
         let next = next.with_meta(meta.as_ref(), &node.meta_types);
-        // The end of the pending state alone is no change to an election.
+        // Merely leaving the pending state does not affect elections.
         if let Some(electorate) = &mut self.electorate
             && (same != Some(&next) || !electorate.knows(id, record.as_ref()))
         {
@@ -174,7 +174,8 @@ impl<I: Peer> Follower<I> {
         self.insert(node.now, next, shown.as_ref());
     }
 
-    /// Puts an entry in place of `shown`, and records what that means for the member that was listed at its address.
+    /// Replaces the view entry `shown` with `next`, and updates the departed list for the member
+    /// previously at that address.
     fn insert(&mut self, now: Instant, next: MemberView<I>, shown: Option<&Arc<MemberView<I>>>) {
         let is_pending = self.pending.contains(next.id.addr());
         if let Some(former) = shown.filter(|shown| shown.id != next.id) {
@@ -200,7 +201,7 @@ impl<I: Peer> Follower<I> {
         self.view.insert(next);
     }
 
-    /// Takes a member that is not active any more out of the view.
+    /// Removes a departed member from the view.
     fn remove(
         &mut self,
         now: Instant,
@@ -215,7 +216,8 @@ impl<I: Peer> Follower<I> {
         if let Some(electorate) = &mut self.electorate {
             electorate.on_departed(now, shown, why, self.view.len() - 1, is_isolated);
         }
-        // A process that never identified itself is most likely a failed restart of the member at its address.
+        // A process whose metadata never arrived is most likely a failed restart of the previous
+        // member at its address.
         let departed = match shown.listed() {
             Some(previous) if shown.is_pending() => Some(previous.gone(State::Down)),
             None if self.gone.has_failed_at(addr) => None,
@@ -250,7 +252,7 @@ where
             | Event::Renewed(_)
             | Event::Defunct
             | Event::Left => {}
-            // Or an event that this version does not know.
+            // Also covers event kinds that this version does not know.
             Event::Lost(_) | _ => self.update_all(node),
         }
     }
@@ -325,7 +327,7 @@ where
     }
 }
 
-/// The metadata of a member as the application sees it, and the election record that came with it.
+/// Returns the metadata of a member as the application sees it, and its election record separately.
 fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
     node: &Node<I, C, B>,
     addr: &I::Addr,
@@ -337,7 +339,7 @@ fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
     }
 }
 
-/// This node as another member would list it.
+/// Returns the local node's member record as a peer would list it.
 fn ourselves<I: Peer, C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Member<&I> {
     Member {
         state: match node.status() {
@@ -362,7 +364,7 @@ mod tests {
 
     type TestNode = Node<NodeId, PostcardCodec, NoBroadcasts>;
 
-    /// So few that some events are lost.
+    /// Small enough that some events are lost.
     const EVENTS_MAX: usize = 4;
 
     fn addr(n: u8) -> SocketAddr {
@@ -376,7 +378,7 @@ mod tests {
         Node::new(config, Instant::ZERO).expect("a valid configuration")
     }
 
-    /// A node with its follower, as in a driver.
+    /// A node with its publisher, as in a driver.
     struct Watched {
         node: TestNode,
         follower: Box<dyn Follow<NodeId, PostcardCodec, NoBroadcasts>>,
@@ -401,7 +403,7 @@ mod tests {
             self.follower.show(Instant::ZERO, &self.node, false).wake();
         }
 
-        /// All active members according to the node itself.
+        /// Returns the active members according to the node's own table.
         fn active(&self) -> Seen {
             let others = self
                 .node
@@ -414,7 +416,7 @@ mod tests {
 
     type Seen = BTreeMap<SocketAddr, (NodeId, State)>;
 
-    /// Applies changes as a listener does that reads nothing else.
+    /// Applies changes as a subscriber would that never reads the full view.
     fn apply(seen: &mut Seen, changes: Vec<Change<NodeId>>) {
         for change in changes {
             match change {
@@ -523,8 +525,8 @@ mod tests {
             record(3, 2, State::Alive),
             record(4, 2, State::Alive),
         ]);
-        // A member that returns after its end is another entry. The reason for a replaced one is
-        // what became of the next generation.
+        // A member that returns after departing is a new entry. A replaced entry reports the fate
+        // of its next generation.
         watched.merge([record(1, 9, State::Alive), record(4, 2, State::Left)]);
         watched.merge([record(1, 9, State::Left)]);
         let reasons = [Why::Down, Why::Left, Why::Replaced, Why::Left];

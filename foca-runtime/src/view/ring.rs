@@ -1,18 +1,20 @@
-//! Keys divided among the members of a view.
+//! Consistent hashing of keys to the members of a view.
 
 use foca_ring::Place;
 
 use crate::{MemberView, NodeId, Peer, View};
 
-/// Members that divide keys among themselves: see [`View::ring`].
+/// A consistent assignment of keys to members. Created by [`View::ring`].
 pub type Ring<I = NodeId> = foca_ring::Ring<MemberView<I>>;
 
 impl<I: Peer> View<I> {
-    /// Divides keys among the members that belong to it. All who have the same view give a key the same owners.
+    /// Assigns keys to the members for which `belongs` returns `true`. Nodes with the same view
+    /// compute the same owners.
     ///
-    /// A key belongs to the [name](MemberView::name) of a member, or to its address if it has none. The tag `zone` keeps
-    /// copies apart, and the tag `weight` is the share of the keys. A member in [`gone`](Self::gone) keeps its keys, but is
-    /// not among the owners. A [pending](MemberView::is_pending) member has no keys yet, so a restart moves none.
+    /// Members are hashed by [name](MemberView::name), or by address if unnamed. The tag `zone`
+    /// spreads replicas across zones, and the tag `weight` sets a member's share. A member in
+    /// [`gone`](Self::gone) keeps its keys but is not listed as an owner. A
+    /// [pending](MemberView::is_pending) member has no keys yet, so a restart moves none.
     ///
     /// ```
     /// use foca_runtime::{MemberView, View};
@@ -41,7 +43,7 @@ fn place<I: Peer>(member: &MemberView<I>) -> Place {
     };
     Place::new(name)
         .zone(member.tag("zone"))
-        // What others wrote may be no number.
+        // The tag is untrusted and may not be a number.
         .weight(member.tag("weight").parse().unwrap_or(1.0))
         .process(member.id.generation())
 }

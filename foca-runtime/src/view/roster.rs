@@ -17,11 +17,11 @@ type Pair<I> = (Option<Entry<I>>, Option<Entry<I>>);
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct RosterChange<I = NodeId> {
-    /// What happened.
+    /// The kind of change.
     pub kind: ChangeKind,
     /// The earlier entry, if the member was listed.
     pub before: Option<Arc<MemberView<I>>>,
-    /// The present entry, if the member is listed.
+    /// The current entry, if the member is listed.
     pub after: Option<Arc<MemberView<I>>>,
 }
 
@@ -31,17 +31,18 @@ pub struct RosterChange<I = NodeId> {
 pub enum ChangeKind {
     /// The member is new, has returned after it departed, or has started to match the filter.
     Joined,
-    /// The same process has other metadata, or a suspicion began or ended.
+    /// The member's metadata changed, or it became suspected or was cleared.
     Updated,
-    /// Another process continues the member at the same address.
+    /// The member restarted at the same address.
     Restarted,
-    /// Another process continues the member at another address.
+    /// The member restarted at another address.
     Moved,
-    /// The process has departed, but its name lives on in a member that has `Joined` already.
+    /// The process departed, and another member that has already `Joined` has its name.
     Replaced,
-    /// The member was declared down. If `before` is not active, the listener never saw it run.
+    /// The member was declared down. If `before` is not active, the subscriber never saw it
+    /// running.
     Failed,
-    /// The member left gracefully. If `before` is not active, the listener never saw it run.
+    /// The member left gracefully. If `before` is not active, the subscriber never saw it running.
     Left,
     /// A departed member has expired, or was forgotten or evicted.
     Forgotten,
@@ -50,7 +51,7 @@ pub enum ChangeKind {
 }
 
 impl<I> RosterChange<I> {
-    /// The present entry, or else the earlier one.
+    /// Returns the current entry, or else the earlier one.
     #[must_use]
     #[expect(
         clippy::missing_panics_doc,
@@ -61,7 +62,7 @@ impl<I> RosterChange<I> {
         entry.expect("a change has an entry")
     }
 
-    /// Whether the member was listed as active before.
+    /// Returns whether the member was listed as active before the change.
     #[must_use]
     pub fn was_active(&self) -> bool {
         self.before
@@ -71,14 +72,15 @@ impl<I> RosterChange<I> {
 }
 
 impl<I: Identity> View<I> {
-    /// Active and [departed](Self::gone) members as operators know them: by name, or by address if they have none.
+    /// Iterates over active and [departed](Self::gone) members as operators identify them: by name,
+    /// or by address if unnamed.
     ///
     /// * A departed member keeps its name and tags, even if another member takes its address.
-    /// * A member that restarts keeps its entry until the metadata of the new process shows who that is. Any other new
-    ///   member is listed as [pending](MemberView::is_pending) until then.
+    /// * A restarting member keeps its entry until the metadata of the new process arrives. Any
+    ///   other new member is listed as [pending](MemberView::is_pending) until then.
     /// * Active members that share a name are all listed.
     ///
-    /// Entries are in the order of their addresses. The iterator keeps this view, and copies no member.
+    /// Entries are ordered by address. The iterator owns a cheap clone of the view.
     pub fn roster(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
         self.merged()
             .filter_map(|member| match member.is_pending() {
@@ -87,8 +89,9 @@ impl<I: Identity> View<I> {
             })
     }
 
-    /// The changes that lead from the roster of `earlier` to this one, both without pending members and those that
-    /// `filter` rejects. Departures come first, so an address is released before it is reused.
+    /// Returns the changes from the roster of `earlier` to this one, omitting pending members and
+    /// those that `filter` rejects. Departures come first, so an address is released before it is
+    /// reused.
     #[must_use]
     pub fn roster_changes_since(
         &self,
@@ -140,7 +143,7 @@ impl<I: Identity> View<I> {
         changes
     }
 
-    /// The names of members that have vanished from the roster, as far as an active member still has them.
+    /// Returns the names of vanished roster entries that an active member still has.
     fn live_names(
         &self,
         pairs: &[Pair<I>],
@@ -161,7 +164,7 @@ impl<I: Identity> View<I> {
             .collect()
     }
 
-    /// The entries that differ between two rosters, paired by member.
+    /// Returns the entries that differ between two rosters, paired by member.
     pub(crate) fn roster_pairs(&self, earlier: &Self) -> Vec<Pair<I>> {
         let mut pairs = Vec::new();
         let mut added = Vec::new();

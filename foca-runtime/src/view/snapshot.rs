@@ -12,16 +12,17 @@ use crate::metadata::codec::{Encoded, decode_whole};
 use crate::view::treap::{self, Tree};
 use crate::{MemberView, NodeId};
 
-/// Why a member is not in the view any more, as far as this node knows.
+/// The reason that a member is no longer active, as far as this node knows.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Why {
-    /// It did not answer. It may still run, and return with the same or a later generation.
+    /// The member was declared down. It may still be running, and return with the same or a later
+    /// generation.
     Down,
-    /// It said goodbye. On `Wire::Foca2` that looks like `Down`.
+    /// The member left gracefully. On `Wire::Foca2` this is reported as `Down`.
     Left,
-    /// A later generation of its address is active: the member restarted, or returned after it was
-    /// declared down. Or a later member has taken its name.
+    /// A later generation is active at its address, after a restart or a rejoin, or a newer member
+    /// has taken its name.
     Replaced,
 }
 
@@ -29,27 +30,27 @@ pub enum Why {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Change<I = NodeId> {
-    /// A member is active that was not in the view before. It can be suspected already: see its `state`.
+    /// A member became active. It may already be suspected: see its `state`.
     Up(Arc<MemberView<I>>),
-    /// A member is not active any more. This is its last entry, with its metadata. After a quick restart, `Up` of the
-    /// later generation follows.
+    /// A member is no longer active. Holds its last entry, including metadata. After a quick
+    /// restart, an `Up` for the new generation follows.
     ///
-    /// If it returned and went again since, the first reason is reported.
+    /// If the member departed more than once between the views, the first reason is reported.
     Gone(Arc<MemberView<I>>, Why),
-    /// The same member has another state, because it is suspected or no longer suspected, or other
-    /// metadata, or both.
+    /// A member became suspected or was cleared, its metadata changed, or both.
     Changed {
         /// The earlier entry.
         from: Arc<MemberView<I>>,
-        /// The present entry.
+        /// The current entry.
         to: Arc<MemberView<I>>,
     },
-    /// A member left [`View::gone`] and did not return: its time is over, or [`Handle::forget`](crate::Handle::forget)
-    /// took it out.
+    /// A departed member was removed from [`View::gone`], because its retention time expired or
+    /// [`Handle::forget`](crate::Handle::forget) was called.
     Forgotten(Arc<MemberView<I>>),
 }
 
-/// Such as `10.0.0.3:7000#1798130292730 (db3) is down`. A name arrives shortly after its member.
+/// Formats as, for example, `10.0.0.3:7000#1798130292730 (db3) is down`. The name is omitted until
+/// it has arrived.
 impl<I: fmt::Display> fmt::Display for Change<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (member, what) = match self {
@@ -72,9 +73,9 @@ impl<I: fmt::Display> fmt::Display for Change<I> {
     }
 }
 
-/// All active members at one moment, as far as this node knows, itself included.
+/// An immutable snapshot of the active members, including this node, ordered by address.
 ///
-/// A view never changes, and a clone costs nothing. Members are in the order of their addresses.
+/// Cloning is cheap, and reading takes no lock.
 pub struct View<I: Identity = NodeId> {
     pub(crate) tree: Tree<I>,
     pub(crate) gone: Tree<I>,
@@ -83,7 +84,7 @@ pub struct View<I: Identity = NodeId> {
 }
 
 impl<I: Identity> View<I> {
-    /// An empty view, without the node itself.
+    /// Creates an empty view.
     pub(crate) const fn new() -> Self {
         Self {
             tree: None,
@@ -93,7 +94,7 @@ impl<I: Identity> View<I> {
         }
     }
 
-    /// Returns the former address if it was another.
+    /// Sets the local address. Returns the previous one if it differs.
     pub(crate) fn set_own_addr(&mut self, own_addr: &I::Addr) -> Option<I::Addr> {
         if self.own_addr.as_ref() == Some(own_addr) {
             return None;
@@ -101,12 +102,12 @@ impl<I: Identity> View<I> {
         self.own_addr.replace(own_addr.clone())
     }
 
-    /// A view of other members that are alive, with their metadata, to test code that uses views.
+    /// Creates a view of alive peers with the given metadata, for testing code that takes a view.
     ///
     /// # Panics
     ///
-    /// If a value does not come back as it was. Then other members would read none or another one, because `postcard`
-    /// does not support a type or a serde attribute in `M`.
+    /// Panics if a value does not round-trip, because `postcard` does not support a type or serde
+    /// attribute in `M`. Peers could not read such a value either.
     pub fn from_meta<M>(members: impl IntoIterator<Item = (I, M)>) -> Self
     where
         M: DeserializeOwned + Serialize,
@@ -128,31 +129,32 @@ impl<I: Identity> View<I> {
         view
     }
 
-    /// The node itself, unless it has left or was declared down for good. The view of the others is
-    /// frozen then.
+    /// Returns the entry of the local node. Returns `None` after it has left or was permanently
+    /// declared down, from when on the view is no longer updated.
     #[must_use]
     pub fn me(&self) -> Option<&MemberView<I>> {
         self.get(self.own_addr.as_ref()?)
     }
 
-    /// Number of active members, this node included.
+    /// Returns the number of active members, including this node.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether no member is active: this node has left, and knew no others.
+    /// Returns whether there are no active members, which means that this node has left and had no
+    /// peers.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// All active members, in the order of their addresses.
+    /// Iterates over the active members, ordered by address.
     pub fn iter(&self) -> impl Iterator<Item = &MemberView<I>> {
         treap::Iter::new(&self.tree)
     }
 
-    /// The members with metadata of this type, in the order of their addresses.
+    /// Iterates over the active members that have metadata of type `M`, ordered by address.
     pub fn with_meta<M: DeserializeOwned + Send + Sync + 'static>(
         &self,
     ) -> impl Iterator<Item = (&MemberView<I>, &M)> {
@@ -160,26 +162,27 @@ impl<I: Identity> View<I> {
             .filter_map(|member| Some((member, member.meta()?)))
     }
 
-    /// The member at an address.
+    /// Returns the active member at an address.
     #[must_use]
     pub fn get(&self, addr: &I::Addr) -> Option<&MemberView<I>> {
-        // Equal addresses may be written differently; `placeholder` gives the form that identities
-        // use.
+        // `placeholder` normalizes an address to the form that identities use.
         treap::get(&self.tree, I::placeholder(addr).addr()).map(Arc::as_ref)
     }
 
-    /// Departed members with their last metadata, in the order of their addresses. Their state is `Down` or `Left`.
+    /// Iterates over the departed (`Down` or `Left`) members with their last metadata, ordered by
+    /// address.
     ///
-    /// Each stays for the time of [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone), or until a member with its
-    /// [name](MemberView::name) is active again. One without a name stays until its address is. So a program can wait for
-    /// members that restart, before others take over their work.
+    /// Each is retained for [`NodeConfig::retain_departed`](crate::NodeConfig::retain_departed), or
+    /// until a member with its [name](MemberView::name) (its address, if unnamed) is active again.
+    /// This lets an application wait for a restart before it reassigns the member's work.
     pub fn gone(&self) -> impl Iterator<Item = &MemberView<I>> {
         treap::Iter::new(&self.gone)
     }
 
-    /// All members: the active ones, and those that [departed](Self::gone) and have not returned, in the order of their
-    /// addresses. A [pending](MemberView::is_pending) member hides those that departed at its address, which it does not in
-    /// the [`roster`](Self::roster). The iterator keeps this view, and copies no member.
+    /// Iterates over the active and [departed](Self::gone) members, ordered by address.
+    ///
+    /// Unlike in the [`roster`](Self::roster), a [pending](MemberView::is_pending) member hides the
+    /// departed members at its address. The iterator owns a cheap clone of the view.
     pub fn all(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
         let active = self.tree.clone();
         self.merged().filter(move |member| {
@@ -188,7 +191,7 @@ impl<I: Identity> View<I> {
         })
     }
 
-    /// The entries of both trees, in the order of their addresses.
+    /// Merges the active and departed entries in address order.
     pub(crate) fn merged(&self) -> impl Iterator<Item = Arc<MemberView<I>>> + use<I> {
         let mut active = treap::IntoIter::new(&self.tree).peekable();
         let mut gone = treap::IntoIter::new(&self.gone).peekable();
@@ -199,10 +202,10 @@ impl<I: Identity> View<I> {
         })
     }
 
-    /// The changes that lead from `earlier`, an older view of the same node, to this one. Shared
-    /// parts of the views cost almost nothing.
+    /// Returns the changes from `earlier`, an older view of the same node, to this one. Changes
+    /// that were reverted in between are omitted.
     ///
-    /// Changes that were reverted in between are not included.
+    /// The cost depends on the number of changes rather than the number of members.
     #[must_use]
     pub fn changes_since(&self, earlier: &Self) -> Vec<Change<I>> {
         let mut changes = Vec::new();
@@ -264,7 +267,7 @@ fn gone_change<I>(member: &Arc<MemberView<I>>) -> Change<I> {
     Change::Gone(Arc::clone(member), member.why())
 }
 
-/// A view of other members that are alive, to test code that uses views.
+/// Creates a view of alive peers, for testing code that takes a view.
 impl<I: Identity> FromIterator<I> for View<I> {
     fn from_iter<T: IntoIterator<Item = I>>(ids: T) -> Self {
         let mut view = Self::new();

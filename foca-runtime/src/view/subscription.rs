@@ -1,4 +1,4 @@
-//! Listeners, and what each of them has seen.
+//! Subscriptions to membership changes.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -12,21 +12,26 @@ use crate::notify::Watch;
 use crate::view::publisher::Newest;
 use crate::{Change, MemberView, NodeId, Peer, RosterChange, View};
 
-/// What has changed since a listener's last update.
+/// The current view, and the changes since a subscriber's previous update.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Update<I: Peer = NodeId> {
-    /// All active members.
+    /// The current view.
     pub view: View<I>,
-    /// The differences from the update before. In the first update every member is `Up`. There is none if only
-    /// [`View::gone`] has changed, because a member came and went, or if a pending member turned out to have no metadata.
+    /// The changes since the previous update. In the first update every member is `Up`.
+    ///
+    /// It is empty if only [`View::gone`] changed, because a member joined and departed in between,
+    /// or if a pending member turned out to have no metadata.
     pub changes: Vec<Change<I>>,
     earlier: View<I>,
 }
 
 impl<I: Peer> Update<I> {
-    /// The changes of the [roster](View::roster) since the update before, for the members that `filter` accepts. The first
-    /// update starts from an empty roster. Replaying all changes yields the filtered roster, without pending members.
+    /// Returns the changes of the [roster](View::roster) since the previous update, for the members
+    /// that `filter` accepts.
+    ///
+    /// The first update starts from an empty roster. Replaying all changes yields the filtered
+    /// roster, without pending members.
     ///
     /// ```
     /// use foca_runtime::{ChangeKind, Handle};
@@ -48,14 +53,15 @@ impl<I: Peer> Update<I> {
     }
 }
 
-/// A listener to the membership, made by [`Handle::watch`](crate::Handle::watch).
+/// A subscription to membership changes. Created by [`Handle::watch`](crate::Handle::watch).
 ///
-/// Updates do not queue up: each has all differences from the one before. So a slow listener always
-/// ends up with the right view, but does not see what came and went in between. Use
-/// [`Events`](crate::Events) to count every change.
+/// Updates are coalesced instead of queued. A slow subscriber always converges on the current view,
+/// but misses members that joined and departed in between. Use [`Events`](crate::Events) to see
+/// every transition.
 pub struct Updates<I: Peer = NodeId> {
     newest: Watch<Newest<I>>,
-    /// `None` before the first update, which comes even if the view is empty.
+    /// The last view returned. `None` before the first update, which is delivered even if the view
+    /// is empty.
     seen: Option<View<I>>,
 }
 
@@ -64,20 +70,20 @@ impl<I: Peer> Updates<I> {
         Self { newest, seen: None }
     }
 
-    /// Waits for a change; the first update comes at once. Returns `None` when the driver has ended
-    /// and everything was reported. Dropping the future, as `select!` does, loses nothing.
+    /// Waits for the next update. The first is available immediately. Returns `None` once the
+    /// driver has stopped and all changes were reported. Cancel safe.
     pub async fn next(&mut self) -> Option<Update<I>> {
         poll_fn(|cx| self.poll(cx)).await
     }
 
-    /// Returns an update if anything has changed.
+    /// Returns an update without waiting, if anything has changed.
     #[must_use]
     pub fn try_next(&mut self) -> Option<Update<I>> {
         let view = self.newest.with(|newest| newest.view.clone());
         self.see(view)
     }
 
-    /// Waits for another view than the last one.
+    /// Waits for a new view, without computing the changes.
     pub(crate) async fn next_view(&mut self) -> Option<View<I>> {
         let view = poll_fn(|cx| self.poll_view(cx)).await?;
         self.seen = Some(view.clone());
@@ -126,7 +132,7 @@ impl<I: Peer> Updates<I> {
     }
 }
 
-/// Another listener, which has seen as much as this one.
+/// The clone is an independent subscription that starts from the same position.
 impl<I: Peer> Clone for Updates<I> {
     fn clone(&self) -> Self {
         Self {
@@ -152,8 +158,10 @@ impl<I: Peer<Addr: Unpin>> Stream for Updates<I> {
     }
 }
 
-/// This node stopped taking part while a task waited. Wait again after
-/// [`set_identity`](crate::Handle::set_identity).
+/// The node stopped being a member while a task was waiting: it left, was permanently declared
+/// down, or its driver stopped.
+///
+/// Waiting works again after a rejoin with [`set_identity`](crate::Handle::set_identity).
 #[derive(Clone, Copy, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Ended;

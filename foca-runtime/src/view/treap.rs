@@ -1,9 +1,8 @@
-//! A persistent tree of members in the order of their addresses. Versions share what they have in
-//! common.
+//! A persistent treap of members, ordered by address. Versions share their common subtrees.
 //!
-//! It is a treap: ordered by address from left to right, and by a hash of the address from the root
-//! down. Its shape depends only on its members, so two versions can be compared from the root down,
-//! and shared parts are skipped. A change copies one path.
+//! Priorities are hashes of the keys, so the shape depends only on the set of members. Two versions
+//! can therefore be compared from the root down, skipping shared subtrees. An update copies one
+//! path.
 
 use std::cmp::Ordering;
 use std::hash::{BuildHasher as _, RandomState};
@@ -13,7 +12,7 @@ use foca_core::Identity;
 
 use crate::MemberView;
 
-/// Randomly keyed, because others choose addresses and must not choose the shape of the tree.
+/// Randomly keyed, so that peers cannot unbalance the tree by choosing addresses.
 static HASHES: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 pub(crate) type Tree<I> = Option<Arc<Node<I>>>;
@@ -38,7 +37,8 @@ impl<I> Clone for Node<I> {
     }
 }
 
-/// An address has one active member, but can have several departed ones.
+/// Returns the tree key of a member. An address has one active member but can have several departed
+/// generations.
 pub(crate) fn key<I: Identity>(member: &MemberView<I>) -> Key<'_, I> {
     match member.state.is_active() {
         true => (member.id.addr(), 0),
@@ -60,13 +60,13 @@ impl<I: Identity> Node<I> {
         key(&self.member)
     }
 
-    /// Whether it is above the other in every tree that has both.
+    /// Returns whether this node has a higher heap priority than `other`.
     fn outranks(&self, other: &Self) -> bool {
         (self.rank, self.key()) > (other.rank, other.key())
     }
 }
 
-/// The active member at an address.
+/// Returns the active member at an address.
 pub(crate) fn get<'a, I: Identity>(
     mut tree: &'a Tree<I>,
     addr: &I::Addr,
@@ -81,7 +81,7 @@ pub(crate) fn get<'a, I: Identity>(
     None
 }
 
-/// Inserts a member, or replaces the one with its key. Returns whether there was none.
+/// Inserts or replaces a member. Returns `true` if its key is new.
 pub(crate) fn insert<I: Identity>(tree: &mut Tree<I>, member: Arc<MemberView<I>>) -> bool {
     insert_node(tree, Node::new(member))
 }
@@ -108,8 +108,7 @@ fn insert_node<I: Identity>(tree: &mut Tree<I>, mut new: Node<I>) -> bool {
     }
 }
 
-/// Removes the member with this key. Returns whether there was one; otherwise a path was copied
-/// in vain.
+/// Removes the member with this key, and returns whether it existed. The path is copied either way.
 pub(crate) fn remove<I: Identity>(tree: &mut Tree<I>, key: Key<'_, I>) -> bool {
     let Some(node) = tree else {
         return false;
@@ -142,7 +141,7 @@ fn split<I: Identity>(tree: Tree<I>, key: Key<'_, I>) -> (Tree<I>, Tree<I>) {
     }
 }
 
-/// Joins two trees; all of `left` come before all of `right`.
+/// Joins two trees. All keys in `left` must precede all keys in `right`.
 fn join<I: Identity>(left: Tree<I>, right: Tree<I>) -> Tree<I> {
     match (left, right) {
         (Some(mut left), Some(mut right)) => {
@@ -160,7 +159,7 @@ fn join<I: Identity>(left: Tree<I>, right: Tree<I>) -> Tree<I> {
     }
 }
 
-/// Whether both are one version.
+/// Returns whether two trees are the same version, by pointer equality.
 pub(crate) fn is_same<I>(one: &Tree<I>, other: &Tree<I>) -> bool {
     match (one, other) {
         (Some(one), Some(other)) => Arc::ptr_eq(one, other),
@@ -168,19 +167,20 @@ pub(crate) fn is_same<I>(one: &Tree<I>, other: &Tree<I>) -> bool {
     }
 }
 
-/// The entries of an address that differ between two trees.
+/// The old and new entries for a key that differs between two trees.
 pub(crate) type Difference<'a, I> = (
     Option<&'a Arc<MemberView<I>>>,
     Option<&'a Arc<MemberView<I>>>,
 );
 
-/// Reports the entries that are not shared, in the order of addresses. They may still be equal.
+/// Calls `visit` in address order for each entry that the trees do not share. The entries may still
+/// be equal.
 pub(crate) fn compare<I: Identity>(
     old: &Tree<I>,
     new: &Tree<I>,
     tell: &mut impl FnMut(Difference<'_, I>),
 ) {
-    // A member that is above the root of the other tree is not in that tree.
+    // A node that outranks the root of the other tree cannot be in that tree.
     let (root, other, is_new) = match (old, new) {
         (None, None) => return,
         (Some(old), Some(new)) if Arc::ptr_eq(old, new) => return,
@@ -207,7 +207,7 @@ pub(crate) fn compare<I: Identity>(
     }
 }
 
-/// All members, in the order of addresses.
+/// A borrowing iterator over the members, in address order.
 pub(crate) struct Iter<'a, I>(Vec<&'a Node<I>>);
 
 impl<'a, I> Iter<'a, I> {
@@ -236,7 +236,7 @@ impl<'a, I> Iterator for Iter<'a, I> {
     }
 }
 
-/// The same for whoever keeps no reference to the tree: it keeps this version.
+/// An owning iterator over the members, in address order.
 pub(crate) struct IntoIter<I>(Vec<Arc<Node<I>>>);
 
 impl<I> IntoIter<I> {
