@@ -9,9 +9,9 @@ use foca_runtime_tokio::Handle;
 use pyo3::prelude::*;
 
 use crate::EndedError;
-use crate::awaited::Awaited;
 use crate::lifecycle::Lifecycle;
 use crate::member::{Meta, RawMember, has, raw_member};
+use crate::pollable::Awaited;
 
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Election {

@@ -1,18 +1,18 @@
 //! The Rust part of `foca_cluster`: members that run beside Python and never wait for it.
 
 mod arguments;
-mod awaited;
-mod bell;
+mod discovery;
 mod election;
-mod folder;
 mod lifecycle;
 mod listener;
 mod log;
 mod member;
 mod messages;
 mod node;
+mod pollable;
 mod ready;
 mod ring;
+mod wakeup;
 
 use pyo3::{create_exception, exceptions::PyException, pymodule};
 

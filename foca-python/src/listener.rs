@@ -7,9 +7,9 @@ use std::task::{Context, Poll, ready};
 use foca_runtime_tokio::{Change, Handle, NodeId, Why};
 use pyo3::prelude::*;
 
-use crate::awaited::Awaited;
 use crate::lifecycle::Lifecycle;
 use crate::member::{RawMember, raw_member, state};
+use crate::pollable::Awaited;
 
 /// Kind of change, and the member that changed.
 type RawChange = (&'static str, RawMember);

@@ -8,7 +8,7 @@ use std::task::Waker;
 use pyo3::prelude::*;
 use tracing::{Dispatch, Level};
 
-use crate::bell::Bell;
+use crate::wakeup::Bell;
 
 /// Maximum number of lines that wait for Python. Later ones are only counted.
 const LINES_MAX: usize = 64;

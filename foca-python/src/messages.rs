@@ -11,8 +11,8 @@ use foca_runtime_tokio::{
 use pyo3::exceptions::{PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 
-use crate::awaited::Awaited;
 use crate::lifecycle::Lifecycle;
+use crate::pollable::Awaited;
 use crate::{EndedError, UnansweredError};
 
 /// The sender's address, name, payload and time.

@@ -25,8 +25,8 @@ use tracing::dispatcher::with_default;
 
 use crate::EndedError;
 use crate::arguments::{self, os_error, seconds};
+use crate::discovery::{Folder, Place};
 use crate::election::Election;
-use crate::folder::{Folder, Place};
 use crate::lifecycle::Lifecycle;
 use crate::listener::Listener;
 use crate::log::Log;

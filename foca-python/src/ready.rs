@@ -5,8 +5,8 @@ use std::sync::Arc;
 use foca_runtime_tokio::Handle;
 use pyo3::prelude::*;
 
-use crate::awaited::Awaited;
 use crate::lifecycle::Lifecycle;
+use crate::pollable::Awaited;
 
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct Ready(Awaited<bool>);

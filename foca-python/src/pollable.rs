@@ -7,8 +7,8 @@ use std::task::{Context, Poll};
 use pyo3::prelude::*;
 
 use crate::EndedError;
-use crate::bell::Bell;
 use crate::lifecycle::Lifecycle;
+use crate::wakeup::Bell;
 
 type Source<T> = Box<dyn FnMut(&mut Context<'_>) -> Poll<T> + Send + Sync>;
 
