@@ -18,9 +18,9 @@ type Config = NodeConfig<NodeId, PostcardCodec>;
 const ATTEMPTS_MAX: u32 = 100;
 const ATTEMPTS_PAUSE: Duration = Duration::from_millis(5);
 
-pub(crate) struct Folder(PathBuf);
+pub(crate) struct DiscoveryDir(PathBuf);
 
-impl Folder {
+impl DiscoveryDir {
     /// Makes the folder if there is none.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         match DirBuilder::new().mode(0o700).create(path) {
@@ -41,13 +41,13 @@ impl Folder {
     }
 
     /// Shows a member to the others until its place is dropped.
-    pub(crate) fn enter(&self, addr: SocketAddr) -> io::Result<Place> {
+    pub(crate) fn enter(&self, addr: SocketAddr) -> io::Result<Registration> {
         let path = self.0.join(addr.to_string());
         for _ in 0..ATTEMPTS_MAX {
             let mut options = OpenOptions::new();
             let options = options.write(true).create(true).truncate(false);
             match lock(options.mode(0o600).open(&path)?) {
-                Some(lock) if is_in_folder(&lock) => return Ok(Place { path, lock }),
+                Some(lock) if is_in_folder(&lock) => return Ok(Registration { path, lock }),
                 Some(_) | None => thread::sleep(ATTEMPTS_PAUSE),
             }
         }
@@ -90,12 +90,12 @@ impl Folder {
 }
 
 /// The file of a member.
-pub(crate) struct Place {
+pub(crate) struct Registration {
     path: PathBuf,
     pub(crate) lock: Flock<File>,
 }
 
-impl Drop for Place {
+impl Drop for Registration {
     fn drop(&mut self) {
         // Only who has the lock removes a file, so nobody can have made another one.
         let _ = fs::remove_file(&self.path);

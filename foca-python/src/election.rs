@@ -11,7 +11,7 @@ use pyo3::prelude::*;
 use crate::EndedError;
 use crate::lifecycle::Lifecycle;
 use crate::member::{Meta, RawMember, has, raw_member};
-use crate::pollable::Awaited;
+use crate::pollable::Pollable;
 
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Election {
@@ -64,7 +64,7 @@ impl Election {
 
     fn listen(&self) -> PyResult<ElectionListener> {
         let mut election = self.get()?.clone();
-        let ended = Awaited::new(&self.lifecycle, move |cx| {
+        let ended = Pollable::new(&self.lifecycle, move |cx| {
             while ready!(pin!(election.changed()).poll(cx)).is_ok() {}
             Poll::Ready(())
         })?;
@@ -87,7 +87,7 @@ impl Drop for Election {
 /// A file descriptor that becomes readable when the result of an election may have changed.
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct ElectionListener {
-    ended: Awaited<()>,
+    ended: Pollable<()>,
     lifecycle: Arc<Lifecycle>,
 }
 

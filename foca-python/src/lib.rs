@@ -41,7 +41,7 @@ mod _native {
         election::{Election, ElectionListener},
         listener::Listener,
         log::Log,
-        messages::{Asking, Events, Question, Questions},
+        messages::{Events, PendingQuery, Queries, Query},
         node::Node,
         ready::Ready,
         ring::Ring,

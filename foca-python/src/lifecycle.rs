@@ -15,7 +15,7 @@ pub(crate) struct Lifecycle {
 
 impl Lifecycle {
     /// For a member that begins in this process.
-    pub(crate) fn begin() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             process: process::id(),
             failure: OnceLock::new(),

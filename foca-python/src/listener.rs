@@ -9,13 +9,13 @@ use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;
 use crate::member::{RawMember, raw_member, state};
-use crate::pollable::Awaited;
+use crate::pollable::Pollable;
 
 /// Kind of change, and the member that changed.
 type RawChange = (&'static str, RawMember);
 
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Listener(Awaited<Option<Vec<RawChange>>>);
+pub(crate) struct Listener(Pollable<Option<Vec<RawChange>>>);
 
 impl Listener {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
@@ -29,7 +29,7 @@ impl Listener {
                 return Poll::Ready(Some(changes));
             }
         };
-        Awaited::new(lifecycle, next).map(Self)
+        Pollable::new(lifecycle, next).map(Self)
     }
 }
 

@@ -8,7 +8,7 @@ use std::task::Waker;
 use pyo3::prelude::*;
 use tracing::{Dispatch, Level};
 
-use crate::wakeup::Bell;
+use crate::wakeup::WakeupFd;
 
 /// Maximum number of lines that wait for Python. Later ones are only counted.
 const LINES_MAX: usize = 64;
@@ -26,17 +26,17 @@ struct Waiting {
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Log {
     lines: Lines,
-    bell: Bell,
+    wakeup: WakeupFd,
 }
 
 impl Log {
     /// Makes a log, and the subscriber that fills it.
     pub(crate) fn new() -> io::Result<(Self, Dispatch)> {
-        let bell = Bell::new()?;
+        let wakeup = WakeupFd::new()?;
         let lines = Lines::default();
         let writer = Writer {
             lines: Arc::clone(&lines),
-            _ring: Ring(bell.silence()),
+            _ring: Ring(wakeup.rearm()),
         };
         let subscriber = tracing_subscriber::fmt()
             .with_max_level(Level::WARN)
@@ -45,7 +45,7 @@ impl Log {
             .with_level(false)
             .with_target(false)
             .with_writer(move || writer.clone());
-        Ok((Self { lines, bell }, Dispatch::new(subscriber.finish())))
+        Ok((Self { lines, wakeup }, Dispatch::new(subscriber.finish())))
     }
 }
 
@@ -54,14 +54,14 @@ impl Log {
     /// Returns the lines since the last call. An empty list means that the member has ended. After `None`, `fileno`
     /// becomes readable at the next line.
     fn poll(&self) -> Option<Vec<String>> {
-        self.bell.silence();
+        self.wakeup.rearm();
         let has_ended = Arc::strong_count(&self.lines) == 1;
         let lines = mem::take(&mut lock(&self.lines).lines);
         (has_ended || !lines.is_empty()).then_some(lines)
     }
 
     fn fileno(&self) -> i32 {
-        self.bell.fileno()
+        self.wakeup.fileno()
     }
 }
 

@@ -12,7 +12,7 @@ use pyo3::exceptions::{PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;
-use crate::pollable::Awaited;
+use crate::pollable::Pollable;
 use crate::{EndedError, UnansweredError};
 
 /// The sender's address, name, payload and time.
@@ -20,7 +20,7 @@ type RawEvent = (String, String, Vec<u8>, u32);
 
 /// Events that arrive from now on.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Events(Awaited<Option<Vec<RawEvent>>>);
+pub(crate) struct Events(Pollable<Option<Vec<RawEvent>>>);
 
 impl Events {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
@@ -34,7 +34,7 @@ impl Events {
                 event.time,
             )
         };
-        let next = Awaited::new(lifecycle, move |cx| {
+        let next = Pollable::new(lifecycle, move |cx| {
             pin!(events.next())
                 .poll(cx)
                 .map(|event| Some(vec![raw(event?)]))
@@ -67,12 +67,12 @@ pub(crate) fn send_event(node: &Handle, name: String, payload: Vec<u8>) -> PyRes
 
 /// Questions that arrive from now on.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Questions(Awaited<Option<Vec<runtime::Question>>>, Arc<Lifecycle>);
+pub(crate) struct Queries(Pollable<Option<Vec<runtime::Question>>>, Arc<Lifecycle>);
 
-impl Questions {
+impl Queries {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
         let mut questions = node.questions();
-        let next = Awaited::new(lifecycle, move |cx| {
+        let next = Pollable::new(lifecycle, move |cx| {
             pin!(questions.next())
                 .poll(cx)
                 .map(|question| Some(vec![question?]))
@@ -82,10 +82,10 @@ impl Questions {
 }
 
 #[pymethods]
-impl Questions {
-    fn poll(&mut self) -> PyResult<Option<Vec<Question>>> {
+impl Queries {
+    fn poll(&mut self) -> PyResult<Option<Vec<Query>>> {
         let questions = self.0.next()?;
-        let question = |question| Question::new(question, &self.1);
+        let question = |question| Query::new(question, &self.1);
         Ok(questions.map(|all| all.into_iter().map(question).collect()))
     }
 
@@ -94,9 +94,9 @@ impl Questions {
     }
 }
 
-/// A question of another member.
+/// A query received from a member.
 #[pyclass(frozen, module = "foca_cluster")]
-pub(crate) struct Question {
+pub(crate) struct Query {
     /// The address of the member that asks.
     #[pyo3(get)]
     addr: String,
@@ -114,7 +114,7 @@ pub(crate) struct Question {
     lifecycle: Arc<Lifecycle>,
 }
 
-impl Question {
+impl Query {
     fn new(mut question: runtime::Question, lifecycle: &Arc<Lifecycle>) -> Self {
         Self {
             addr: question.from.socket_addr().to_string(),
@@ -135,11 +135,17 @@ impl Question {
 }
 
 #[pymethods]
-impl Question {
-    /// Answer with at most 1,024 bytes.
+impl Query {
+    /// Send the response, of at most 1,024 bytes.
+    #[pyo3(signature = (response = Text::Bytes(Vec::new())))]
+    fn respond(&self, response: Text) -> PyResult<()> {
+        self.take()?.answer(response.bytes()).map_err(raised)
+    }
+
+    /// Deprecated alias of `respond`.
     #[pyo3(signature = (answer = Text::Bytes(Vec::new())))]
     fn answer(&self, answer: Text) -> PyResult<()> {
-        self.take()?.answer(answer.bytes()).map_err(raised)
+        self.respond(answer)
     }
 
     /// Say that there is no answer, and why.
@@ -149,11 +155,11 @@ impl Question {
     }
 
     fn __repr__(&self) -> String {
-        format!("<question {:?} of {}>", self.name, self.addr)
+        format!("<query {:?} from {}>", self.name, self.addr)
     }
 }
 
-impl Drop for Question {
+impl Drop for Query {
     fn drop(&mut self) {
         if !self.lifecycle.is_here() {
             let open = self.open.get_mut().unwrap_or_else(PoisonError::into_inner);
@@ -180,9 +186,9 @@ impl Text {
 
 /// A question to another member.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Asking(Awaited<Result<Vec<u8>, AskError>>);
+pub(crate) struct PendingQuery(Pollable<Result<Vec<u8>, AskError>>);
 
-impl Asking {
+impl PendingQuery {
     pub(crate) fn new(
         node: &Handle,
         lifecycle: &Arc<Lifecycle>,
@@ -193,12 +199,12 @@ impl Asking {
         let id = id.ok_or_else(|| raised(AskError::Down))?;
         let node = node.clone();
         let mut answer = Box::pin(async move { node.ask(&id, &name, &payload, within).await });
-        Awaited::new(lifecycle, move |cx| answer.as_mut().poll(cx)).map(Self)
+        Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx)).map(Self)
     }
 }
 
 #[pymethods]
-impl Asking {
+impl PendingQuery {
     /// The answer. Not to be called again afterwards.
     fn poll(&mut self) -> PyResult<Option<Vec<u8>>> {
         self.0.poll()?.transpose().map_err(raised)

@@ -25,13 +25,13 @@ use tracing::dispatcher::with_default;
 
 use crate::EndedError;
 use crate::arguments::{self, os_error, seconds};
-use crate::discovery::{Folder, Place};
+use crate::discovery::{DiscoveryDir, Registration};
 use crate::election::Election;
 use crate::lifecycle::Lifecycle;
 use crate::listener::Listener;
 use crate::log::Log;
 use crate::member::{Meta, RawMember, has, raw_member};
-use crate::messages::{self, Asking, Events, Questions, Text};
+use crate::messages::{self, Events, PendingQuery, Queries, Text};
 use crate::ready::Ready;
 use crate::ring::Ring;
 
@@ -91,8 +91,8 @@ impl Node {
         let mut node = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
             .config(config)
             .join_through(arguments::seeds(&seeds, bound)?)
-            .patience(seconds("patience", waits.0)?)
-            .keep_gone(seconds("keep_gone", waits.1)?)
+            .patience(seconds("join_timeout", waits.0)?)
+            .keep_gone(seconds("retain_departed", waits.1)?)
             .random_seed(random_seed)
             // Events are not read.
             .events_max(1);
@@ -112,17 +112,17 @@ impl Node {
             node = node.secret(secret);
         }
         let mut files = vec![device_and_inode(socket.try_clone()?)?];
-        let mut place = None;
+        let mut registration = None;
         if let Some(path) = folder {
             let raised = |error| os_error(py, error, &path.display().to_string());
-            let folder = Folder::open(&path).map_err(raised)?;
+            let folder = DiscoveryDir::open(&path).map_err(raised)?;
             let own = folder.enter(addr).map_err(raised)?;
             node = folder.join(addr, node).map_err(raised)?;
             files.push(device_and_inode(own.lock.try_clone()?)?);
-            place = Some(own);
+            registration = Some(own);
         }
         let (log, to_log) = Log::new()?;
-        let started = start(socket, place, node, to_log);
+        let started = start(socket, registration, node, to_log);
         let (handle, lifecycle) = started.map_err(arguments::start_error)?;
         Ok(Self {
             handle,
@@ -212,18 +212,24 @@ impl Node {
         Events::new(&self.handle, &self.lifecycle)
     }
 
-    fn questions(&self) -> PyResult<Questions> {
+    fn queries(&self) -> PyResult<Queries> {
         self.lifecycle.check_process()?;
-        Questions::new(&self.handle, &self.lifecycle)
+        Queries::new(&self.handle, &self.lifecycle)
     }
 
     /// Asks the member at this address.
-    fn ask(&self, addr: &str, name: String, payload: Text, timeout: f64) -> PyResult<Asking> {
+    fn query(
+        &self,
+        addr: &str,
+        name: String,
+        payload: Text,
+        timeout: f64,
+    ) -> PyResult<PendingQuery> {
         let addr = arguments::addr("member", addr)?;
         let within = seconds("timeout", timeout)?;
         let id = self.view()?.get(&addr).map(|member| member.id);
         let question = (name, payload.bytes());
-        Asking::new(&self.handle, &self.lifecycle, id, question, within)
+        PendingQuery::new(&self.handle, &self.lifecycle, id, question, within)
     }
 
     /// Makes the member say goodbye and end within this time, without waiting for it. Does nothing
@@ -297,7 +303,7 @@ fn device_and_inode(file: impl Into<OwnedFd>) -> io::Result<(u64, u64)> {
 /// Starts a member on a thread and a runtime of its own.
 fn start(
     socket: UdpSocket,
-    place: Option<Place>,
+    registration: Option<Registration>,
     node: NodeConfig<NodeId, PostcardCodec>,
     log: Dispatch,
 ) -> io::Result<(Handle, Arc<Lifecycle>)> {
@@ -306,11 +312,11 @@ fn start(
         let _context = runtime.enter();
         with_default(&log, || spawn(TokioIo::new(socket)?, node))?
     };
-    let lifecycle = Arc::new(Lifecycle::begin());
+    let lifecycle = Arc::new(Lifecycle::new());
     let (own_handle, own_lifecycle) = (handle.clone(), Arc::clone(&lifecycle));
     let thread = thread::Builder::new().name("foca".to_owned());
     thread.spawn(move || {
-        let failure = with_default(&log, || run(&runtime, &own_handle, driver, place));
+        let failure = with_default(&log, || run(&runtime, &own_handle, driver, registration));
         let _ = own_lifecycle.failure.set(failure);
     })?;
     Ok((handle, lifecycle))
@@ -321,13 +327,13 @@ fn run(
     runtime: &Runtime,
     handle: &Handle,
     driver: JoinHandle<io::Result<()>>,
-    place: Option<Place>,
+    registration: Option<Registration>,
 ) -> Option<String> {
     runtime.block_on(async {
         // Returns an error as soon as this member is no longer active.
         let _ = handle.wait_until(|_| false).await;
         // Before the port is free, which a stranger may get.
-        drop(place);
+        drop(registration);
         let is_defunct = handle.status() == Status::Defunct;
         if is_defunct {
             handle.stop();

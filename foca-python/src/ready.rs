@@ -6,15 +6,15 @@ use foca_runtime_tokio::Handle;
 use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;
-use crate::pollable::Awaited;
+use crate::pollable::Pollable;
 
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Ready(Awaited<bool>);
+pub(crate) struct Ready(Pollable<bool>);
 
 impl Ready {
     pub(crate) fn new(node: Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
         let mut is_ready = Box::pin(async move { node.ready().await.is_ok() });
-        Awaited::new(lifecycle, move |cx| is_ready.as_mut().poll(cx)).map(Self)
+        Pollable::new(lifecycle, move |cx| is_ready.as_mut().poll(cx)).map(Self)
     }
 }
 

@@ -10,39 +10,39 @@ use std::task::{Wake, Waker};
 ///
 /// The thread of a member calls the waker. That thread must not call Python: it could wait for the
 /// interpreter, and other members would declare this one down meanwhile.
-pub(crate) struct Bell {
-    ear: UnixStream,
+pub(crate) struct WakeupFd {
+    reader: UnixStream,
     waker: Waker,
 }
 
-struct Rope(UnixStream);
+struct WriteEnd(UnixStream);
 
-impl Wake for Rope {
+impl Wake for WriteEnd {
     fn wake(self: Arc<Self>) {
         // A full pipe is readable already.
         let _ = (&self.0).write(&[1]);
     }
 }
 
-impl Bell {
+impl WakeupFd {
     pub(crate) fn new() -> io::Result<Self> {
-        let (ear, rope) = UnixStream::pair()?;
-        ear.set_nonblocking(true)?;
-        rope.set_nonblocking(true)?;
+        let (reader, writer) = UnixStream::pair()?;
+        reader.set_nonblocking(true)?;
+        writer.set_nonblocking(true)?;
         Ok(Self {
-            ear,
-            waker: Waker::from(Arc::new(Rope(rope))),
+            reader,
+            waker: Waker::from(Arc::new(WriteEnd(writer))),
         })
     }
 
     pub(crate) fn fileno(&self) -> RawFd {
-        self.ear.as_raw_fd()
+        self.reader.as_raw_fd()
     }
 
     /// Makes the descriptor unreadable, and returns a waker that makes it readable again.
-    pub(crate) fn silence(&self) -> Waker {
+    pub(crate) fn rearm(&self) -> Waker {
         let mut rung = [0; 64];
-        while (&self.ear)
+        while (&self.reader)
             .read(&mut rung)
             .is_ok_and(|read| read == rung.len())
         {}

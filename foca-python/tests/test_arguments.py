@@ -27,8 +27,11 @@ ANY = "127.0.0.1:0"
         ),
         ({"addr": ANY, "plaintext": "accept"}, "with a secret"),
         ({"addr": ANY, "profile": "fast"}, 'must be "lan", "wan" or "local"'),
-        ({"addr": ANY, "patience": -1}, "patience must be a number of seconds"),
-        ({"addr": ANY, "keep_gone": float("nan")}, "keep_gone must be a number of seconds"),
+        ({"addr": ANY, "join_timeout": -1}, "join_timeout must be a number of seconds"),
+        (
+            {"addr": ANY, "retain_departed": float("nan")},
+            "retain_departed must be a number of seconds",
+        ),
     ],
 )
 def test_invalid_arguments_are_named(arguments: dict[str, object], words: str) -> None:

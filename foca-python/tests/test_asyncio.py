@@ -79,7 +79,7 @@ def test_cancelled_wait_does_not_affect_others() -> None:
 def test_iterators_go_on_after_a_time_limit() -> None:
     async def main() -> None:
         async with join() as node:
-            changes, events, questions = node.watch(), node.events(), node.questions()
+            changes, events, questions = node.watch(), node.events(), node.queries()
             assert (await anext(changes)).member.is_me
             for news in (changes, events, questions):
                 with pytest.raises(asyncio.TimeoutError):

@@ -75,7 +75,7 @@ def test_joining_in_vain_is_logged_on_both_sides(caplog: pytest.LogCaptureFixtur
 
     with (
         blocking.join(ANY, secret="a" * 64) as bank,
-        blocking.join(ANY, seeds=[bank.addr], patience=1),
+        blocking.join(ANY, seeds=[bank.addr], join_timeout=1),
     ):
         while not (lines("no answer for") and lines("datagrams were rejected")):
             time.sleep(0.01)

@@ -45,7 +45,7 @@ def test_unanswered_outlasts_the_join_timeout() -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 0))
         seed = f"127.0.0.1:{silent.getsockname()[1]}"
-        node = blocking.join(ANY, seeds=[seed], profile="local", patience=0.1)
+        node = blocking.join(ANY, seeds=[seed], profile="local", join_timeout=0.1)
         node.ready(timeout=20)
         assert node.unanswered == seed
     with node, blocking.join(seed, seeds=[node.addr], profile="local"):

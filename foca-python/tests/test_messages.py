@@ -31,11 +31,11 @@ def test_events_reach_all_members() -> None:
 
 def test_questions_are_answered_in_asyncio() -> None:
     async def answer(node: foca_cluster.Node) -> None:
-        async for question in node.questions():
-            if question.name == "load":
-                question.answer(b"of " + question.payload)
+        async for query in node.queries():
+            if query.name == "load":
+                query.respond(b"of " + query.payload)
             else:
-                question.fail("no such thing")
+                query.fail("no such thing")
 
     async def ask() -> None:
         async with (
@@ -44,13 +44,13 @@ def test_questions_are_answered_in_asyncio() -> None:
         ):
             answering = asyncio.create_task(answer(other))
             await one.wait_for_members(2, timeout=10)
-            assert await one.ask(other.addr, "load", "disk") == b"of disk"
+            assert await one.query(other.addr, "load", "disk") == b"of disk"
             with pytest.raises(UnansweredError, match="no such thing"):
-                await one.ask(other.addr, "colour")
+                await one.query(other.addr, "colour")
             with pytest.raises(ValueError, match="1,024"):
-                await one.ask(other.addr, "load", bytes(2_000))
+                await one.query(other.addr, "load", bytes(2_000))
             with pytest.raises(UnansweredError, match="no handler"):
-                await other.ask(one.addr, "load")
+                await other.query(one.addr, "load")
         await asyncio.wait_for(answering, 10)
 
     asyncio.run(ask())
@@ -58,20 +58,20 @@ def test_questions_are_answered_in_asyncio() -> None:
 
 def test_questions_are_answered_by_threads() -> None:
     def answer(node: blocking.Node) -> None:
-        for question in node.questions():
-            assert question.addr == node.addr
-            assert 0 < question.timeout <= 5
-            question.answer()
+        for query in node.queries():
+            assert query.addr == node.addr
+            assert 0 < query.timeout <= 5
+            query.respond()
             with pytest.raises(RuntimeError, match="has been answered"):
-                question.answer()
+                query.respond()
 
     with blocking.join(ANY, profile="local") as node:
         assert next(node.events(timeout=0.05)) is None
-        questions = node.questions(timeout=0.05)
+        questions = node.queries(timeout=0.05)
         assert next(questions) is None
         before = time.monotonic()
         with pytest.raises(TimeoutError, match="timed out"):
-            node.ask(node.members[0], "load", timeout=0.2)
+            node.query(node.members[0], "load", timeout=0.2)
         assert time.monotonic() - before >= 0.2
         assert next(questions) is None, "nobody waits for the answer any more"
         del questions
@@ -79,12 +79,12 @@ def test_questions_are_answered_by_threads() -> None:
         answering.start()
         while True:
             try:
-                assert node.ask(node.addr, "load") == b""
+                assert node.query(node.addr, "load") == b""
                 break
             except UnansweredError:
                 time.sleep(0.01)  # The thread does not listen yet.
         with pytest.raises(UnansweredError, match="not active"):
-            node.ask("127.0.0.1:9", "load")
+            node.query("127.0.0.1:9", "load")
     answering.join(timeout=10)
     assert not answering.is_alive()
     with pytest.raises(EndedError):

@@ -45,7 +45,7 @@ def test_ready_says_what_is_missing() -> None:
         expected = f"after 0.1 s: no answer yet from {seed}"
         with join(seed) as node, pytest.raises(TimeoutError, match=expected):
             node.ready(timeout=0.1)
-        with join(seed, patience=0.5) as node:
+        with join(seed, join_timeout=0.5) as node:
             # After that time it counts as the first member.
             assert len(node.ready(timeout=20)) == 1
 
@@ -66,7 +66,7 @@ def test_ready_raises_after_leaving() -> None:
 
 
 def test_gone_keeps_members_for_a_time(python: Callable[..., Program]) -> None:
-    with join(keep_gone=5) as node:
+    with join(retain_departed=5) as node:
         changes = started(node)
         with blocking.join(ANY, seeds=[node.addr], profile="local", name="cache-2") as other:
             addr = other.addr

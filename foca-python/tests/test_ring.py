@@ -27,12 +27,14 @@ def test_owners_are_those_of_another_implementation() -> None:
 def test_members_agree_on_owners_and_on_what_moves() -> None:
     def cache(name: str, *seeds: str) -> blocking.Node:
         meta = {"role": "cache", "zone": name}
-        return blocking.join(ANY, seeds=seeds, profile="local", name=name, meta=meta, keep_gone=60)
+        return blocking.join(
+            ANY, seeds=seeds, profile="local", name=name, meta=meta, retain_departed=60
+        )
 
     keys = [f"user:{number}" for number in range(100)]
     with (
         cache("a") as one,
-        blocking.join(ANY, seeds=[one.addr], profile="local", meta={}, keep_gone=60) as web,
+        blocking.join(ANY, seeds=[one.addr], profile="local", meta={}, retain_departed=60) as web,
     ):
         web.ready(timeout=20)
         before = web.ring(role="cache")

@@ -11,12 +11,13 @@ In asyncio::
 
 from . import blocking
 from ._asyncio import Election, Node, join
+from ._compat import Question
 from ._election import Leadership
 from ._lifespan import lifespan
 from ._members import Change, Member
 from ._messages import Event
 from ._native import VERSION as __version__
-from ._native import EndedError, Question, UnansweredError
+from ._native import EndedError, Query, UnansweredError
 from ._ring import Ring
 from ._running import Profile
 
@@ -29,6 +30,7 @@ __all__ = [
     "Member",
     "Node",
     "Profile",
+    "Query",
     "Question",
     "Ring",
     "UnansweredError",

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from . import _native
+from . import _compat, _native
 from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
-from ._running import GOODBYE_TIME, LEFT, Plaintext, Profile, RunningNode, changes, forget, start
+from ._running import LEAVE_TIMEOUT, LEFT, Plaintext, Profile, RunningNode, changes, forget, start
 from ._waiting import checked_timeout
 
 if TYPE_CHECKING:
@@ -38,6 +38,9 @@ def join(
     profile: Profile = "lan",
     name: str | None = None,
     meta: Mapping[str, str] | None = None,
+    join_timeout: float | None = None,
+    retain_departed: float = 0,
+    # Deprecated aliases of the two arguments above.
     patience: float | None = None,
     keep_gone: float = 0,
 ) -> Node:
@@ -64,17 +67,19 @@ def join(
             when the member restarts. No two members should share one.
         meta: what all members learn about this one, also those that join later, such as
             ``{"zone": "a"}``. Give ``{}`` to a member that only reads that of others.
-        patience: how many seconds all seeds may be silent before this member warns, and counts as
-            the first one: see ``ready``. By default ten, and one with ``folder``.
-        keep_gone: how many seconds ``gone`` keeps a member that went, so that you can wait for one
-            that restarts.
+        join_timeout: seconds to wait for a seed before the node logs a warning and becomes
+            ready on its own; see ``ready``. Defaults to 10, or to 1 with ``folder``.
+        retain_departed: seconds for which a departed member stays in ``gone``, so that the
+            application can wait for it to restart.
 
     Raises:
         OSError: if ``addr`` cannot be bound; ``errno`` has the reason.
         ValueError: if an argument is invalid.
 
     """
-    sealing, about, waits = (secret, plaintext), (name, meta), (patience, keep_gone)
+    sealing = (secret, plaintext)
+    about = (name, meta)
+    waits = _compat.join_timeouts(join_timeout, retain_departed, patience, keep_gone)
     return Node(start(addr, seeds, folder, cluster, sealing, advertise, profile, about, waits))
 
 
@@ -94,7 +99,7 @@ class Node(RunningNode):
         """Leave the cluster."""
         await self.leave()
 
-    async def leave(self, timeout: float = GOODBYE_TIME) -> bool:
+    async def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
         """Flush events and metadata, leave and end, within ``timeout`` seconds.
 
         Return whether the peers have acknowledged everything and the leave was sent. A failed flush
@@ -128,18 +133,18 @@ class Node(RunningNode):
         """
         return _Each(self, self._native.events(), lambda raw: [Event(*it) for it in raw])
 
-    def questions(self) -> AsyncIterator[_native.Question]:
-        """Return the questions that members ``ask`` this one, from now on, once each.
+    def queries(self) -> AsyncIterator[_native.Query]:
+        """Return an iterator over the queries received from now on, each delivered once.
 
-        Call ``answer`` or ``fail`` of each, or the other member waits until its time is over. While
-        there is no listener, the asking members are told so at once.
+        Call ``respond`` or ``fail`` on each, or its sender times out. Without a listener, queries
+        fail immediately.
         """
-        return _Each(self, self._native.questions(), list)
+        return _Each(self, self._native.queries(), list)
 
-    async def ask(
+    async def query(
         self, member: Member | str, name: str, payload: bytes | str = b"", timeout: float = 5
     ) -> bytes:
-        """Ask a member, or the one at this address, and return its answer.
+        """Send a query to a member, or to an address, and return the response.
 
         The question is read at most once there. It and its answer have up to 1,024 bytes.
 
@@ -149,7 +154,11 @@ class Node(RunningNode):
             ValueError: if the question is too long.
 
         """
-        return await _next(self._native.ask(addr_of(member), name, payload, timeout))
+        return await _next(self._native.query(addr_of(member), name, payload, timeout))
+
+    # Deprecated aliases.
+    ask = query
+    questions = queries
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.
@@ -172,7 +181,7 @@ class Node(RunningNode):
         """Wait until this member knows what the others know, and return the members.
 
         Then it can serve. That usually takes less than a second. If no seed answers for the
-        ``patience`` of ``join``, it counts as the first member. It stays ready until it leaves.
+        ``join_timeout`` of ``join``, it counts as the first member. It stays ready until it leaves.
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds. The message says why.

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from multiprocessing.util import Finalize
     from os import PathLike
 
-GOODBYE_TIME = 3.0
+LEAVE_TIMEOUT = 3.0
 """Default time limit of a goodbye, in seconds."""
 
 LEFT = "this member has left the cluster"
@@ -62,9 +62,9 @@ def start(
         msg = f"name must be text, not {name!r}"
         raise TypeError(msg)
     checked = (name, None if meta is None else checked_meta(meta))
-    patience, keep_gone = waits
-    if patience is None:
-        patience = 1 if folder else 10
+    join_timeout, retain_departed = waits
+    if join_timeout is None:
+        join_timeout = 1 if folder else 10
     # After a fork the library could draw the same number in both processes.
     random_seed = secrets.randbits(64)
     native = _native.Node(
@@ -76,7 +76,7 @@ def start(
         advertise,
         profile,
         checked,
-        (patience, keep_gone),
+        (join_timeout, retain_departed),
         random_seed,
     )
     _running.add(native)
@@ -110,7 +110,7 @@ class RunningNode:
         """Wrap a running member."""
         self._native = native
         # A node that is dropped without `leave` still says goodbye.
-        weakref.finalize(self, native.begin_leave, GOODBYE_TIME).atexit = False
+        weakref.finalize(self, native.begin_leave, LEAVE_TIMEOUT).atexit = False
 
     @property
     def addr(self) -> str:
@@ -135,7 +135,7 @@ class RunningNode:
         """Members that went, with their last metadata, in the order of their addresses.
 
         Their ``state`` is ``"down"`` or ``"left"``. Each stays for the time that ``join`` got as
-        ``keep_gone``, or until it has returned.
+        ``retain_departed``, or until it has returned.
 
         Raises:
             EndedError: if this member ended otherwise than by leaving.
@@ -266,7 +266,7 @@ def wait_for_end(native: _native.Node) -> None:
 @atexit.register
 def _leave_all() -> None:
     for native in _running.copy():
-        native.begin_leave(GOODBYE_TIME)
+        native.begin_leave(LEAVE_TIMEOUT)
     for native in _running.copy():
         wait_for_end(native)
 

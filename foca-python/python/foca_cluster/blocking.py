@@ -12,11 +12,11 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar, overload
 
-from . import _native
+from . import _compat, _native
 from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
 from ._running import (
-    GOODBYE_TIME,
+    LEAVE_TIMEOUT,
     LEFT,
     Plaintext,
     Profile,
@@ -52,6 +52,9 @@ def join(
     profile: Profile = "lan",
     name: str | None = None,
     meta: Mapping[str, str] | None = None,
+    join_timeout: float | None = None,
+    retain_departed: float = 0,
+    # Deprecated aliases of the two arguments above.
     patience: float | None = None,
     keep_gone: float = 0,
 ) -> Node:
@@ -59,7 +62,9 @@ def join(
 
     ``foca_cluster.join`` describes the arguments and errors.
     """
-    sealing, about, waits = (secret, plaintext), (name, meta), (patience, keep_gone)
+    sealing = (secret, plaintext)
+    about = (name, meta)
+    waits = _compat.join_timeouts(join_timeout, retain_departed, patience, keep_gone)
     return Node(start(addr, seeds, folder, cluster, sealing, advertise, profile, about, waits))
 
 
@@ -79,7 +84,7 @@ class Node(RunningNode):
         """Leave the cluster."""
         self.leave()
 
-    def leave(self, timeout: float = GOODBYE_TIME) -> bool:
+    def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
         """Flush events and metadata, leave and end, within ``timeout`` seconds.
 
         Return whether the peers have acknowledged everything and the leave was sent. A failed flush
@@ -121,27 +126,31 @@ class Node(RunningNode):
         return (None if raw is None else Event(*raw) for raw in events)
 
     @overload
-    def questions(self, timeout: None = None) -> Iterator[_native.Question]: ...
+    def queries(self, timeout: None = None) -> Iterator[_native.Query]: ...
 
     @overload
-    def questions(self, timeout: float) -> Iterator[_native.Question | None]: ...
+    def queries(self, timeout: float) -> Iterator[_native.Query | None]: ...
 
-    def questions(self, timeout: float | None = None) -> Iterator[_native.Question | None]:
-        """Return the questions that members ``ask`` this one, from now on, once each.
+    def queries(self, timeout: float | None = None) -> Iterator[_native.Query | None]:
+        """Return an iterator over the queries received from now on, each delivered once.
 
         With a timeout, it yields ``None`` after that many seconds without a question.
-        ``foca_cluster.Node.questions`` describes the rest.
+        ``foca_cluster.Node.queries`` describes the rest.
         """
-        return _each(self._native.questions(), timeout)
+        return _each(self._native.queries(), timeout)
 
-    def ask(
+    def query(
         self, member: Member | str, name: str, payload: bytes | str = b"", timeout: float = 5
     ) -> bytes:
-        """Ask a member, or the one at this address, and return its answer.
+        """Send a query to a member, or to an address, and return the response.
 
-        ``foca_cluster.Node.ask`` describes the errors.
+        ``foca_cluster.Node.query`` describes the errors.
         """
-        return wait(self._native.ask(addr_of(member), name, payload, timeout))
+        return wait(self._native.query(addr_of(member), name, payload, timeout))
+
+    # Deprecated aliases.
+    ask = query
+    questions = queries
 
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.
@@ -154,7 +163,7 @@ class Node(RunningNode):
         """Wait until this member knows what the others know, and return the members.
 
         Then it can serve. That usually takes less than a second. If no seed answers for the
-        ``patience`` of ``join``, it counts as the first member. It stays ready until it leaves.
+        ``join_timeout`` of ``join``, it counts as the first member. It stays ready until it leaves.
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds. The message says why.
