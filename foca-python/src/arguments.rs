@@ -1,4 +1,4 @@
-//! The arguments of `join`, with errors in terms of Python.
+//! Validation of the arguments of `join`, and conversion of errors to Python exceptions.
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -16,7 +16,7 @@ pub(crate) fn addr(argument: &str, text: &str) -> PyResult<SocketAddr> {
     })
 }
 
-/// The address that the member announces.
+/// Returns the address to advertise to peers.
 pub(crate) fn advertised(bound: SocketAddr, advertise: Option<SocketAddr>) -> PyResult<SocketAddr> {
     foca_runtime_tokio::advertised(bound, advertise).map_err(|error| {
         let hint = match error {
@@ -47,7 +47,7 @@ pub(crate) fn cluster(name: &str) -> PyResult<&str> {
     Ok(name)
 }
 
-/// What is wrong with a secret shows at the start.
+/// Converts a startup error. An invalid secret or invalid metadata becomes a `ValueError`.
 pub(crate) fn start_error(error: io::Error) -> PyErr {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
     match cause {
@@ -86,7 +86,7 @@ pub(crate) fn seconds(argument: &str, time: f64) -> PyResult<Duration> {
     })
 }
 
-/// An error of the system as Python's own functions raise it, with `errno`.
+/// Converts an I/O error to an `OSError` with `errno` and `filename` set.
 pub(crate) fn os_error(py: Python<'_>, error: io::Error, name: &str) -> PyErr {
     let Some(code) = error.raw_os_error() else {
         return error.into();

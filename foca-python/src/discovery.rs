@@ -1,4 +1,4 @@
-//! Members of one host find each other through a folder. Each has a locked file there that is named like its address.
+//! Peer discovery on one host, through a directory of lock files named after the nodes' addresses.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -14,20 +14,20 @@ use nix::unistd::geteuid;
 
 type Config = NodeConfig<NodeId, PostcardCodec>;
 
-/// How often a member tries to lock its file. Another one may look at that moment whether it is locked.
+/// Maximum attempts to lock the node's file. A peer that scans the directory locks it briefly.
 const ATTEMPTS_MAX: u32 = 100;
 const ATTEMPTS_PAUSE: Duration = Duration::from_millis(5);
 
 pub(crate) struct DiscoveryDir(PathBuf);
 
 impl DiscoveryDir {
-    /// Makes the folder if there is none.
+    /// Opens the directory, creating it if necessary. Fails if other users can write to it.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         match DirBuilder::new().mode(0o700).create(path) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
             Ok(()) | Err(_) => {}
         }
-        // The program may go to another folder, and somebody may change a link.
+        // The working directory or a symlink may change later.
         let path = path.canonicalize()?;
         let found = path.metadata()?;
         if found.uid() != geteuid().as_raw() || found.mode() & 0o022 != 0 {
@@ -40,7 +40,7 @@ impl DiscoveryDir {
         Ok(Self(path))
     }
 
-    /// Shows a member to the others until its place is dropped.
+    /// Publishes `addr` in the directory until the registration is dropped.
     pub(crate) fn enter(&self, addr: SocketAddr) -> io::Result<Registration> {
         let path = self.0.join(addr.to_string());
         for _ in 0..ATTEMPTS_MAX {
@@ -55,14 +55,14 @@ impl DiscoveryDir {
         Err(io::Error::other(problem))
     }
 
-    /// The addresses of the members that run. Files that others left behind are removed.
+    /// Returns the addresses of running nodes, and removes stale lock files.
     fn members(&self) -> io::Result<Vec<SocketAddr>> {
         let mut members = Vec::new();
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
             let name = path.file_name().and_then(|name| name.to_str());
             let addr = name.and_then(|name| name.parse().ok());
-            // It may have gone meanwhile.
+            // The file may have been removed since the directory was read.
             let (Some(addr), Ok(file)) = (addr, File::open(&path)) else {
                 continue;
             };
@@ -75,7 +75,7 @@ impl DiscoveryDir {
         Ok(members)
     }
 
-    /// Makes a member join through those that are there. Later ones join through it.
+    /// Adds the registered peers, if there are any, to the seeds of `node`.
     pub(crate) fn join(self, own: SocketAddr, node: Config) -> io::Result<Config> {
         if self.members()?.iter().all(|addr| *addr == own) {
             return Ok(node);
@@ -89,7 +89,7 @@ impl DiscoveryDir {
     }
 }
 
-/// The file of a member.
+/// A node's lock file, which is removed on drop.
 pub(crate) struct Registration {
     path: PathBuf,
     pub(crate) lock: Flock<File>,
@@ -97,17 +97,17 @@ pub(crate) struct Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        // Only who has the lock removes a file, so nobody can have made another one.
+        // Only the lock holder removes a file, so the path still refers to this one.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-/// `None` if a process has locked it.
+/// Locks the file, or returns `None` if it is already locked.
 fn lock(file: File) -> Option<Flock<File>> {
     Flock::lock(file, FlockArg::LockExclusiveNonblock).ok()
 }
 
-/// Whether nobody removed the file before it was locked.
+/// Returns whether the file is still linked. It may have been removed before it was locked.
 fn is_in_folder(file: &File) -> bool {
     file.metadata().is_ok_and(|found| found.nlink() > 0)
 }

@@ -15,7 +15,7 @@ use crate::pollable::Pollable;
 
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Election {
-    /// `None` only while it is dropped.
+    /// `None` only during `drop`.
     election: Option<foca_runtime_tokio::Election>,
     lifecycle: Arc<Lifecycle>,
 }
@@ -77,7 +77,8 @@ impl Election {
 
 impl Drop for Election {
     fn drop(&mut self) {
-        // In a forked process a lock may be held forever by a thread that exists only in the parent.
+        // Leak it after a fork, because a thread of the parent may have held a lock that its
+        // destructor needs.
         if !self.lifecycle.is_here() {
             mem::forget(self.election.take());
         }
@@ -93,7 +94,7 @@ pub(crate) struct ElectionListener {
 
 #[pymethods]
 impl ElectionListener {
-    /// Waits for the next change from now on. Returns whether the member has left, and raises if it has failed.
+    /// Rearms the descriptor. Returns whether the node has left, and raises if it has failed.
     fn rearm(&mut self) -> PyResult<bool> {
         if self.ended.poll()?.is_none() {
             return Ok(false);

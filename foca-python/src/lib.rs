@@ -1,4 +1,4 @@
-//! The Rust part of `foca_cluster`: members that run beside Python and never wait for it.
+//! Native module of `foca_cluster`, which runs each node on a thread that never takes the GIL.
 
 mod arguments;
 mod discovery;
@@ -20,14 +20,14 @@ create_exception!(
     foca_cluster,
     EndedError,
     PyException,
-    "This member does not take part any more, or belongs to another process. The message says why."
+    "The node has stopped, or belongs to another process. The message gives the reason."
 );
 
 create_exception!(
     foca_cluster,
     UnansweredError,
     PyException,
-    "A question has no answer. The message says why."
+    "A query failed. The message gives the reason."
 );
 
 #[pymodule]

@@ -1,4 +1,4 @@
-//! In which process a member runs, and why it ended.
+//! Fork detection and the exit status of a node.
 
 use std::process;
 use std::sync::OnceLock;
@@ -9,12 +9,11 @@ use crate::EndedError;
 
 pub(crate) struct Lifecycle {
     process: u32,
-    /// Set at its end.
+    /// Set when the node's thread exits, to `None` after a normal shutdown.
     pub(crate) failure: OnceLock<Option<String>>,
 }
 
 impl Lifecycle {
-    /// For a member that begins in this process.
     pub(crate) fn new() -> Self {
         Self {
             process: process::id(),
@@ -22,13 +21,13 @@ impl Lifecycle {
         }
     }
 
-    /// Why the member ended, if it was not asked to. Call it only after its end, because it waits
-    /// for the thread to finish.
+    /// Returns the error that stopped the node, if any. Blocks until the node's thread finishes.
     pub(crate) fn failure(&self) -> Option<String> {
         self.failure.wait().clone()
     }
 
-    /// Whether this process runs the member. A forked process has only a copy without a thread.
+    /// Returns whether this process started the node. A forked child does not have the node's
+    /// thread.
     pub(crate) fn is_here(&self) -> bool {
         self.process == process::id()
     }

@@ -1,4 +1,4 @@
-//! A listener remembers the last view that it saw, and reports how the newest one differs.
+//! Subscription to membership changes.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ impl Listener {
 
 #[pymethods]
 impl Listener {
-    /// The changes since the last call. After `None`, `fileno` becomes readable at the next one.
+    /// Returns the changes since the last call. After `None`, wait until `fileno` is readable.
     fn poll(&mut self) -> PyResult<Option<Vec<RawChange>>> {
         self.0.next()
     }
@@ -45,7 +45,8 @@ impl Listener {
     }
 }
 
-/// Nothing for kinds that this version does not know. State and metadata can change at once.
+/// Converts a change to up to two Python changes, because state and metadata can change together.
+/// Unknown kinds are skipped.
 fn raw_changes(change: &Change<NodeId>) -> impl Iterator<Item = RawChange> {
     let (kinds, member) = match change {
         Change::Up(member) => ([Some("up"), None], member),

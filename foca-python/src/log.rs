@@ -1,4 +1,4 @@
-//! Warnings of a member, for Python's `logging`.
+//! Forwarding of a node's warnings to Python's `logging`.
 
 use std::io;
 use std::mem;
@@ -10,7 +10,7 @@ use tracing::{Dispatch, Level};
 
 use crate::wakeup::WakeupFd;
 
-/// Maximum number of lines that wait for Python. Later ones are only counted.
+/// Maximum number of queued lines. Further lines are dropped and counted.
 const LINES_MAX: usize = 64;
 
 type Lines = Arc<Mutex<Waiting>>;
@@ -18,11 +18,11 @@ type Lines = Arc<Mutex<Waiting>>;
 #[derive(Default)]
 struct Waiting {
     lines: Vec<String>,
-    /// Lines without room since the last one that had some.
+    /// Lines dropped since the last one was queued.
     lost: u64,
 }
 
-/// The member's thread fills it, because that thread must not wait for Python.
+/// A queue of log lines, which lets the node's thread log without taking the GIL.
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Log {
     lines: Lines,
@@ -30,7 +30,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// Makes a log, and the subscriber that fills it.
+    /// Creates the queue and the `tracing` subscriber that writes to it.
     pub(crate) fn new() -> io::Result<(Self, Dispatch)> {
         let wakeup = WakeupFd::new()?;
         let lines = Lines::default();
@@ -51,8 +51,8 @@ impl Log {
 
 #[pymethods]
 impl Log {
-    /// Returns the lines since the last call. An empty list means that the member has ended. After `None`, `fileno`
-    /// becomes readable at the next line.
+    /// Drains the queue. An empty list means that the node has stopped. After `None`, wait until
+    /// `fileno` is readable.
     fn poll(&self) -> Option<Vec<String>> {
         self.wakeup.rearm();
         let has_ended = Arc::strong_count(&self.lines) == 1;
@@ -69,10 +69,10 @@ fn lock(lines: &Lines) -> MutexGuard<'_, Waiting> {
     lines.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Takes one line. The subscriber has one, and clones it for each line.
+/// Writer of one log line. The subscriber clones it for each line.
 #[derive(Clone)]
 struct Writer {
-    // Given back first, so that who hears the bell finds that the last one is gone.
+    // Dropped before the wakeup, so that the reader sees the final reference count.
     lines: Lines,
     _ring: Ring,
 }

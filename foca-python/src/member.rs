@@ -1,10 +1,10 @@
-//! Members as they are passed to Python.
+//! Conversion of members to Python values.
 
 use std::collections::BTreeMap;
 
 use foca_runtime_tokio::{MemberView, NodeId, State};
 
-/// The metadata of a member, as agents have it.
+/// A member's metadata, in the format of an agent's tags.
 pub(crate) type Meta = BTreeMap<String, String>;
 
 /// Address, generation, state, whether it is the node itself, and metadata.
@@ -21,7 +21,7 @@ pub(crate) fn raw_member(member: &MemberView<NodeId>) -> RawMember {
     )
 }
 
-/// Whether a member has all these tags.
+/// Returns whether `member` has all of `tags`.
 pub(crate) fn has(member: &MemberView<NodeId>, tags: &Meta) -> bool {
     tags.iter()
         .all(|(key, value)| member.tags().get(key) == Some(value))

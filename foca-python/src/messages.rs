@@ -1,4 +1,4 @@
-//! Events between members, and questions that they ask each other.
+//! User events and queries.
 
 use std::mem;
 use std::pin::pin;
@@ -18,7 +18,7 @@ use crate::{EndedError, UnansweredError};
 /// The sender's address, name, payload and time.
 type RawEvent = (String, String, Vec<u8>, u32);
 
-/// Events that arrive from now on.
+/// A subscription to user events.
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct Events(Pollable<Option<Vec<RawEvent>>>);
 
@@ -65,7 +65,7 @@ pub(crate) fn send_event(node: &Handle, name: String, payload: Vec<u8>) -> PyRes
         })
 }
 
-/// Questions that arrive from now on.
+/// A subscription to incoming queries.
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct Queries(Pollable<Option<Vec<runtime::Question>>>, Arc<Lifecycle>);
 
@@ -97,19 +97,19 @@ impl Queries {
 /// A query received from a member.
 #[pyclass(frozen, module = "foca_cluster")]
 pub(crate) struct Query {
-    /// The address of the member that asks.
+    /// The sender's address.
     #[pyo3(get)]
     addr: String,
-    /// What it is about.
+    /// The name of the query.
     #[pyo3(get)]
     name: String,
-    /// What else that member says.
+    /// The request payload.
     #[pyo3(get)]
     payload: Vec<u8>,
-    /// How many seconds that member still waits for the answer.
+    /// Seconds that remained until the sender's deadline when the query was read.
     #[pyo3(get)]
     timeout: f64,
-    /// Until it is answered.
+    /// `None` once a response has been sent.
     open: Mutex<Option<runtime::Question>>,
     lifecycle: Arc<Lifecycle>,
 }
@@ -148,7 +148,7 @@ impl Query {
         self.respond(answer)
     }
 
-    /// Say that there is no answer, and why.
+    /// Send an error response with the given reason.
     fn fail(&self, reason: Text) -> PyResult<()> {
         self.take()?.fail(1, reason.bytes());
         Ok(())
@@ -168,7 +168,7 @@ impl Drop for Query {
     }
 }
 
-/// What can be sent.
+/// A payload, given as `str` or `bytes`.
 #[derive(FromPyObject)]
 pub(crate) enum Text {
     Text(String),
@@ -184,7 +184,7 @@ impl Text {
     }
 }
 
-/// A question to another member.
+/// An outgoing query that awaits its response.
 #[pyclass(module = "foca_cluster._native")]
 pub(crate) struct PendingQuery(Pollable<Result<Vec<u8>, AskError>>);
 
@@ -205,7 +205,7 @@ impl PendingQuery {
 
 #[pymethods]
 impl PendingQuery {
-    /// The answer. Not to be called again afterwards.
+    /// Returns the response once it has arrived. Must not be called again after that.
     fn poll(&mut self) -> PyResult<Option<Vec<u8>>> {
         self.0.poll()?.transpose().map_err(raised)
     }

@@ -1,4 +1,4 @@
-//! A member on a thread of its own.
+//! A cluster node that runs on a dedicated thread.
 
 use std::fs::File;
 use std::io;
@@ -38,24 +38,25 @@ use crate::ring::Ring;
 const DEFUNCT: &str =
     "this member was declared down for good: another one uses its address, or pretends to";
 
-/// A running member. It does not end with this object: see `begin_leave`.
+/// A running node. Dropping this object does not stop it; call `begin_leave`.
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Node {
     handle: Handle,
-    /// The address that other members use.
+    /// The advertised address.
     #[pyo3(get)]
     addr: String,
-    /// Device and inode of its socket and of its file in the folder. A forked process has copies of both.
+    /// Device and inode of the socket and the lock file, so that a forked child can close its
+    /// copies.
     #[pyo3(get)]
     files: Vec<(u64, u64)>,
-    /// Its warnings.
+    /// The queue of the node's warnings.
     #[pyo3(get)]
     log: Py<Log>,
     lifecycle: Arc<Lifecycle>,
 }
 
 impl Node {
-    /// A view that is frozen raises an error, so that it is not used by mistake.
+    /// Returns the current view, or raises if the node has failed, because the view is then stale.
     fn view(&self) -> PyResult<View> {
         self.lifecycle.check_process()?;
         match self.lifecycle.failure.get() {
@@ -94,7 +95,7 @@ impl Node {
             .patience(seconds("join_timeout", waits.0)?)
             .keep_gone(seconds("retain_departed", waits.1)?)
             .random_seed(random_seed)
-            // Events are not read.
+            // The binding reads views instead of membership events.
             .events_max(1);
         if let Some(name) = cluster {
             node = node.cluster(arguments::cluster(name)?);
@@ -139,12 +140,12 @@ impl Node {
         Ok(self.handle.has_ended())
     }
 
-    /// All active members, in the order of their addresses.
+    /// Returns the active members, sorted by address.
     fn members(&self) -> PyResult<Vec<RawMember>> {
         Ok(self.view()?.iter().map(raw_member).collect())
     }
 
-    /// The members that went and are still kept, in the order of their addresses.
+    /// Returns the retained departed members, sorted by address.
     fn gone(&self) -> PyResult<Vec<RawMember>> {
         Ok(self.view()?.gone().map(raw_member).collect())
     }
@@ -166,7 +167,7 @@ impl Node {
         Ok(self.handle.unanswered())
     }
 
-    /// Divides keys among the members with these tags.
+    /// Returns the hash ring of the members with these tags.
     fn ring(&self, tags: Meta) -> PyResult<Ring> {
         Ok(Ring(self.view()?.ring(|member| has(member, &tags))))
     }
@@ -176,7 +177,7 @@ impl Node {
         Ok(Election::new(&self.handle, &self.lifecycle, tags, quorum))
     }
 
-    /// The token of this member while it leads those with these tags.
+    /// Returns the fencing token while this node leads the members with these tags.
     fn leading(&self, tags: Meta) -> PyResult<Option<u64>> {
         self.lifecycle.check_process()?;
         Ok(self.handle.leading(|member| has(member, &tags)))
@@ -217,7 +218,7 @@ impl Node {
         Queries::new(&self.handle, &self.lifecycle)
     }
 
-    /// Asks the member at this address.
+    /// Sends a query to the member at `addr`.
     fn query(
         &self,
         addr: &str,
@@ -232,44 +233,44 @@ impl Node {
         PendingQuery::new(&self.handle, &self.lifecycle, id, question, within)
     }
 
-    /// Makes the member say goodbye and end within this time, without waiting for it. Does nothing
-    /// in a forked process.
+    /// Starts a graceful leave that takes at most `timeout` seconds, and returns immediately. Does
+    /// nothing in a forked child.
     fn begin_leave(&self, timeout: f64) -> PyResult<()> {
         let within = seconds("timeout", timeout)?;
         if self.lifecycle.is_here() {
-            // It shuts down even if the future is dropped after one poll.
+            // One poll starts the shutdown, which continues after the future is dropped.
             let _ =
                 pin!(self.handle.shut_down(within)).poll(&mut Context::from_waker(Waker::noop()));
         }
         Ok(())
     }
 
-    /// Whether the member has ended with a complete graceful leave.
+    /// Whether the node has stopped after a complete graceful leave.
     #[getter]
     fn has_left_cleanly(&self) -> bool {
         if !self.lifecycle.is_here() || !self.handle.has_ended() {
             return false;
         }
-        // After the end this only reports the outcome.
+        // On a stopped node this only reports the outcome.
         let leave = pin!(self.handle.leave_gracefully(Duration::ZERO));
         let outcome = leave.poll(&mut Context::from_waker(Waker::noop()));
         outcome == Poll::Ready(Ok(())) && self.lifecycle.failure().is_none()
     }
 
-    /// All counters and members, in the text format of Prometheus.
+    /// Returns the metrics in the Prometheus text format.
     fn prometheus(&self) -> PyResult<String> {
         self.lifecycle.check_process()?;
         Ok(self.handle.prometheus())
     }
 
-    /// All counters, by name.
+    /// Returns all counters by name.
     fn stats(&self) -> PyResult<Vec<(String, Number)>> {
         self.lifecycle.check_process()?;
         let (protocol, driver) = (self.handle.stats(), self.handle.driver_stats());
         let metrics = protocol.iter().chain(driver.iter());
-        // Events are not read, so they are always counted as lost.
+        // Membership events are never read, so this counter is meaningless here.
         let metrics = metrics.filter(|metric| metric.name != "events_lost");
-        // Some names are the same.
+        // The prefix avoids collisions with the names above.
         let of_meta = self.handle.meta_stats();
         let of_meta = of_meta.iter().map(|metric| ("meta_", metric));
         let named = metrics.map(|metric| ("", metric)).chain(of_meta);
@@ -300,7 +301,7 @@ fn device_and_inode(file: impl Into<OwnedFd>) -> io::Result<(u64, u64)> {
     Ok((found.dev(), found.ino()))
 }
 
-/// Starts a member on a thread and a runtime of its own.
+/// Starts a node on a dedicated thread with its own tokio runtime.
 fn start(
     socket: UdpSocket,
     registration: Option<Registration>,
@@ -322,7 +323,7 @@ fn start(
     Ok((handle, lifecycle))
 }
 
-/// Runs the member until it has left or failed. Returns the reason of a failure.
+/// Runs the node until it stops. Returns the error if it failed.
 fn run(
     runtime: &Runtime,
     handle: &Handle,
@@ -330,9 +331,9 @@ fn run(
     registration: Option<Registration>,
 ) -> Option<String> {
     runtime.block_on(async {
-        // Returns an error as soon as this member is no longer active.
+        // Returns an error as soon as the node is no longer active.
         let _ = handle.wait_until(|_| false).await;
-        // Before the port is free, which a stranger may get.
+        // Unregister before the port is released, because an unrelated process may then bind it.
         drop(registration);
         let is_defunct = handle.status() == Status::Defunct;
         if is_defunct {

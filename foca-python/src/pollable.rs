@@ -1,4 +1,4 @@
-//! What Python waits for, through a file descriptor.
+//! Adapter from Rust polling to a file descriptor that Python can wait on.
 
 use std::mem;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use crate::wakeup::WakeupFd;
 
 type Source<T> = Box<dyn FnMut(&mut Context<'_>) -> Poll<T> + Send + Sync>;
 
-/// Something that is there now or later.
+/// A future or stream paired with a file descriptor that becomes readable when it is woken.
 pub(crate) struct Pollable<T> {
-    /// `None` only while it is dropped.
+    /// `None` only during `drop`.
     source: Option<Source<T>>,
     lifecycle: Arc<Lifecycle>,
     wakeup: WakeupFd,
@@ -33,7 +33,8 @@ impl<T> Pollable<T> {
         })
     }
 
-    /// Returns it if it is there. After `None`, `fileno` becomes readable when it is.
+    /// Returns the value if it is ready. After `None`, wait until `fileno` is readable and poll
+    /// again.
     pub(crate) fn poll(&mut self) -> PyResult<Option<T>> {
         self.lifecycle.check_process()?;
         let waker = self.wakeup.rearm();
@@ -51,7 +52,7 @@ impl<T> Pollable<T> {
 }
 
 impl<T> Pollable<Option<Vec<T>>> {
-    /// The next items. An empty list means that the member has left.
+    /// Returns the next batch of items, or an empty one once the node has left.
     pub(crate) fn next(&mut self) -> PyResult<Option<Vec<T>>> {
         match self.poll()? {
             None => Ok(None),
@@ -66,7 +67,8 @@ impl<T> Pollable<Option<Vec<T>>> {
 
 impl<T> Drop for Pollable<T> {
     fn drop(&mut self) {
-        // In a forked process a lock may be held for ever by a thread that exists only in the parent.
+        // Leak it after a fork, because a thread of the parent may have held a lock that its
+        // destructor needs.
         if !self.lifecycle.is_here() {
             mem::forget(self.source.take());
         }

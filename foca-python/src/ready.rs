@@ -1,4 +1,4 @@
-//! Waits until a member is ready.
+//! Waiting for readiness.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ impl Ready {
 
 #[pymethods]
 impl Ready {
-    /// Whether the member is ready, or has ended. After `None`, `fileno` becomes readable when that is known. Not to be
-    /// called again afterwards.
+    /// Returns `true` once the node is ready, or `false` if it stopped first; must not be called
+    /// again after that. After `None`, wait until `fileno` is readable.
     fn poll(&mut self) -> PyResult<Option<bool>> {
         self.0.poll()
     }

@@ -1,4 +1,4 @@
-//! Keys divided among members.
+//! Rendezvous hash ring.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(crate) struct Ring(pub(crate) foca_runtime_tokio::Ring);
 
 #[pymethods]
 impl Ring {
-    /// A ring of active members, by address.
+    /// Creates a ring from a map of addresses to metadata.
     #[new]
     fn new(members: BTreeMap<String, Meta>) -> PyResult<Self> {
         let members = members.into_iter().map(|(addr, meta)| {

@@ -1,4 +1,4 @@
-//! Wakes event loops.
+//! Self-pipe that wakes a Python event loop.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd as _, RawFd};
@@ -6,10 +6,10 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::task::{Wake, Waker};
 
-/// A file descriptor that becomes readable when the waker is called.
+/// A file descriptor that becomes readable when its waker is called.
 ///
-/// The thread of a member calls the waker. That thread must not call Python: it could wait for the
-/// interpreter, and other members would declare this one down meanwhile.
+/// The node's thread must not call into Python, because peers would declare the node down while it
+/// waits for the GIL.
 pub(crate) struct WakeupFd {
     reader: UnixStream,
     waker: Waker,
@@ -19,7 +19,7 @@ struct WriteEnd(UnixStream);
 
 impl Wake for WriteEnd {
     fn wake(self: Arc<Self>) {
-        // A full pipe is readable already.
+        // A full pipe is already readable.
         let _ = (&self.0).write(&[1]);
     }
 }
@@ -39,7 +39,7 @@ impl WakeupFd {
         self.reader.as_raw_fd()
     }
 
-    /// Makes the descriptor unreadable, and returns a waker that makes it readable again.
+    /// Drains the descriptor, and returns a waker that makes it readable again.
     pub(crate) fn rearm(&self) -> Waker {
         let mut rung = [0; 64];
         while (&self.reader)

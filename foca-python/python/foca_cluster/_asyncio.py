@@ -1,4 +1,4 @@
-"""Nodes for asyncio."""
+"""The asyncio API."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from types import TracebackType
 
     from ._members import Change, Member
-    from ._waiting import News, Source
+    from ._waiting import Source, Value
 
 Item = TypeVar("Item")
 Raw = TypeVar("Raw")
@@ -71,6 +71,8 @@ def join(
             ready on its own; see ``ready``. Defaults to 10, or to 1 with ``folder``.
         retain_departed: seconds for which a departed member stays in ``gone``, so that the
             application can wait for it to restart.
+        patience: deprecated alias of ``join_timeout``.
+        keep_gone: deprecated alias of ``retain_departed``.
 
     Raises:
         OSError: if ``addr`` cannot be bound; ``errno`` has the reason.
@@ -84,7 +86,7 @@ def join(
 
 
 class Node(RunningNode):
-    """A member of a cluster. ``join`` makes one."""
+    """A running cluster node, created by ``join``."""
 
     async def __aenter__(self) -> Node:
         """Return the node, which is already running."""
@@ -113,25 +115,27 @@ class Node(RunningNode):
         return self._native.has_left_cleanly
 
     def watch(self) -> AsyncIterator[Change]:
-        """Yield changes, beginning with ``"up"`` for every active member.
+        """Yield membership changes, starting with ``"up"`` for every active member.
 
         Any number of listeners can watch. A slow one gets the difference since its last change
         instead of every step. The iterator ends when this member has left. It goes on after a time
         limit such as ``asyncio.wait_for(anext(changes), 5)``.
 
         Raises:
-            EndedError: if this member ended otherwise than by leaving.
+            EndedError: if this member stopped because of an error.
 
         """
-        return _Each(self, self._native.listen(), changes)
+        return _SourceIterator(self, self._native.listen(), changes)
 
     def events(self) -> AsyncIterator[Event]:
-        """Return what members tell each other with ``send_event``, from now on.
+        """Return an iterator over the user events received from now on.
 
         At most 512 events wait for a slow listener. Events of Rust programs with a type of their
         own are skipped.
         """
-        return _Each(self, self._native.events(), lambda raw: [Event(*it) for it in raw])
+        return _SourceIterator(
+            self, self._native.events(), lambda raw: [Event(*event) for event in raw]
+        )
 
     def queries(self) -> AsyncIterator[_native.Query]:
         """Return an iterator over the queries received from now on, each delivered once.
@@ -139,19 +143,19 @@ class Node(RunningNode):
         Call ``respond`` or ``fail`` on each, or its sender times out. Without a listener, queries
         fail immediately.
         """
-        return _Each(self, self._native.queries(), list)
+        return _SourceIterator(self, self._native.queries(), list)
 
     async def query(
         self, member: Member | str, name: str, payload: bytes | str = b"", timeout: float = 5
     ) -> bytes:
         """Send a query to a member, or to an address, and return the response.
 
-        The question is read at most once there. It and its answer have up to 1,024 bytes.
+        Delivery is at most once. The query and the response are each limited to 1,024 bytes.
 
         Raises:
-            TimeoutError: if no answer comes within ``timeout`` seconds.
-            UnansweredError: if the member has failed, is not active, or answers no such questions.
-            ValueError: if the question is too long.
+            TimeoutError: if no response arrives within ``timeout`` seconds.
+            UnansweredError: if the member has failed, is not active, or does not handle the query.
+            ValueError: if the query is too long.
 
         """
         return await _next(self._native.query(addr_of(member), name, payload, timeout))
@@ -178,14 +182,14 @@ class Node(RunningNode):
         return Election(self, tags, quorum)
 
     async def ready(self, timeout: float | None = None) -> tuple[Member, ...]:
-        """Wait until this member knows what the others know, and return the members.
+        """Wait until the node has synchronized with the cluster, and return the members.
 
         Then it can serve. That usually takes less than a second. If no seed answers for the
         ``join_timeout`` of ``join``, it counts as the first member. It stays ready until it leaves.
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds. The message says why.
-            EndedError: if this member ends first.
+            EndedError: if the node stops first.
 
         """
         try:
@@ -196,7 +200,7 @@ class Node(RunningNode):
 
     async def _until_ready(self) -> None:
         if not await _next(self._native.ready()):
-            # Raises the reason if it ended otherwise.
+            # Raises the reason if the node failed.
             async for _ in self.watch():
                 pass
             raise _native.EndedError(LEFT)
@@ -208,7 +212,7 @@ class Node(RunningNode):
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds.
-            EndedError: if this member ends first.
+            EndedError: if the node stops first.
 
         """
         if members := self._at_least(count):
@@ -246,23 +250,23 @@ class Election(BaseElection):
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds.
-            EndedError: if this member ends first.
+            EndedError: if the node stops first.
 
         """
         return await self._within(self._until_elected(), timeout, "not elected")
 
-    async def _within(self, source: Source[News], timeout: float | None, failure: str) -> News:
+    async def _within(self, source: Source[Value], timeout: float | None, failure: str) -> Value:
         timeout = None if timeout is None else checked_timeout(timeout)
-        if (news := source.poll()) is not None:
-            return news
+        if (value := source.poll()) is not None:
+            return value
         try:
             return await asyncio.wait_for(_next(source), timeout)
         except asyncio.TimeoutError:
             raise self._timed_out(failure, timeout) from None
 
 
-class _Each(AsyncIterator[Item], Generic[Raw, Item]):
-    """What comes from a source, one by one. A cancelled step ends nothing, unlike a generator."""
+class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
+    """An async iterator over a source. Unlike a generator, it survives cancellation."""
 
     def __init__(
         self, node: Node, source: Source[list[Raw]], convert: Callable[[list[Raw]], list[Item]]
@@ -293,9 +297,9 @@ class _Each(AsyncIterator[Item], Generic[Raw, Item]):
         self._items.clear()
 
 
-async def _next(source: Source[News]) -> News:
-    """Wait for news in the event loop, through a file descriptor."""
-    while (news := source.poll()) is None:
+async def _next(source: Source[Value]) -> Value:
+    """Wait in the event loop for the source's next value."""
+    while (value := source.poll()) is None:
         loop = asyncio.get_running_loop()
         readable = asyncio.Event()
         loop.add_reader(source, readable.set)
@@ -303,4 +307,4 @@ async def _next(source: Source[News]) -> News:
             await readable.wait()
         finally:
             loop.remove_reader(source)
-    return news
+    return value

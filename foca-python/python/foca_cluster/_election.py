@@ -1,4 +1,4 @@
-"""Leader election, as far as it is the same with and without asyncio."""
+"""Leader election logic shared by the asyncio and blocking APIs."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ class BaseElection:
 
 
 class Condition(Generic[Result]):
-    """A source that has news once ``check`` returns something."""
+    """A source that becomes ready once ``check`` returns a value."""
 
     def __init__(
         self, listener: _native.ElectionListener, check: Callable[[], Result | None]

@@ -1,4 +1,4 @@
-"""A member for as long as a web application runs."""
+"""ASGI lifespan integration."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _log = logging.getLogger("foca_cluster")
 def lifespan(
     join: Callable[[], Node], *tasks: Task
 ) -> Callable[[object], AbstractAsyncContextManager[dict[str, Node]]]:
-    """Return a lifespan for FastAPI and Starlette that is a member while the application runs.
+    """Return a FastAPI or Starlette lifespan that runs a node for the application's lifetime.
 
     Like ``FastAPI(lifespan=foca_cluster.lifespan(join, follow))``. Handlers have the node as
     ``request.state.node``.

@@ -61,7 +61,7 @@ class Change:
     - ``"suspect"``: it does not answer, and has some seconds to refute the suspicion
     - ``"alive"``: it has refuted a suspicion
     - ``"down"``: it did not answer in time; it crashed or is cut off
-    - ``"left"``: it said goodbye
+    - ``"left"``: it left gracefully
     - ``"restarted"``: another process has its address; ``"up"`` follows for that one
     - ``"changed"``: its ``meta`` has arrived, or is another one
     - ``"forgotten"``: it is not in ``node.gone`` any more, and did not return

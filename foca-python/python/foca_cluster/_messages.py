@@ -1,4 +1,4 @@
-"""Events between members, and questions that they ask each other."""
+"""User events and query addressing."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Event:
-    """What a member told all others with ``send_event``."""
+    """A user event, broadcast with ``send_event``."""
 
     addr: str
     """The address of the sender."""
 
     name: str
-    """What happened."""
+    """The event name."""
 
     payload: bytes
-    """What else the sender said."""
+    """The event payload."""
 
     time: int
     """A Lamport time: if the sender had received another event, that one has an earlier time."""

@@ -15,7 +15,7 @@ class EndedError(Exception):
     """
 
 class UnansweredError(Exception):
-    """A question has no answer. The message says why."""
+    """A query failed. The message gives the reason."""
 
 @final
 class Node:
@@ -97,22 +97,22 @@ class Query:
 
     @property
     def addr(self) -> str:
-        """The address of the member that asks."""
+        """The sender's address."""
     @property
     def name(self) -> str:
-        """What it is about."""
+        """The name of the query."""
     @property
     def payload(self) -> bytes:
-        """What else that member says."""
+        """The request payload."""
     @property
     def timeout(self) -> float:
-        """How many seconds that member still waited when the question was read."""
+        """Seconds that remained until the sender's deadline when the query was read."""
     def respond(self, response: bytes | str = b"") -> None:
         """Send the response, of at most 1,024 bytes."""
     def answer(self, answer: bytes | str = b"") -> None:
         """Call ``respond``. Deprecated."""
     def fail(self, reason: bytes | str) -> None:
-        """Say that there is no answer, and why."""
+        """Send an error response with the given reason."""
 
 @final
 class PendingQuery:

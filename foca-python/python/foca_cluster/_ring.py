@@ -1,4 +1,4 @@
-"""Keys divided among members."""
+"""Rendezvous hash ring."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Ring:
-    """Members that divide keys among themselves. ``node.ring`` makes one.
+    """An assignment of keys to members, created by ``node.ring``.
 
     Two rings are equal if they divide keys equally and nobody restarted in between.
     """

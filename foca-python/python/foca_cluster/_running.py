@@ -1,4 +1,4 @@
-"""Shared by both kinds of nodes: start, end and members."""
+"""Node startup, shutdown and the methods shared by the asyncio and blocking APIs."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from os import PathLike
 
 LEAVE_TIMEOUT = 3.0
-"""Default time limit of a goodbye, in seconds."""
+"""Default time limit of a graceful leave, in seconds."""
 
 LEFT = "this member has left the cluster"
 
@@ -33,7 +33,7 @@ Plaintext = Literal["send", "accept"]
 _log = logging.getLogger("foca_cluster")
 
 _running: set[_native.Node] = set()
-"""Members of this process that say goodbye when it ends."""
+"""Members of this process that leave gracefully when it exits."""
 
 _worker_end: Finalize | None = None
 
@@ -49,7 +49,7 @@ def start(
     about: tuple[str | None, Mapping[str, str] | None],
     waits: tuple[float | None, float],
 ) -> _native.Node:
-    """Start a member on a thread of its own; ``join`` describes the arguments."""
+    """Start a node on a dedicated thread; see ``join`` for the arguments."""
     if not isinstance(addr, str):
         msg = f'addr must be an address such as "10.0.0.5:7000", not {addr!r}'
         raise TypeError(msg)
@@ -82,12 +82,12 @@ def start(
     _running.add(native)
     _running.difference_update([other for other in _running.copy() if other.has_ended])
     _leave_with_worker()
-    threading.Thread(target=_pass_on, args=(native.log,), daemon=True).start()
+    threading.Thread(target=_forward_logs, args=(native.log,), daemon=True).start()
     return native
 
 
 def checked_meta(meta: Mapping[str, str]) -> dict[str, str]:
-    """Return metadata that has text only."""
+    """Return a copy of ``meta``, checking that all keys and values are strings."""
     checked = dict(meta)
     for pair in checked.items():
         if not all(isinstance(part, str) for part in pair):
@@ -96,8 +96,8 @@ def checked_meta(meta: Mapping[str, str]) -> dict[str, str]:
     return checked
 
 
-def _pass_on(log: _native.Log) -> None:
-    """Log the warnings of a member until it ends."""
+def _forward_logs(log: _native.Log) -> None:
+    """Forward a node's warnings to ``logging`` until it stops."""
     while lines := wait(log):
         for line in lines:
             _log.warning("%s", line)
@@ -109,43 +109,43 @@ class RunningNode:
     def __init__(self, native: _native.Node) -> None:
         """Wrap a running member."""
         self._native = native
-        # A node that is dropped without `leave` still says goodbye.
+        # A node that is dropped without `leave` still leaves gracefully.
         weakref.finalize(self, native.begin_leave, LEAVE_TIMEOUT).atexit = False
 
     @property
     def addr(self) -> str:
-        """The address that other members use."""
+        """The advertised address."""
         return self._native.addr
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """The active members, this one included, in the order of their addresses.
+        """The active members, including this node, sorted by address.
 
         Right after ``join`` this is the only one. All members have the same list once they know
         each other.
 
         Raises:
-            EndedError: if this member ended otherwise than by leaving.
+            EndedError: if this member stopped because of an error.
 
         """
         return tuple(Member(*raw) for raw in self._native.members())
 
     @property
     def gone(self) -> tuple[Member, ...]:
-        """Members that went, with their last metadata, in the order of their addresses.
+        """The departed members, with their last metadata, sorted by address.
 
         Their ``state`` is ``"down"`` or ``"left"``. Each stays for the time that ``join`` got as
         ``retain_departed``, or until it has returned.
 
         Raises:
-            EndedError: if this member ended otherwise than by leaving.
+            EndedError: if this member stopped because of an error.
 
         """
         return tuple(Member(*raw) for raw in self._native.gone())
 
     @property
     def not_ready(self) -> str | None:
-        """Why this member is not ready, as a sentence. ``None`` once it is: see ``ready``."""
+        """The reason why the node is not ready, or ``None`` once it is; see ``ready``."""
         return self._native.not_ready
 
     @property
@@ -158,7 +158,7 @@ class RunningNode:
         return self._native.unanswered
 
     def ring(self, /, **tags: str) -> Ring:
-        """Divide keys among the members that have all these tags in ``meta``.
+        """Return the hash ring of the members that have all these tags in ``meta``.
 
         All who know the same members give a key the same owners, in Rust as well. A key belongs to
         the ``name`` of a member, or to its address. In ``meta``, ``zone`` keeps copies apart, and
@@ -166,7 +166,7 @@ class RunningNode:
         the owners.
 
         Raises:
-            EndedError: if this member ended otherwise than by leaving.
+            EndedError: if this member stopped because of an error.
 
         """
         return Ring(self._native.ring(checked_meta(tags)))
@@ -187,7 +187,7 @@ class RunningNode:
         self._native.step_down()
 
     def set_meta(self, meta: Mapping[str, str]) -> None:
-        """Replace what all members know about this one, but for its name.
+        """Replace this node's metadata, keeping its name.
 
         Call it as often as you like. Members learn the latest, and may skip earlier ones.
 
@@ -200,7 +200,7 @@ class RunningNode:
         self._native.set_meta(checked_meta(meta))
 
     def send_event(self, name: str, payload: bytes | str = b"") -> None:
-        """Tell all members that are present, this one included, that something happened.
+        """Broadcast a user event to all current members, including this node.
 
         Each of them receives it once from ``events``. Members that join later do not.
 
@@ -233,7 +233,7 @@ class RunningNode:
         return members if is_in and len(members) >= count else ()
 
     def _ready_by_now(self, timeout: float | None) -> tuple[Member, ...]:
-        """Return the members if this one is ready when the time is over."""
+        """Return the members if the node is ready, or raise ``TimeoutError``."""
         if reason := self.not_ready:
             msg = f"not ready after {timeout} s: {reason}"
             raise TimeoutError(msg)
@@ -250,12 +250,12 @@ def changes(raw: list[_native.RawChange]) -> list[Change]:
 
 
 def forget(native: _native.Node) -> None:
-    """Let go of a member that has ended, so that dropping its node frees its files."""
+    """Unregister a stopped node, so that dropping it closes its file descriptors."""
     _running.discard(native)
 
 
 def wait_for_end(native: _native.Node) -> None:
-    """Wait for the end of a member that is leaving, which its time-out limits."""
+    """Wait until a leaving node has stopped, at most for its leave timeout."""
     with suppress(_native.EndedError):
         listener = native.listen()
         while wait(listener):
@@ -281,7 +281,7 @@ def _leave_with_worker() -> None:
 
 
 def _close_files() -> None:
-    """Give back the ports of the parent's members, whose threads a forked process lacks."""
+    """Close the sockets and lock files that a forked child inherited from the parent's nodes."""
     files = {file for native in _running for file in native.files}
     _running.clear()
     for file in map(int, os.listdir("/dev/fd") if files else ()):

@@ -1,4 +1,4 @@
-"""Waiting without an event loop."""
+"""Blocking waits on file descriptors."""
 
 from __future__ import annotations
 
@@ -10,45 +10,45 @@ from typing import Protocol, TypeVar, overload
 PAUSE_MAX = 86_400.0
 """Seconds that the system can wait at once."""
 
-News = TypeVar("News", covariant=True)
+Value = TypeVar("Value", covariant=True)
 
 
-class Source(Protocol[News]):
-    """Has news, or a file descriptor that becomes readable when there are some."""
+class Source(Protocol[Value]):
+    """A pollable value, with a file descriptor that becomes readable when it is ready."""
 
-    def poll(self) -> News | None:
-        """Return the news, if there are any."""
+    def poll(self) -> Value | None:
+        """Return the value, or ``None`` if it is not ready."""
 
     def fileno(self) -> int:
         """Return the file descriptor."""
 
 
 @overload
-def wait(source: Source[News], timeout: None = None) -> News: ...
+def wait(source: Source[Value], timeout: None = None) -> Value: ...
 
 
 @overload
-def wait(source: Source[News], timeout: float | None) -> News | None: ...
+def wait(source: Source[Value], timeout: float | None) -> Value | None: ...
 
 
-def wait(source: Source[News], timeout: float | None = None) -> News | None:
-    """Wait for news, or return ``None`` after ``timeout`` seconds.
+def wait(source: Source[Value], timeout: float | None = None) -> Value | None:
+    """Wait for the source's next value, or return ``None`` after ``timeout`` seconds.
 
     Only this thread waits, or this greenlet if gevent has replaced ``select``.
     """
     timeout = inf if timeout is None else checked_timeout(timeout)
     deadline = monotonic() + timeout
-    while (news := source.poll()) is None:
+    while (value := source.poll()) is None:
         if (left := deadline - monotonic()) <= 0:
             return None
-        bell = select.poll()
-        bell.register(source, select.POLLIN)
-        bell.poll(min(left, PAUSE_MAX) * 1_000)
-    return news
+        poller = select.poll()
+        poller.register(source, select.POLLIN)
+        poller.poll(min(left, PAUSE_MAX) * 1_000)
+    return value
 
 
 def checked_timeout(timeout: float) -> float:
-    """Return a time limit that is a number of seconds."""
+    """Return ``timeout``, checking that it is finite and not negative."""
     if 0 <= timeout < inf:
         return timeout
     msg = f"timeout must be a number of seconds, not {timeout}"

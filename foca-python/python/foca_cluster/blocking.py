@@ -1,4 +1,4 @@
-"""The same without asyncio, for threads and scripts.
+"""The blocking API, for threads and scripts.
 
 Like this::
 
@@ -69,7 +69,7 @@ def join(
 
 
 class Node(RunningNode):
-    """A member of a cluster. ``join`` makes one. Threads can share it."""
+    """A running cluster node, created by ``join``. Thread-safe."""
 
     def __enter__(self) -> Node:
         """Return the node, which is already running."""
@@ -101,7 +101,7 @@ class Node(RunningNode):
     def watch(self, timeout: float) -> Iterator[Change | None]: ...
 
     def watch(self, timeout: float | None = None) -> Iterator[Change | None]:
-        """Yield changes, beginning with ``"up"`` for every active member.
+        """Yield membership changes, starting with ``"up"`` for every active member.
 
         With a timeout, it yields ``None`` after that many seconds without a change, so that a loop
         can do other work. ``foca_cluster.Node.watch`` describes the rest.
@@ -117,7 +117,7 @@ class Node(RunningNode):
     def events(self, timeout: float) -> Iterator[Event | None]: ...
 
     def events(self, timeout: float | None = None) -> Iterator[Event | None]:
-        """Return what members tell each other with ``send_event``, from now on.
+        """Return an iterator over the user events received from now on.
 
         With a timeout, it yields ``None`` after that many seconds without an event.
         ``foca_cluster.Node.events`` describes the rest.
@@ -134,7 +134,7 @@ class Node(RunningNode):
     def queries(self, timeout: float | None = None) -> Iterator[_native.Query | None]:
         """Return an iterator over the queries received from now on, each delivered once.
 
-        With a timeout, it yields ``None`` after that many seconds without a question.
+        With a timeout, it yields ``None`` after that many seconds without a query.
         ``foca_cluster.Node.queries`` describes the rest.
         """
         return _each(self._native.queries(), timeout)
@@ -160,21 +160,21 @@ class Node(RunningNode):
         return Election(self, tags, quorum)
 
     def ready(self, timeout: float | None = None) -> tuple[Member, ...]:
-        """Wait until this member knows what the others know, and return the members.
+        """Wait until the node has synchronized with the cluster, and return the members.
 
         Then it can serve. That usually takes less than a second. If no seed answers for the
         ``join_timeout`` of ``join``, it counts as the first member. It stays ready until it leaves.
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds. The message says why.
-            EndedError: if this member ends first.
+            EndedError: if the node stops first.
 
         """
         is_ready = wait(self._native.ready(), timeout)
         if is_ready is None:
             return self._ready_by_now(timeout)
         if not is_ready:
-            # Raises the reason if it ended otherwise.
+            # Raises the reason if the node failed.
             for _ in self.watch():
                 pass
             raise _native.EndedError(LEFT)
@@ -185,7 +185,7 @@ class Node(RunningNode):
 
         Raises:
             TimeoutError: if that takes longer than ``timeout`` seconds.
-            EndedError: if this member ends first.
+            EndedError: if the node stops first.
 
         """
         deadline = None if timeout is None else monotonic() + timeout
@@ -218,9 +218,9 @@ class Election(BaseElection):
         return self._within(self._until_elected(), timeout, "not elected")
 
     def _within(self, source: Source[Item], timeout: float | None, failure: str) -> Item:
-        if (news := wait(source, timeout)) is None:
+        if (value := wait(source, timeout)) is None:
             raise self._timed_out(failure, timeout)
-        return news
+        return value
 
 
 def _each(source: Source[list[Item]], timeout: float | None) -> Iterator[Item | None]:
