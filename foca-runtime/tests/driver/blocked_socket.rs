@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use foca_runtime::{Accepted, Config, Event, Status};
 
-use crate::ending::is_ready;
 use crate::sim::{Member, Net, is_suspicion};
+use crate::termination::is_ready;
 
 #[test]
 fn blocked_socket_causes_no_loss_or_suspicion() {

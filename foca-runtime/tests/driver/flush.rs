@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Event, EventError, LeaveError, NodeId, Status, UserEvents};
 
-use crate::ending::now_or_never;
 use crate::log::Log;
 use crate::sim::{Member, Net};
+use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(3);

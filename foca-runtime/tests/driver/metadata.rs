@@ -8,8 +8,8 @@ use foca_runtime::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::ending::now_or_never;
 use crate::sim::Net;
+use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 

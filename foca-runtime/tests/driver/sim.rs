@@ -18,7 +18,7 @@ use foca_runtime::{
     Config, Driver, Event, Handle, Instant, Io, NodeConfig, NodeId, PostcardCodec, start,
 };
 
-use crate::ending::now_or_never;
+use crate::termination::now_or_never;
 
 /// How often a driver may wake itself without time passing.
 const SELF_WAKES_MAX: usize = 1_000;

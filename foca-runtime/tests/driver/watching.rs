@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use foca_runtime::{Change, NodeId, Update, Why};
 
-use crate::ending::now_or_never;
 use crate::sim::Net;
+use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 

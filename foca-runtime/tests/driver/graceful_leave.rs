@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use foca_runtime::{Event, Identity as _, Member, NodeId, Status};
 
-use crate::ending::is_ready;
 use crate::sim::Net;
+use crate::termination::is_ready;
 
 #[test]
 fn defunct_member_says_no_goodbye() {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use foca_runtime::{NodeId, Status};
 
-use crate::ending::now_or_never;
 use crate::sim::{Member, Net};
+use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 
