@@ -12,8 +12,8 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 
-use crate::arguments::LogFormat;
-use crate::time::{now, time_of_day};
+use crate::cli::args::LogFormat;
+use crate::util::time::{now, time_of_day};
 
 /// The log targets of this project.
 const TARGETS: [&str; 3] = ["foca_agent", "foca_core", "foca_runtime"];

@@ -1,31 +1,8 @@
-//! Commands that ask a running agent through its control socket.
+//! The client of the control socket.
 
-mod about;
-mod agent;
-mod answers;
-mod gaps;
-mod info;
-mod log;
-mod members;
-mod options;
-mod output;
-mod ping;
-mod query;
-mod tags;
-mod tell;
-mod text;
-mod wait;
-mod words;
-
-pub(crate) use info::info;
-pub(crate) use log::log;
-pub(crate) use members::members;
-pub(crate) use options::{
-    EventOptions, ForgetOptions, InfoOptions, LogOptions, MembersOptions, PingOptions,
-    QueryOptions, TagsOptions, WaitOptions,
-};
-pub(crate) use ping::ping;
-pub(crate) use query::query;
-pub(crate) use tags::tags;
-pub(crate) use tell::{event, forget};
-pub(crate) use wait::wait;
+pub(crate) mod connection;
+pub(crate) mod format;
+pub(crate) mod output;
+pub(crate) mod probe_failures;
+pub(crate) mod responses;
+pub(crate) mod selector;

@@ -6,21 +6,21 @@ use std::io::{Write as _, stderr};
 use foca_runtime_tokio::text::{escape_json, sanitize, sanitize_lines};
 
 use crate::Failure;
-use crate::stdout::put;
+use crate::util::stdout::put;
 
-pub(super) fn print_text(text: &str) -> Result<(), Failure> {
+pub(crate) fn print_text(text: &str) -> Result<(), Failure> {
     put(&sanitize_lines(text))
 }
 
-pub(super) fn print_json(json: &str) -> Result<(), Failure> {
+pub(crate) fn print_json(json: &str) -> Result<(), Failure> {
     put(&escape_json(json))
 }
 
 /// Prints a line to stderr. A closed stderr does not fail the command.
-pub(super) fn note(message: impl Display) {
+pub(crate) fn note(message: impl Display) {
     let _ = writeln!(stderr(), "{}", sanitize(&message.to_string()));
 }
 
-pub(super) fn warn(message: impl Display) {
+pub(crate) fn warn(message: impl Display) {
     note(format_args!("warning: {message}"));
 }

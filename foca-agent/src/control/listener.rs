@@ -11,14 +11,14 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::Control;
-use super::socket::Socket;
+use crate::control::Control;
+use crate::control::socket::Socket;
 
 /// Idle time after which the socket file is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Accepts connections on the control socket. Open connections survive a restore.
-pub(super) struct Listener(Mutex<State>);
+pub(crate) struct Listener(Mutex<State>);
 
 struct State {
     control: Control,
@@ -28,7 +28,7 @@ struct State {
 }
 
 impl Listener {
-    pub(super) fn new(control: Control) -> io::Result<Self> {
+    pub(crate) fn new(control: Control) -> io::Result<Self> {
         Ok(Self(Mutex::new(State {
             listener: control.socket.listener()?,
             control,

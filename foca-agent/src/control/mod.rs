@@ -1,11 +1,12 @@
 //! The control socket: programs of this host ask the agent and command it. The mode of its file decides who may.
 
+mod events;
+pub(crate) mod filter_check;
 mod listener;
 mod query;
 mod request;
 mod routes;
 mod socket;
-mod tell;
 
 use std::env;
 use std::fs::{self, DirBuilder};
@@ -20,8 +21,8 @@ use foca_runtime_tokio::Handle;
 use tracing::{info, warn};
 
 use crate::Failure;
-use crate::arguments::MemberOptions;
-use crate::own_tags::OwnTags;
+use crate::cli::args::MemberOptions;
+use crate::tags::overrides::OwnTags;
 use listener::Listener;
 use routes::Routes;
 use socket::Socket;

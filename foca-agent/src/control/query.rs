@@ -19,9 +19,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::request::{bad, check_name, read, unknown_member};
-use crate::filter_check::check_filters;
-use crate::names::{NOBODY_CHOSEN, is_called, nobody_here, truncated};
+use crate::control::filter_check::check_filters;
+use crate::control::request::{bad, check_name, read, unknown_member};
+use crate::util::names::{NOBODY_CHOSEN, is_called, nobody_here, truncated};
 
 /// Members that one query asks at a time. All queries together stay below `ASKED_MAX`.
 const AT_A_TIME: usize = 1_000;
@@ -54,7 +54,7 @@ impl Default for Query {
     }
 }
 
-pub(super) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
+pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
     let query: Query = read(body)?;
     check_name(&query.name)?;
     if query.name.len() + query.payload.len() > QUESTION_BYTES_MAX {
@@ -79,7 +79,7 @@ pub(super) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         let lines = members.iter().flat_map(|member| common.line(member, None));
         Body::from(Vec::from_iter(lines))
     } else {
-        let is_status = query.name == crate::status::STATUS;
+        let is_status = query.name == crate::daemon::status::STATUS;
         let answers = Answers {
             handle: handle.clone(),
             query: Arc::new(query),
@@ -134,7 +134,7 @@ impl Query {
     }
 }
 
-pub(super) fn parse_filters(texts: &[String]) -> Result<Vec<Filter>, Problem> {
+pub(crate) fn parse_filters(texts: &[String]) -> Result<Vec<Filter>, Problem> {
     texts
         .iter()
         .map(|text| Filter::read(text).map_err(|problem| bad("bad_filter", problem)))
@@ -211,13 +211,13 @@ struct Reply {
 }
 
 #[derive(Serialize)]
-pub(super) struct Who {
+pub(crate) struct Who {
     addr: String,
     name: String,
 }
 
 impl Who {
-    pub(super) fn new(member: &MemberView) -> Self {
+    pub(crate) fn new(member: &MemberView) -> Self {
         Self {
             addr: member.id.socket_addr().to_string(),
             name: replace_controls(&truncated(member.name()), &[]).into_owned(),

@@ -7,18 +7,18 @@ use serde::Deserialize;
 
 use crate::handlers::is_name;
 
-pub(super) fn bad(code: &'static str, problem: impl Into<String>) -> Problem {
+pub(crate) fn bad(code: &'static str, problem: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, code, problem)
 }
 
 /// Reads the body of a command.
-pub(super) fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
+pub(crate) fn read<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
     let wrong = |error| bad("bad_json", format!("the command cannot be read: {error}"));
     serde_json::from_slice(body).map_err(wrong)
 }
 
 /// Refuses the name of a question or an event that handlers could not have.
-pub(super) fn check_name(name: &str) -> Result<(), Problem> {
+pub(crate) fn check_name(name: &str) -> Result<(), Problem> {
     if is_name(name) {
         return Ok(());
     }
@@ -28,6 +28,6 @@ pub(super) fn check_name(name: &str) -> Result<(), Problem> {
     Err(bad("bad_name", message))
 }
 
-pub(super) fn unknown_member(message: impl Into<String>) -> Problem {
+pub(crate) fn unknown_member(message: impl Into<String>) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "unknown_member", message)
 }

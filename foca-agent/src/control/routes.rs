@@ -14,20 +14,20 @@ use tokio::time::timeout;
 use tower_service::Service;
 use tracing::info;
 
-use super::query::query;
-use super::request::{bad, read};
-use super::tell::{tell_event, tell_to_forget};
-use crate::own_tags::OwnTags;
-use crate::tags::{NAME, Tags, checked, describe};
+use crate::control::events::{tell_event, tell_to_forget};
+use crate::control::query::query;
+use crate::control::request::{bad, read};
+use crate::tags::overrides::OwnTags;
+use crate::tags::parse::{NAME, Tags, checked, describe};
 
 /// How long a change of tags waits for the disk. Clients give up after 30 s.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone)]
-pub(super) struct Routes {
-    pub(super) board: Board,
-    pub(super) tags: OwnTags,
-    pub(super) handle: Handle,
+pub(crate) struct Routes {
+    pub(crate) board: Board,
+    pub(crate) tags: OwnTags,
+    pub(crate) handle: Handle,
 }
 
 /// Changes the tags of this agent, and responds with all of them once the state file is durable.

@@ -1,14 +1,14 @@
 //! Commands that run when something happens.
 
-mod changes;
-mod counts;
-mod lines;
-mod members;
-mod option;
+mod member_events;
+mod member_list;
+mod metrics;
 mod process;
 mod reaper;
 mod runner;
-mod told;
+mod serf_format;
+mod spec;
+mod user_events;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,15 +17,15 @@ use foca_http::Board;
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use crate::answering::Answering;
-use crate::reload::Reload;
-use crate::tasks::Tasks;
-use counts::{Shown, metrics};
-pub(crate) use option::{Handler, is_name, parse_handler};
+use crate::daemon::internal_queries::Answering;
+use crate::daemon::reload::Reload;
+use crate::daemon::tasks::Tasks;
+use metrics::{Shown, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
-use told::{Told, WAITING_MAX};
+pub(crate) use spec::{Handler, is_name, parse_handler};
+use user_events::{Told, WAITING_MAX};
 
 /// All handlers of an agent. Clones are the same.
 #[derive(Clone)]
@@ -59,13 +59,13 @@ impl Handlers {
             let (sender, events) = mpsc::channel(WAITING_MAX);
             let (of_members, of_events) = (Arc::clone(&runner), Arc::clone(&runner));
             if runner.handler.is_for_list() {
-                tasks.spawn(async move { members::follow(&of_members).await });
-            } else if runner.handler.is_for(option::LEAVE) {
-                leave_handlers.spawn(async move { changes::follow(&of_members).await });
+                tasks.spawn(async move { member_list::follow(&of_members).await });
+            } else if runner.handler.is_for(spec::LEAVE) {
+                leave_handlers.spawn(async move { member_events::follow(&of_members).await });
             } else {
-                tasks.spawn(async move { changes::follow(&of_members).await });
+                tasks.spawn(async move { member_events::follow(&of_members).await });
             }
-            tasks.spawn(async move { told::follow(&of_events, events).await });
+            tasks.spawn(async move { user_events::follow(&of_events, events).await });
             (runner, sender)
         };
         Self(options.handler.iter().map(begin).collect())
@@ -73,8 +73,8 @@ impl Handlers {
 
     /// Runs them for what other members tell and ask.
     pub(crate) async fn hear(self, answering: Answering) {
-        let ask = |question| told::ask(&self.0, question);
-        let tell = |from, time, event| told::tell(&self.0, from, time, &event);
+        let ask = |question| user_events::ask(&self.0, question);
+        let tell = |from, time, event| user_events::tell(&self.0, from, time, &event);
         answering.follow(ask, tell).await;
     }
 

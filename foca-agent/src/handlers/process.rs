@@ -17,7 +17,7 @@ use tokio::process::{Child, ChildStdin};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::reaper::awaited;
+use crate::handlers::reaper::awaited;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
@@ -33,18 +33,18 @@ const SAID_BYTES_MAX: usize = 1_024;
 
 /// How a command has ended.
 #[derive(Debug)]
-pub(super) struct Ran {
-    pub(super) outcome: Outcome,
+pub(crate) struct Ran {
+    pub(crate) outcome: Outcome,
     /// As shells show it.
-    pub(super) code: i32,
+    pub(crate) code: i32,
     /// The beginning of stdout, if that is a pipe.
-    pub(super) answer: Vec<u8>,
+    pub(crate) answer: Vec<u8>,
     /// The end of stderr.
-    pub(super) said: Vec<u8>,
+    pub(crate) said: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     Done,
     Failed,
     /// It took too long.
@@ -54,10 +54,10 @@ pub(super) enum Outcome {
 }
 
 impl Outcome {
-    pub(super) const ALL: [Self; 4] = [Self::Done, Self::Failed, Self::Ended, Self::Dropped];
+    pub(crate) const ALL: [Self; 4] = [Self::Done, Self::Failed, Self::Ended, Self::Dropped];
 
     /// Its name in metrics.
-    pub(super) const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Done => "ok",
             Self::Failed => "failed",
@@ -68,7 +68,7 @@ impl Outcome {
 }
 
 /// Runs a command, and ends it with all that it has started if it takes too long, or if nobody waits for it any more.
-pub(super) async fn run(command: Command, input: Body, time_max: Duration) -> Ran {
+pub(crate) async fn run(command: Command, input: Body, time_max: Duration) -> Ran {
     let attempt = attempt(command, input, time_max).await;
     attempt.unwrap_or_else(|error| Ran {
         outcome: Outcome::Failed,
@@ -248,7 +248,7 @@ mod tests {
     use tokio::time::{advance, pause, resume};
 
     use super::*;
-    use crate::tasks::in_time;
+    use crate::daemon::tasks::in_time;
 
     async fn shell(script: &str, input: &str, time_max: Duration) -> Ran {
         let mut command = Command::new("/bin/sh");

@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use nix::unistd::Pid;
 
 /// The children whose exit status a handler waits for. Tokio reaps those.
-pub(super) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
+pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
     static AWAITED: Mutex<BTreeSet<Pid>> = Mutex::new(BTreeSet::new());
     AWAITED.lock().unwrap_or_else(PoisonError::into_inner)
 }

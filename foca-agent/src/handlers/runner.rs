@@ -13,10 +13,10 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
-use super::counts::Counts;
-use super::option::Handler;
-use super::process::{Outcome, Ran, run};
-use crate::names::name_or_addr;
+use crate::handlers::metrics::Counts;
+use crate::handlers::process::{Outcome, Ran, run};
+use crate::handlers::spec::Handler;
+use crate::util::names::name_or_addr;
 
 /// What belongs to the agent alone: its secret, and what systemd tells this process.
 const NOT_INHERITED: [&str; 18] = [
@@ -44,12 +44,12 @@ const NOT_INHERITED: [&str; 18] = [
 const ANSWERS_MAX: usize = 8;
 
 /// A handler at work.
-pub(super) struct Runner {
-    pub(super) handler: Handler,
-    pub(super) handle: Handle,
-    pub(super) counts: Counts,
+pub(crate) struct Runner {
+    pub(crate) handler: Handler,
+    pub(crate) handle: Handle,
+    pub(crate) counts: Counts,
     /// Its answers under way.
-    pub(super) answers: Semaphore,
+    pub(crate) answers: Semaphore,
     /// All other runs come one after the other.
     turn: Semaphore,
     /// The control socket of this agent.
@@ -59,7 +59,7 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn new(handler: Handler, handle: &Handle, socket: Option<&Path>) -> Self {
+    pub(crate) fn new(handler: Handler, handle: &Handle, socket: Option<&Path>) -> Self {
         Self {
             handler,
             handle: handle.clone(),
@@ -72,19 +72,19 @@ impl Runner {
     }
 
     /// Whether the filters accept the sender of an event or a question.
-    pub(super) fn accepts_from(&self, from: &NodeId) -> bool {
+    pub(crate) fn accepts_from(&self, from: &NodeId) -> bool {
         let view = self.handle.view();
         let sender = view.get(&from.socket_addr());
         self.handler.filters.is_empty() || sender.is_some_and(|it| self.handler.accepts(it))
     }
 
     /// Records this agent's entry for the variables of later runs.
-    pub(super) fn set_me(&self, me: &MemberView) {
+    pub(crate) fn set_me(&self, me: &MemberView) {
         *self.me.lock().unwrap_or_else(PoisonError::into_inner) = Some(me.clone());
     }
 
     /// Counts an event that found the queue full, and says so the first time.
-    pub(super) fn drop_event(&self) {
+    pub(crate) fn drop_event(&self) {
         let dropped = self.counts.add(Outcome::Dropped, Duration::ZERO, None);
         if dropped == 1 {
             let handler = &self.handler;
@@ -93,7 +93,7 @@ impl Runner {
     }
 
     /// Runs the command when it is its turn. Returns whether it succeeded.
-    pub(super) async fn run(&self, variables: &[(&str, &str)], input: Body) -> bool {
+    pub(crate) async fn run(&self, variables: &[(&str, &str)], input: Body) -> bool {
         // Nobody closes it.
         let _turn = self.turn.acquire().await;
         // What it prints is seen where the agent's lines are.
@@ -102,7 +102,7 @@ impl Runner {
     }
 
     /// Runs the command at once, and keeps what it prints.
-    pub(super) async fn answer(&self, variables: &[(&str, &str)], input: Body) -> Ran {
+    pub(crate) async fn answer(&self, variables: &[(&str, &str)], input: Body) -> Ran {
         self.finish(variables, input, Stdio::piped()).await
     }
 

@@ -1,0 +1,651 @@
+//! The file of `--config`: its keys become arguments, so that the same rules hold for both.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Command, value_parser};
+use toml::Spanned;
+use toml::de::{DeString, DeTable, DeValue};
+
+use crate::Failure;
+use crate::cli::effective::{self as settings, BIND, HANDLER, TAG};
+use crate::util::text_file;
+
+/// Size limit of a config file.
+const CONFIG_FILE_BYTES_MAX: u64 = 64 * 1_024;
+
+/// What only a command line can have.
+const NOT_IN_FILES: [&str; 3] = ["config", "check", "help"];
+
+/// One-word options that are implausible as tags. So are all options with a hyphen.
+const NOT_TAGS: [&str; 3] = [BIND, "announce", "plaintext"];
+
+/// Options whose names are also customary tags.
+const CUSTOMARY_TAGS: [&str; 3] = ["http", "name", "state"];
+
+/// Values that look as if they disabled an option.
+const DISABLING: [&str; 4] = ["false", "no", "none", "off"];
+
+type Key<'a> = Spanned<DeString<'a>>;
+type Value<'a> = Spanned<DeValue<'a>>;
+
+/// The contents of a config file.
+#[derive(Clone, Debug)]
+pub(crate) struct ConfigFile {
+    pub(crate) path: PathBuf,
+    /// Its keys as arguments, without those that the command line overrides.
+    pub(crate) arguments: Vec<OsString>,
+    /// Valid settings that are probably mistakes.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl ConfigFile {
+    /// Adds the file and the key to an error about an address that came from this file.
+    pub(crate) fn locate(&self, mut failure: Failure) -> Failure {
+        if let Failure::BadAddress {
+            argument: option,
+            text,
+            problem,
+        } = &mut failure
+        {
+            let name = option.split_once("--").map_or(BIND, |(_, name)| name);
+            if self.arguments.contains(&argument(name, text).into()) {
+                *problem += &format!("; correct {name} in {}", self.path.display());
+            }
+        }
+        failure
+    }
+}
+
+/// An error or a warning, and its byte offset.
+struct Fault {
+    start: usize,
+    problem: String,
+}
+
+impl Fault {
+    fn at(start: usize, problem: impl Into<String>) -> Self {
+        let problem = problem.into();
+        Self { start, problem }
+    }
+
+    fn describe(&self, path: &Path, text: &str) -> String {
+        let (line, column) = place(text, self.start);
+        let path = path.display();
+        format!("{path}, line {line}, column {column}: {}", self.problem)
+    }
+}
+
+/// Reads a config file. `given` are the matches of `run` on the command line, and `command`
+/// validates each key.
+pub(crate) fn read(
+    path: &Path,
+    given: &ArgMatches,
+    command: &Command,
+) -> Result<ConfigFile, String> {
+    let text = text_file::read(path, CONFIG_FILE_BYTES_MAX)
+        .map_err(|error| format!("{}: {error}", path.display()))?;
+    parse(path, &text, given, command)
+}
+
+fn parse(
+    path: &Path,
+    text: &str,
+    given: &ArgMatches,
+    command: &Command,
+) -> Result<ConfigFile, String> {
+    let describe = |fault: Fault| fault.describe(path, text);
+    let root = DeTable::parse(text).map_err(|error| {
+        let start = error.span().map_or(0, |span| span.start);
+        let hint = hint(text, start).map_or_else(String::new, |hint| format!(": {hint}"));
+        describe(Fault::at(start, format!("{}{hint}", error.message())))
+    })?;
+    let mut parser = Parser {
+        text,
+        root: root.get_ref(),
+        command,
+        given,
+        warnings: Vec::new(),
+    };
+    let arguments = parser.arguments().map_err(describe)?;
+    Ok(ConfigFile {
+        path: path.to_owned(),
+        arguments,
+        warnings: parser.warnings.into_iter().map(describe).collect(),
+    })
+}
+
+/// The usual reasons why a line is no TOML, which its error does not name.
+fn hint(text: &str, start: usize) -> Option<&'static str> {
+    let before = text.get(..start)?;
+    let from = before.rfind('\n').map_or(0, |end| end + 1);
+    let line = text[from..].lines().next()?;
+    if line.contains(|char: char| char.is_whitespace() && !char.is_ascii()) {
+        return Some("this line has a no-break space");
+    }
+    let (_, value) = line.split_once('=')?;
+    let is_bare = !value.trim_start().starts_with(['"', '\'', '[', '{']);
+    (is_bare && start > from).then_some("text needs quotes")
+}
+
+/// Translates the keys of a TOML document into arguments.
+struct Parser<'a> {
+    text: &'a str,
+    root: &'a DeTable<'a>,
+    command: &'a Command,
+    given: &'a ArgMatches,
+    warnings: Vec<Fault>,
+}
+
+impl<'a> Parser<'a> {
+    fn arguments(&mut self) -> Result<Vec<OsString>, Fault> {
+        let mut entries: Vec<_> = self.root.iter().collect();
+        entries.sort_by_key(|(key, _)| key.span().start);
+        let mut seen = BTreeSet::new();
+        let mut arguments = Vec::new();
+        for (key, value) in entries {
+            let name = normalize(key.get_ref());
+            let fault = |problem| Fault::at(key.span().start, problem);
+            if NOT_IN_FILES.contains(&&*name) {
+                return Err(fault(format!("{name} belongs on the command line")));
+            }
+            let Some(option) = self.option(&name) else {
+                return Err(fault(self.unknown_key(&name, value)));
+            };
+            if !seen.insert(name.clone()) {
+                return Err(fault(format!("{name} is there twice")));
+            }
+            let mut values = self.values(&name, option, key, value)?;
+            self.validate(&name, &values).map_err(fault)?;
+            self.remove_overridden(&name, option, key, &mut values);
+            arguments.extend(values.iter().map(|value| argument(&name, value).into()));
+        }
+        Ok(arguments)
+    }
+
+    fn options(&self) -> impl Iterator<Item = &'a Arg> + use<'a> {
+        let run = self.command.find_subcommand("run");
+        run.into_iter().flat_map(Command::get_arguments)
+    }
+
+    fn option(&self, name: &str) -> Option<&'a Arg> {
+        self.options()
+            .find(|option| settings::key(option) == Some(name))
+    }
+
+    /// The option that a key inside a table resembles.
+    fn misplaced_option(&self, key: &Key<'_>) -> Option<&'a str> {
+        let letters = normalize(key.get_ref()).replace('-', "");
+        let names = self.options().filter_map(settings::key);
+        names
+            .filter(|name| !NOT_IN_FILES.contains(name))
+            .find(|name| name.replace('-', "") == letters)
+    }
+
+    fn unknown_key(&self, name: &str, value: &Value<'_>) -> String {
+        let line = ["foca-agent", "run", &format!("--{name}=")];
+        let error = self.command.clone().try_get_matches_from(line).err();
+        let similar = error
+            .as_ref()
+            .and_then(|error| error.get(ContextKind::SuggestedArg));
+        let remedy = match similar {
+            _ if name == "handlers" => "did you mean [[handler]]?".to_owned(),
+            _ if value.get_ref().is_table() => {
+                format!(
+                    "remove [{name}], because options belong at the top level and tags in [tag]"
+                )
+            }
+            _ if name.starts_with(BIND) => format!("did you mean {BIND}?"),
+            Some(ContextValue::String(option)) => {
+                format!("did you mean {}?", option.trim_start_matches('-'))
+            }
+            _ => "`foca-agent run --help` lists the options".to_owned(),
+        };
+        format!("there is no key {name}: {remedy}")
+    }
+
+    /// The values of a top-level key, as they would be on the command line.
+    fn values(
+        &mut self,
+        name: &str,
+        option: &Arg,
+        key: &Key<'_>,
+        value: &Value<'_>,
+    ) -> Result<Vec<String>, Fault> {
+        if let (TAG, DeValue::Table(table)) = (name, value.get_ref()) {
+            // Only a `[tag]` header captures the lines that are appended to the file.
+            let before = self.text.get(..key.span().start).unwrap_or_default();
+            let is_section = before.trim_end_matches([' ', '\t']).ends_with('[');
+            let tags = table
+                .iter()
+                .map(|(key, value)| self.tag(key, value, is_section));
+            return tags.collect();
+        }
+        let items = match value.get_ref().as_array() {
+            Some(items) => &items[..],
+            None => std::slice::from_ref(value),
+        };
+        let values = items.iter().map(|item| match item.get_ref().as_table() {
+            Some(table) if name == HANDLER => self.handler(table),
+            _ => self.option_value(name, option, item),
+        });
+        values.collect()
+    }
+
+    fn option_value(
+        &mut self,
+        name: &str,
+        option: &Arg,
+        value: &Value<'_>,
+    ) -> Result<String, Fault> {
+        let is_path = option.get_value_parser().type_id() == value_parser!(PathBuf).type_id();
+        let disable = match name {
+            "control" => "write control = \"none\" to disable it",
+            _ => "remove the key to leave it unset",
+        };
+        let start = value.span().start;
+        let Some(text) = self.scalar(value) else {
+            let problem = match name {
+                "tags" => "tags must be a file path; for inline tags use [tag]".to_owned(),
+                TAG => "tag must be a single table: write [tag], not [[tag]]".to_owned(),
+                _ => format!("{name} cannot be a table or a nested list: write {name} = \"...\""),
+            };
+            return Err(Fault::at(start, problem));
+        };
+        if value.get_ref().is_bool() || (is_path && !value.get_ref().is_str()) {
+            let kind = if is_path { "a path" } else { "a string" };
+            let problem = format!("{name} must be {kind} in quotes, not {text}; {disable}");
+            return Err(Fault::at(start, problem));
+        }
+        if name == BIND && text.starts_with('-') {
+            return Err(Fault::at(
+                start,
+                "bind must be IP:PORT, such as \"0.0.0.0:7946\"",
+            ));
+        }
+        if is_path && DISABLING.contains(&&*text) && (name, &*text) != ("control", "none") {
+            let problem = format!("{name} names a file called {text:?}; {disable}");
+            self.warnings.push(Fault::at(start, problem));
+        }
+        Ok(text)
+    }
+
+    fn tag(&mut self, key: &Key<'_>, value: &Value<'_>, is_section: bool) -> Result<String, Fault> {
+        let name = key.get_ref();
+        let fault = |problem| Fault::at(key.span().start, problem);
+        let text = self.scalar(value);
+        if is_section && let Some(option) = self.misplaced_option(key) {
+            let misplaced = fault(format!(
+                "{name} is below [tag], which makes it a tag: move the option above the first \
+                 table, or write tags as tag = {{ {name} = \"...\" }}"
+            ));
+            let is_set = self
+                .root
+                .keys()
+                .any(|key| normalize(key.get_ref()) == option);
+            if option.contains('-') || text.is_none() || (NOT_TAGS.contains(&option) && !is_set) {
+                return Err(misplaced);
+            }
+            let is_file = |text: &String| text.starts_with('/') || text.ends_with(".json");
+            let is_state_file = option == "state" && text.as_ref().is_some_and(is_file);
+            if !is_set && (is_state_file || !CUSTOMARY_TAGS.contains(&option)) {
+                self.warnings.push(misplaced);
+            }
+        }
+        match text {
+            _ if name.contains('=') => {
+                Err(fault(format!("the tag key {name:?} cannot contain `=`")))
+            }
+            Some(text) => Ok(format!("{name}={text}")),
+            None => Err(fault(format!(
+                "the tag {name} must be a string: join a list with commas, and quote a key with dots"
+            ))),
+        }
+    }
+
+    /// A handler table as one argument, in JSON.
+    fn handler(&self, table: &DeTable<'_>) -> Result<String, Fault> {
+        let mut fields = serde_json::Map::new();
+        for (key, value) in table {
+            let name = key.get_ref();
+            let fault = |problem| Fault::at(key.span().start, problem);
+            if self.misplaced_option(key).is_some() {
+                return Err(fault(format!(
+                    "{name} is inside a handler: move the option above the first table"
+                )));
+            }
+            let field: Option<serde_json::Value> = match value.get_ref().as_array() {
+                Some(items) => items.iter().map(|item| self.scalar(item)).collect(),
+                None => self.scalar(value).map(Into::into),
+            };
+            let field = field.ok_or_else(|| {
+                fault(format!(
+                    "{name} of a handler must be a string or a list of strings, as in where = [\"role=web\"]"
+                ))
+            })?;
+            fields.insert(name.to_string(), field);
+        }
+        Ok(serde_json::Value::from(fields).to_string())
+    }
+
+    /// A value as it was written, without quotes. `None` for a list or a table.
+    fn scalar(&self, value: &Value<'_>) -> Option<String> {
+        match value.get_ref() {
+            DeValue::String(text) => Some(text.to_string()),
+            DeValue::Array(_) | DeValue::Table(_) => None,
+            DeValue::Integer(_)
+            | DeValue::Float(_)
+            | DeValue::Boolean(_)
+            | DeValue::Datetime(_) => self.text.get(value.span()).map(str::to_owned),
+        }
+    }
+
+    /// Parses the values of one key as a command line.
+    fn validate(&self, name: &str, values: &[String]) -> Result<(), String> {
+        let line = ["foca-agent", "run"].map(str::to_owned).into_iter();
+        let line = line.chain(values.iter().map(|value| argument(name, value)));
+        match self.command.clone().try_get_matches_from(line) {
+            Ok(_) => Ok(()),
+            // Another key or the command line may have it.
+            Err(error) if error.kind() == ErrorKind::MissingRequiredArgument => Ok(()),
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::ArgumentConflict | ErrorKind::UnknownArgument
+                ) =>
+            {
+                let hint = if name == "tags" {
+                    "; for inline tags use [tag]"
+                } else {
+                    ""
+                };
+                Err(format!("{name} takes one value, not a list{hint}"))
+            }
+            Err(error) => Err(in_one_line(&error)),
+        }
+    }
+
+    fn remove_overridden(
+        &mut self,
+        name: &str,
+        option: &Arg,
+        key: &Key<'_>,
+        values: &mut Vec<String>,
+    ) {
+        let id = option.get_id().as_str();
+        if name == TAG {
+            let tags = self.given.get_many::<(String, String)>(TAG);
+            let given: BTreeSet<&str> = tags.into_iter().flatten().map(|(key, _)| &**key).collect();
+            values.retain(|tag| {
+                !tag.split_once('=')
+                    .is_some_and(|(key, _)| given.contains(key.trim()))
+            });
+        } else if self.given.value_source(id) == Some(ValueSource::CommandLine) {
+            // A service unit may pass `--name` without the operator being aware of it.
+            if name == "name"
+                && let Some(given) = self.given.get_one::<String>(id)
+                && values.iter().any(|value| value.trim() != given)
+            {
+                let problem = format!("name is overridden by --name {given}: remove one of them");
+                self.warnings.push(Fault::at(key.span().start, problem));
+            }
+            values.clear();
+        }
+    }
+}
+
+/// The spelling of a key as an option: lowercase, with hyphens.
+fn normalize(key: &str) -> String {
+    key.to_lowercase().replace('_', "-")
+}
+
+fn argument(name: &str, value: &str) -> String {
+    match name {
+        BIND => value.to_owned(),
+        _ => format!("--{name}={value}"),
+    }
+}
+
+/// Rewords clap's error about a missing argument in terms of the config file at `path`.
+pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
+    let (ErrorKind::MissingRequiredArgument, Some(ContextValue::Strings(missing))) =
+        (error.kind(), error.get(ContextKind::InvalidArg))
+    else {
+        return None;
+    };
+    let (name, example) = match missing.first()?.strip_prefix("--") {
+        Some(option) => (option.split(' ').next()?, "..."),
+        None => (BIND, "IP:PORT"),
+    };
+    Some(format!(
+        "{}: {name} is missing: add {name} = \"{example}\" above the first table",
+        path.display()
+    ))
+}
+
+/// What is wrong, without advice on the command line.
+pub(crate) fn in_one_line(error: &clap::Error) -> String {
+    let text = error.to_string();
+    let text = text.strip_prefix("error: ").unwrap_or(&text);
+    let lines = text
+        .lines()
+        .map(str::trim)
+        .take_while(|line| !line.is_empty());
+    lines.collect::<Vec<_>>().join(" ")
+}
+
+/// The line and the column of a byte, both from 1.
+fn place(text: &str, start: usize) -> (usize, usize) {
+    let before = text.get(..start).unwrap_or(text);
+    let line = before.rsplit('\n').next().unwrap_or_default();
+    let column = line.trim_start_matches('\u{feff}').chars().count() + 1;
+    (before.matches('\n').count() + 1, column)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::args::lenient;
+    use crate::cli::effective::Settings;
+    use crate::tags::parse::Tags;
+    use crate::util::test_input::Generator;
+
+    /// Parses a file behind this command line. Errors start with `LINE:COLUMN`.
+    fn load(text: &str, line: &[&str]) -> Result<ConfigFile, String> {
+        let line = ["foca-agent", "run"].iter().chain(line);
+        let command = lenient();
+        let given = command.clone().try_get_matches_from(line).expect("valid");
+        let given = given.subcommand_matches("run").expect("it is there");
+        parse(Path::new("c"), text, given, &command).map_err(|error| {
+            error
+                .replacen("c, line ", "", 1)
+                .replacen(", column ", ":", 1)
+        })
+    }
+
+    fn read(text: &str, line: &[&str]) -> Result<Vec<String>, String> {
+        let arguments = load(text, line)?.arguments.into_iter();
+        Ok(arguments
+            .map(|argument| argument.into_string().expect("UTF-8"))
+            .collect())
+    }
+
+    #[test]
+    fn keys_become_arguments_in_their_order() {
+        let text = "\u{feff}# ours\r\nbind = '0.0.0.0:1'\r\nannounce = ['a:1', \"b:2\"]\r\nSecret_File = '/x'\r\n\
+                    cluster = 007-east\r\n";
+        assert_eq!(
+            read(text, &[]).expect_err("no number"),
+            "5:11: invalid date, expected month: text needs quotes"
+        );
+        let text = text.replace("007-east", "1979-05-27").replace("\r\n", "\n")
+            + "[tag]\nrole = 'web'\nrack = 7\n";
+        let expected = [
+            "0.0.0.0:1",
+            "--announce=a:1",
+            "--announce=b:2",
+            "--secret-file=/x",
+            "--cluster=1979-05-27",
+            "--tag=rack=7",
+            "--tag=role=web",
+        ];
+        assert_eq!(read(&text, &[]).expect("valid"), expected);
+        let line = ["0.0.0.0:2", "-a", "c:3", "--tag", "role=db", "--cluster=x"];
+        let left = ["--secret-file=/x", "--tag=rack=7"];
+        assert_eq!(read(&text, &line).expect("valid"), left);
+    }
+
+    #[test]
+    fn faults_have_a_place_and_a_cause() {
+        let cases = [
+            (
+                "\nbind\u{a0}= '1'",
+                "2:5: invalid unquoted key, expected letters, numbers, `-`, `_`: this line has a no-break space",
+            ),
+            ("a", "1:2: key with no value, expected `=`"),
+            (
+                "\n secretfile = 'x'",
+                "2:2: there is no key secretfile: did you mean secret-file?",
+            ),
+            (
+                "profile = 'moon'",
+                "1:1: invalid value 'moon' for '--profile <PROFILE>' [possible values: lan, wan, local]",
+            ),
+            (
+                "cluster = ['a', 'b']",
+                "1:1: cluster takes one value, not a list",
+            ),
+            (
+                "cluster = { a = 'b' }",
+                "1:11: cluster cannot be a table or a nested list: write cluster = \"...\"",
+            ),
+            ("config = 'x'", "1:1: config belongs on the command line"),
+            ("tags = 'x'\nTags = 'x'", "2:1: tags is there twice"),
+            (
+                "tag = 'x'",
+                "1:1: invalid value 'x' for '--tag <KEY=VALUE>': \"x\" is not KEY=VALUE",
+            ),
+            ("help = true", "1:1: help belongs on the command line"),
+            ("bind = ['a', 'b']", "1:1: bind takes one value, not a list"),
+        ];
+        let found = cases.map(|(text, _)| (text, read(text, &[]).expect_err(text)));
+        assert_eq!(found, cases.map(|(text, fault)| (text, fault.to_owned())));
+    }
+    #[test]
+    fn files_in_the_documentation_are_valid() {
+        let pages = [
+            include_str!("../../README.md"),
+            include_str!("../../../docs/OPERATING.md"),
+        ];
+        for page in pages {
+            let (_, rest) = page.split_once("```toml\n").expect("an example");
+            let (file, _) = rest.split_once("```").expect("its end");
+            let arguments = read(file, &[]).expect(file);
+            assert!(arguments.len() > 5, "{arguments:?}");
+        }
+    }
+
+    #[test]
+    fn ambiguous_keys_are_errors_with_a_remedy() {
+        for (text, expected) in [
+            (
+                "[tag]\na = 1\nsecret-file = 'key'",
+                "3:1: secret-file is below [tag]",
+            ),
+            (
+                "[ \"Tag\" ]\nSecret_File = 'key'",
+                "move the option above the first table",
+            ),
+            ("[tag]\nannounce = 'a:1'", "announce is below [tag]"),
+            (
+                "[[handler]]\nrun = 'x'\nstate = 's'",
+                "3:1: state is inside a handler",
+            ),
+            (
+                "state = false",
+                "state must be a path in quotes, not false; remove the key",
+            ),
+            ("members-json = 0", "members-json must be a path in quotes"),
+            ("control = false", "write control = \"none\""),
+            ("cluster = false", "cluster must be a string in quotes"),
+            (
+                "[tags]\na = 1",
+                "tags must be a file path; for inline tags use [tag]",
+            ),
+            ("tags = ['a=1', 'b=2']", "for inline tags use [tag]"),
+            ("[[tag]]\na = 1", "write [tag], not [[tag]]"),
+            ("[[handlers]]\nrun = 'x'", "did you mean [[handler]]?"),
+            ("[agent]\nbind = 'x'", "remove [agent]"),
+            ("bind_addr = 'x'", "did you mean bind?"),
+            ("zone = []", "there is no key zone"),
+            ("bind = '--check'", "bind must be IP:PORT"),
+            ("[tag]\na.b = 1", "quote a key with dots"),
+            ("[tag]\n'a=b' = 1", "cannot contain `=`"),
+            ("[tag]\nname = 'a b'", "sets the member's name"),
+            (
+                "[[handler]]\nwhere = { a = 1 }",
+                "where of a handler must be",
+            ),
+        ] {
+            let error = read(text, &[]).expect_err(text);
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn plausible_settings_load_and_doubtful_ones_warn() {
+        for (text, warnings) in [
+            (
+                "[tag]\nhttp = '10.0.0.1:80'\nstate = 'ca'\nname = 'a'\nssd = true",
+                0,
+            ),
+            ("tag = { secret-file = 'x', cluster = 'y' }", 0),
+            ("tag.announce = 'x'", 0),
+            ("cluster = 'a'\n[tag]\ncluster = 'a'", 0),
+            ("control = 'none'\nretain-left = 60\nname = 'host'", 0),
+            ("[tag]\ncluster = 'a'\nstate = '/var/state'", 2),
+            ("state = 'none'", 1),
+            ("name = 'db1'", 1),
+        ] {
+            let file = load(text, &["--name", "host"]).expect(text);
+            assert_eq!(file.warnings.len(), warnings, "{text}: {:?}", file.warnings);
+        }
+    }
+
+    #[test]
+    fn printed_settings_round_trip_and_corrupt_files_do_not_panic() {
+        let command = lenient();
+        let run = command.find_subcommand("run").unwrap();
+        for seed in 0..40 {
+            let mut random = Generator::new(seed);
+            let tags: Tags = ["secret-file", "state"]
+                .map(|key| (key.to_owned(), random.value()))
+                .into();
+            let mut expected = vec![
+                format!("--cluster=c{}", random.value()),
+                "--log=text".to_owned(),
+                "--profile=lan".to_owned(),
+            ];
+            let matches = run.clone().get_matches_from(["run", &expected[0]]);
+            let text = Settings::of(run, &matches).to_toml(&tags);
+            expected.extend(
+                tags.iter()
+                    .map(|(key, value)| format!("--tag={key}={value}")),
+            );
+            let saved = text_file::decode(&random.save(&text)).unwrap();
+            let mut arguments = read(&saved, &[]).expect(&saved);
+            arguments.sort();
+            assert_eq!(arguments, expected, "seed {seed}");
+            for _ in 0..5 {
+                let corrupt =
+                    random.corrupt("state = 's'\n[tag]\né = 1\n[[handler]]\nrun = ['x']\n");
+                if let Err(error) = read(&corrupt, &[]) {
+                    assert!(error.starts_with(char::is_numeric), "seed {seed}: {error}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! The program: parses the command line, runs the command, and reports an error in one line.
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+
+use crate::cli::args::{Action, Arguments};
+#[cfg(unix)]
+use crate::commands;
+use crate::commands::check::check;
+use crate::commands::keys::keys;
+use crate::commands::run::take_part;
+use crate::keyring::source::new_secret;
+use crate::logging::{log_as, log_if_asked, log_warnings};
+use crate::{Failure, demo};
+
+/// Maximum idle time of a thread that waits for disks. It is shorter than the time between two checks of files. Each check
+/// wakes the thread that has slept longest, so otherwise none would end.
+const IDLE_MAX: Duration = Duration::from_millis(500);
+
+/// Does what the command line of this process says, as `foca-agent` does.
+#[must_use]
+pub fn program() -> ExitCode {
+    let arguments = Arguments::of(std::env::args_os().collect());
+    match execute(arguments.unwrap_or_else(|error| error.exit()).action) {
+        Ok(()) | Err(Failure::Unread) => ExitCode::SUCCESS,
+        Err(failure) => {
+            // If stderr is closed, the exit code still tells.
+            let _ = writeln!(io::stderr(), "error: {failure}");
+            ExitCode::from(failure.exit_code())
+        }
+    }
+}
+
+fn execute(action: Action) -> Result<(), Failure> {
+    match action {
+        Action::Run(options) if options.check => {
+            log_warnings();
+            within(Builder::new_current_thread(), check(&options))
+        }
+        Action::Run(options) => {
+            log_as(options.log);
+            within(Builder::new_current_thread(), async {
+                #[cfg(target_os = "linux")]
+                crate::daemon::tasks::spawn(crate::handlers::reap_orphans());
+                take_part(&options).await
+            })
+        }
+        #[cfg(unix)]
+        Action::Members(options) => commands::members::members(&options),
+        #[cfg(unix)]
+        Action::Log(options) => commands::log::log(&options),
+        #[cfg(unix)]
+        Action::Info(options) => commands::info::info(&options),
+        #[cfg(unix)]
+        Action::Ping(options) => commands::ping::ping(&options),
+        #[cfg(unix)]
+        Action::Query(options) => commands::query::query(&options),
+        #[cfg(unix)]
+        Action::Event(options) => commands::event::event(&options),
+        #[cfg(unix)]
+        Action::Forget(options) => commands::event::forget(&options),
+        #[cfg(unix)]
+        Action::Tags(options) => commands::tags::tags(&options),
+        #[cfg(unix)]
+        Action::Wait(options) => commands::wait::wait(&options),
+        Action::Secret(options) => new_secret(options.file.as_deref()),
+        Action::Keys(options) => {
+            log_warnings();
+            within(Builder::new_current_thread(), keys(&options))
+        }
+        Action::Demo(options) => {
+            log_if_asked();
+            // Several threads, so that a slow terminal does not keep the members from answering.
+            let mut builder = Builder::new_multi_thread();
+            builder.worker_threads(2);
+            within(builder, demo(&options))
+        }
+    }
+}
+
+fn within(
+    mut builder: Builder,
+    work: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let runtime: Runtime = builder
+        .enable_all()
+        .thread_keep_alive(IDLE_MAX)
+        .build()
+        .map_err(|error| Failure::Running(format!("cannot start: {error}")))?;
+    let outcome = runtime.block_on(work);
+    // After a second signal the agent does not wait for a disk.
+    runtime.shutdown_background();
+    outcome
+}

@@ -1,0 +1,9 @@
+//! Command-line and config file parsing.
+
+pub(crate) mod args;
+#[cfg(unix)]
+pub(crate) mod client_args;
+pub(crate) mod compat;
+pub(crate) mod config_file;
+pub(crate) mod dispatch;
+pub(crate) mod effective;

@@ -1,0 +1,72 @@
+//! `run --check`: reports the errors and warnings of a start, without binding or changing anything.
+
+use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
+
+use crate::Failure;
+use crate::cli::args::MemberOptions;
+use crate::commands::run::node_config;
+use crate::daemon::address;
+use crate::daemon::bind::Addresses;
+use crate::daemon::http as web;
+use crate::daemon::startup::{DEFAULT_NAME, Startup};
+use crate::keyring::policy::Sealing;
+use crate::persist::files::Files;
+use crate::persist::snapshot_load::OnDamage;
+use crate::tags::parse as tags;
+use crate::util::stdout::put;
+
+/// Reads all files, and prints the settings without the secret.
+pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
+    let locate = |failure| options.locate(failure);
+    let bound = Addresses::parse(&options.run).map_err(locate)?.check()?;
+    if let Some(text) = &options.http {
+        web::warn_if_public(address::parse("--http", text).map_err(locate)?);
+    }
+    #[cfg(unix)]
+    crate::control::Control::check(options)?;
+    let sealing = Sealing::choose(options)?;
+    let secret = sealing.read().await?;
+    let tags = tags::read(&options.tag, options.tags.as_deref()).await?;
+    let startup = Startup::load(options, tags, OnDamage::Report)?;
+    Files::probe(options, &startup.state)?;
+    // Only the node knows whether the name and the saved tags still fit beside the others.
+    let config = node_config(options, &startup, bound).plaintext(Plaintext::Send);
+    Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
+    if secret.is_none() {
+        Sealing::warn_if_open(options.plaintext, &options.run, bound);
+        #[cfg(unix)]
+        if options.plaintext.is_none() {
+            for handler in &options.handler {
+                // Warns if the missing secret restricts the handler.
+                handler.clone().of_members();
+            }
+        }
+    }
+    let keys = secret
+        .map(|secret| secret.keys(sealing.cluster()))
+        .transpose();
+    let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
+    let sealed = match (keys.as_deref(), sealing.source()) {
+        (Some(keys), Some(source)) => {
+            let ids: Vec<String> = keys
+                .iter()
+                .map(SealingKey::id)
+                .map(|id| id.to_string())
+                .collect();
+            format!("# key {}, from {source}\n", ids.join(", "))
+        }
+        _ => "# no secret: nothing is encrypted or authenticated\n".to_owned(),
+    };
+    let mut text = options.settings.to_toml(&startup.layers.settings) + &sealed;
+    if let (None, Some(name)) = (&options.name, &startup.owner.name) {
+        text += &format!("# name {name}, from {DEFAULT_NAME}\n");
+    }
+    if !startup.state.tags.is_empty() {
+        let overrides = tags::describe(&startup.state.tags);
+        text += &format!(
+            "# overridden by the state file: {}\n",
+            overrides.escape_debug()
+        );
+    }
+    put(&text)
+}

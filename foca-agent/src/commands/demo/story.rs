@@ -1,0 +1,215 @@
+//! The story so far: steps with their times, and the latest events.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use foca_runtime_tokio::Event;
+use tokio::time::Instant;
+
+use crate::commands::demo::cluster::{Cluster, Observation};
+
+/// Maximum number of event lines kept.
+const LINES_MAX: usize = 64;
+
+/// Maximum number of lines about events of one kind within a step. In a cluster of fifty every
+/// event is reported fifty times.
+pub(crate) const LINES_PER_KIND_MAX: usize = 5;
+
+/// The steps of the demonstration, in order.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Step {
+    Join,
+    Kill,
+    Restart,
+    Leave,
+}
+
+impl Step {
+    pub(crate) const ALL: [Self; 4] = [Self::Join, Self::Kill, Self::Restart, Self::Leave];
+}
+
+/// Measured times, each from the action of its step on.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Times {
+    pub(crate) joined: Option<Duration>,
+    pub(crate) suspected: Option<Duration>,
+    pub(crate) down: Option<Duration>,
+    pub(crate) back: Option<Duration>,
+    pub(crate) left: Option<Duration>,
+}
+
+/// The whole story up to this moment.
+pub(crate) struct Story {
+    pub(crate) members: usize,
+    /// Index of the member that is killed and returns.
+    pub(crate) victim: usize,
+    /// Index of the member that leaves.
+    pub(crate) leaver: usize,
+    pub(crate) step: Step,
+    pub(crate) times: Times,
+    /// Suspicions and Down declarations of running members.
+    pub(crate) false_alarms: u64,
+    began: Instant,
+    /// When the action of this step was done.
+    action_at: Instant,
+    lines: VecDeque<String>,
+    /// The time of the latest line. Late events get this time, so that lines stay in order.
+    last_line_at: Duration,
+    /// Number of events of each kind in this step.
+    kinds: BTreeMap<&'static str, usize>,
+}
+
+impl Story {
+    pub(crate) fn new(members: usize) -> Self {
+        let now = Instant::now();
+        Self {
+            members,
+            victim: members - 1,
+            leaver: members - 2,
+            step: Step::Join,
+            times: Times::default(),
+            false_alarms: 0,
+            began: now,
+            action_at: now,
+            lines: VecDeque::new(),
+            last_line_at: Duration::ZERO,
+            kinds: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    /// Begins a step, with its action under way.
+    pub(crate) fn begin(&mut self, step: Step) {
+        self.step = step;
+        self.kinds.clear();
+        self.action_at = Instant::now();
+    }
+
+    /// Restarts the clock of the step when a slow action is complete.
+    pub(crate) fn action_is_done(&mut self) {
+        self.action_at = Instant::now();
+    }
+
+    pub(crate) fn since_action(&self) -> Duration {
+        self.action_at.elapsed()
+    }
+
+    /// The latest lines, oldest first, at most `count`.
+    pub(crate) fn latest(&self, count: usize) -> impl Iterator<Item = &str> {
+        let skipped = self.lines.len().saturating_sub(count);
+        self.lines.iter().skip(skipped).map(String::as_str)
+    }
+
+    /// Adds a line, and returns it with its time.
+    pub(crate) fn tell(&mut self, what: &str) -> String {
+        self.tell_at(self.elapsed(), what)
+    }
+
+    fn tell_at(&mut self, at: Duration, what: &str) -> String {
+        self.last_line_at = self.last_line_at.max(at);
+        let line = format!("{:>7.2} s  {what}", self.last_line_at.as_secs_f64());
+        if self.lines.len() == LINES_MAX {
+            self.lines.pop_front();
+        }
+        self.lines.push_back(line.clone());
+        line
+    }
+
+    /// Records an event. Returns its line, if it has one.
+    pub(crate) fn observe(
+        &mut self,
+        observation: &Observation,
+        cluster: &Cluster,
+    ) -> Option<String> {
+        let (what, subject) = match &observation.event {
+            Event::MemberUp(id) => ("up", Some(id)),
+            Event::MemberSuspect(id) => ("suspect", Some(id)),
+            Event::MemberRefuted(id) => ("refuted", Some(id)),
+            Event::MemberDown(id) => ("down", Some(id)),
+            Event::MemberLeft(id) => ("left", Some(id)),
+            Event::Lost(_) => ("more than it can tell", None),
+            // Other events report the same.
+            Event::Renamed { .. }
+            | Event::Conflict(_)
+            | Event::Joined
+            | Event::Alone
+            | Event::Renewed(_)
+            | Event::Defunct
+            | Event::Left
+            | _ => return None,
+        };
+        if let Event::MemberSuspect(id) | Event::MemberDown(id) = &observation.event {
+            self.record_suspicion(observation, cluster.is_running(id), cluster.index_of(id));
+        }
+        let count = self.kinds.entry(what).or_default();
+        *count += 1;
+        let count = *count;
+        let subject = match subject.map(|id| (id, cluster.index_of(id))) {
+            Some((_, Some(index))) => format!("member {} ", index + 1),
+            Some((id, None)) => format!("{} ", id.socket_addr()),
+            None => String::new(),
+        };
+        let mut line = format!("member {} sees {subject}{what}", observation.observer + 1);
+        match count {
+            ..=LINES_PER_KIND_MAX => {}
+            count if count == LINES_PER_KIND_MAX + 1 => line = "... and so on".to_owned(),
+            _ => return None,
+        }
+        Some(self.tell_at(observation.at.duration_since(self.began), &line))
+    }
+
+    fn record_suspicion(
+        &mut self,
+        observation: &Observation,
+        is_running: bool,
+        subject: Option<usize>,
+    ) {
+        if is_running {
+            self.false_alarms += 1;
+        } else if self.step == Step::Kill && subject == Some(self.victim) {
+            let took = observation.at.duration_since(self.action_at);
+            self.times.suspected.get_or_insert(took);
+        }
+    }
+}
+
+/// Formats a measured time with about three digits.
+pub(crate) fn in_words(time: Duration) -> String {
+    let (seconds, milliseconds) = (time.as_secs_f64(), time.as_secs_f64() * 1_000.0);
+    if milliseconds < 10.0 {
+        format!("{milliseconds:.1} ms")
+    } else if milliseconds < 1_000.0 {
+        format!("{milliseconds:.0} ms")
+    } else {
+        format!("{seconds:.2} s")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn latest_lines_are_kept() {
+        let mut story = Story::new(3);
+        for number in 0..1_000 {
+            story.tell(&format!("line {number}"));
+        }
+        let latest: Vec<&str> = story.latest(2).collect();
+        assert_eq!(latest.len(), 2);
+        assert!(latest[0].ends_with("line 998") && latest[1].ends_with("line 999"));
+        assert_eq!(story.latest(usize::MAX).count(), LINES_MAX);
+    }
+
+    #[test]
+    fn times_have_a_suitable_unit() {
+        let words = |micros| in_words(Duration::from_micros(micros));
+        assert_eq!(words(412), "0.4 ms");
+        assert_eq!(words(12_345), "12 ms");
+        assert_eq!(words(999_400), "999 ms");
+        assert_eq!(words(1_634_000), "1.63 s");
+    }
+}

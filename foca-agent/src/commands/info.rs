@@ -1,0 +1,140 @@
+//! `foca-agent info`: what the agent knows about itself, or all members about one.
+
+use serde::Deserialize;
+
+use crate::Failure;
+use crate::cli::client_args::InfoOptions;
+use crate::client::connection::{Agent, parse};
+use crate::client::format::times;
+use crate::client::output::{print_json, print_text};
+use crate::commands::info_member::about;
+use crate::util::time::{age, now};
+
+#[derive(Deserialize)]
+struct Info {
+    addr: String,
+    name: String,
+    cluster: String,
+    version: String,
+    started: f64,
+    not_ready: Option<String>,
+    unanswered: Option<String>,
+    agreed: Option<f64>,
+    members: Counts,
+    sealed_with: Option<String>,
+    stalled: u64,
+    #[serde(default)]
+    handlers: Vec<Handler>,
+}
+
+#[derive(Deserialize)]
+struct Handler {
+    on: String,
+    run: String,
+    code: Option<i32>,
+}
+
+impl Handler {
+    /// Nothing if all is well.
+    fn describe(&self) -> Option<String> {
+        let code = self.code.filter(|code| *code != 0)?;
+        let Self { on, run, .. } = self;
+        Some(format!(
+            "handler {on}={run} failed last time, with exit code {code}\n"
+        ))
+    }
+}
+
+#[derive(Deserialize)]
+struct Counts {
+    alive: u64,
+    suspect: u64,
+    down: u64,
+    left: u64,
+}
+
+pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
+    let agent = Agent::find(&options.asked)?;
+    if let Some(word) = &options.member {
+        let about = about(&agent, word)?;
+        return match options.asked.json {
+            // Numbers and text can always be written.
+            true => print_json(&(serde_json::to_string(&about).unwrap_or_default() + "\n")),
+            false => print_text(&about.describe(now())),
+        };
+    }
+    let text = agent.text("GET /v1/info", "")?;
+    match options.asked.json {
+        true => print_json(&text),
+        false => print_text(&describe(&parse(&text)?, now())),
+    }
+}
+
+fn describe(info: &Info, now: f64) -> String {
+    let Counts {
+        alive,
+        suspect,
+        down,
+        left,
+    } = info.members;
+    let name = if info.name.is_empty() {
+        String::new()
+    } else {
+        format!("{}, ", info.name)
+    };
+    let cluster = match &*info.cluster {
+        "" => "the unnamed cluster".to_owned(),
+        cluster => format!("cluster {cluster}"),
+    };
+    let ready = match (&info.not_ready, &info.unanswered, info.agreed) {
+        (Some(why), ..) => format!("not ready: {why}"),
+        (None, Some(seeds), _) => {
+            format!(
+                "ready, but alone: this is the first member or cut off, with no answer yet from {seeds}"
+            )
+        }
+        (None, None, Some(agreed)) => {
+            format!(
+                "ready; another member had the same list {} ago",
+                age(now - agreed)
+            )
+        }
+        (None, None, None) => "ready; no other member has had the same list yet".to_owned(),
+    };
+    let sealed = match &info.sealed_with {
+        Some(key) => format!("sealed with key {key}"),
+        None => "nothing is encrypted or authenticated".to_owned(),
+    };
+    let stalled = match info.stalled {
+        0 => String::new(),
+        often => format!("this process stood still {}\n", times(often)),
+    };
+    let handlers: String = info.handlers.iter().filter_map(Handler::describe).collect();
+    format!(
+        "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
+         members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n{stalled}{handlers}",
+        info.addr,
+        info.version,
+        age(now - info.started)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn agent_without_an_answer_is_not_taken_for_a_healthy_one() {
+        let ready = |more: &str| {
+            let info = format!(
+                r#"{{"addr":"10.0.0.1:7946","name":"db1","cluster":"prod","version":"0.1.0","started":0,{more}
+                "members":{{"alive":1,"suspect":0,"down":0,"left":0}},"sealed_with":null,"stalled":0}}"#
+            );
+            let info = describe(&parse(&info).expect("valid"), 9.0);
+            info.lines().nth(1).expect("a second line").to_owned()
+        };
+        let alone = "ready, but alone: this is the first member or cut off, with no answer yet from 10.0.0.2:7946";
+        assert_eq!(ready(r#""unanswered":"10.0.0.2:7946","#), alone);
+        assert!(ready("").starts_with("ready; no other member"));
+    }
+}

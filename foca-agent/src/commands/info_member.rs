@@ -1,0 +1,257 @@
+//! `foca-agent info MEMBER`: what all members know of one.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Failure;
+use crate::client::connection::{Agent, parse};
+use crate::client::format::{tags, times};
+use crate::client::probe_failures::{Gap, Gaps, HOUR};
+use crate::client::responses::Question;
+use crate::commands::log;
+use crate::commands::members::{List, Member};
+use crate::commands::ping::PATIENCE;
+use crate::daemon::status::{STATUS, Status};
+use crate::util::names::{called, few, is_name_of, nobody};
+use crate::util::time::{age, now};
+
+/// What happens to a member in trouble, as the history and as people call it.
+const TROUBLES: [(&str, &str); 4] = [
+    ("suspect", "suspected"),
+    ("down", "down"),
+    ("restarted", "restarted"),
+    ("left", "left"),
+];
+
+#[derive(Deserialize)]
+struct Info {
+    started: f64,
+}
+
+#[derive(Serialize)]
+pub(crate) struct About {
+    member: Member,
+    /// When the asked agent started. It knows nothing of the time before.
+    agent_started: f64,
+    /// How often something happened to it, as the asked agent saw it.
+    last_hour: BTreeMap<String, u64>,
+    /// Who got no answer from it.
+    no_answer_to: Vec<Gap>,
+    /// Who gave it none.
+    no_answer_from: Vec<Gap>,
+    /// How often its process stood still, if it says so.
+    stalls: Option<u64>,
+    /// Those of `no_answer_to` that got no answer from more members, which all others reach.
+    look_at: BTreeMap<String, Vec<String>>,
+    /// Others that did not say what they know.
+    unknown: Vec<String>,
+}
+
+pub(crate) fn about(agent: &Agent, word: &str) -> Result<About, Failure> {
+    let member = only(list(agent)?, word)?;
+    let addr = member.addr.clone();
+    let mut said = BTreeMap::new();
+    let unknown = ask(agent, &addr, &mut said)?;
+    let last_hour = last_hour(agent, &addr)?;
+    let Info { started } = parse(&agent.text("GET /v1/info", "")?)?;
+    // Last, because members can go before all have answered.
+    let members = list(agent)?;
+    let names = members.iter().map(|it| (it.addr.clone(), it.name.clone()));
+    let alive = members.iter().filter(|it| it.state == "alive");
+    let alive = alive.map(|it| {
+        let started = it.generation / 1_000;
+        (it.addr.clone(), (now() as u64).saturating_sub(started))
+    });
+    let gaps = Gaps {
+        said,
+        names: names.collect(),
+        alive: alive.collect(),
+    };
+    // It can have returned at another address.
+    let member = members
+        .into_iter()
+        .find(|other| other.addr == addr && other.name == member.name)
+        .unwrap_or(member);
+    let no_answer_to = gaps.to(&addr);
+    let look_at = no_answer_to.iter().filter_map(|gap| {
+        let mut others = gaps.to_nobody_but(&gap.member.addr);
+        others.retain(|name| name != called(&member.name, &member.addr));
+        (!others.is_empty()).then(|| (gap.member.called().to_owned(), others))
+    });
+    Ok(About {
+        agent_started: started,
+        last_hour,
+        no_answer_from: gaps.from(&addr),
+        stalls: gaps.said.get(&addr).map(|it| it.stalls),
+        look_at: look_at.collect(),
+        no_answer_to,
+        member,
+        unknown,
+    })
+}
+
+fn list(agent: &Agent) -> Result<Vec<Member>, Failure> {
+    let List { members } = parse(&agent.text("GET /v1/members", "")?)?;
+    Ok(members)
+}
+
+fn only(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
+    members.retain(|it| is_name_of(word, &it.name, &it.addr));
+    let addrs: Vec<&str> = members.iter().map(|it| &*it.addr).collect();
+    let why = match addrs.is_empty() {
+        true => nobody(word),
+        false => format!("several members are called {word}: {}", addrs.join(", ")),
+    };
+    match (members.pop(), &members[..]) {
+        (Some(only), []) => Ok(only),
+        _ => Err(Failure::WhichMember(why)),
+    }
+}
+
+/// Asks all members for their status. Returns who else than this one gave none.
+fn ask(
+    agent: &Agent,
+    addr: &str,
+    said: &mut BTreeMap<String, Status>,
+) -> Result<Vec<String>, Failure> {
+    let mut unknown = Vec::new();
+    let question = Question {
+        name: STATUS,
+        payload: "",
+        words: &[],
+        timeout: PATIENCE,
+    };
+    question.ask(agent, |_, answer| {
+        let (who, text) = (&answer.member, answer.answer.as_deref());
+        if let Some(status) = text.and_then(|it| serde_json::from_str(it).ok()) {
+            said.insert(who.addr.clone(), status);
+        } else if who.addr != addr && !answer.is_down() {
+            unknown.push(who.called().to_owned());
+        }
+        Ok(())
+    })?;
+    Ok(unknown)
+}
+
+fn last_hour(agent: &Agent, addr: &str) -> Result<BTreeMap<String, u64>, Failure> {
+    let mut events = BTreeMap::new();
+    log::read(
+        agent,
+        "GET /v1/events?since=3600&follow=false",
+        |_, entry| {
+            let is_its = entry.member.as_ref().is_some_and(|it| it.addr == addr);
+            if is_its && TROUBLES.iter().any(|(event, _)| *event == entry.event) {
+                *events.entry(entry.event.clone()).or_default() += 1;
+            }
+            Ok(())
+        },
+    )?;
+    Ok(events)
+}
+
+impl About {
+    pub(crate) fn describe(&self, now: f64) -> String {
+        let member = &self.member;
+        let mut first = vec![member.addr.clone()];
+        if !member.name.is_empty() {
+            first.insert(0, member.name.clone());
+        }
+        first.push(format!("{} for {}", member.state, age(now - member.since)));
+        first.extend(Some(tags(&member.tags)).filter(|tags| !tags.is_empty()));
+        let mut lines = vec![first.join(", ")];
+
+        let happened = TROUBLES.iter().filter_map(|(event, word)| {
+            let often = self.last_hour.get(*event)?;
+            Some(format!("{word} {}", times(*often)))
+        });
+        let happened: Vec<String> = happened.collect();
+        let runs = now - self.agent_started;
+        let when = match runs < HOUR as f64 {
+            true => format!("since this agent started, {} ago", age(runs)),
+            false => "last hour".to_owned(),
+        };
+        // The history of the asked agent can be shorter than the trouble.
+        if !happened.is_empty() {
+            lines.push(format!("{when}: {}", happened.join(", ")));
+        } else if member.state == "alive" {
+            lines.push(format!("{when}: no trouble"));
+        }
+        if self.no_answer_to.is_empty() && member.state == "alive" {
+            lines.push("all who say what they know got answers from it".to_owned());
+        }
+        for (what, gaps) in [("to", &self.no_answer_to), ("from", &self.no_answer_from)] {
+            if !gaps.is_empty() {
+                let gaps: Vec<String> = gaps.iter().map(describe_gap).collect();
+                lines.push(format!("no answer {what}: {}", few(&gaps, "; ")));
+            }
+        }
+        if let Some(stalls @ 1..) = self.stalls {
+            lines.push(format!("its process stood still {}", times(stalls)));
+        }
+        for (name, others) in &self.look_at {
+            let others = few(others, ", ");
+            lines.push(format!(
+                "look at {name}: it got no answer from {others} either"
+            ));
+        }
+        if !self.unknown.is_empty() {
+            lines.push(format!(
+                "do not say what they know: {}",
+                few(&self.unknown, ", ")
+            ));
+        }
+        lines.join("\n") + "\n"
+    }
+}
+
+/// Such as `web1 6 times, last 2m ago`.
+fn describe_gap(gap: &Gap) -> String {
+    let last = if gap.times > 1 { "last " } else { "" };
+    let (name, often) = (gap.member.called(), times(gap.times));
+    format!("{name} {often}, {last}{} ago", age(gap.ago as f64))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::responses::Who;
+
+    #[test]
+    fn operator_reads_who_is_to_blame() {
+        let gap = |name: &str, times, ago| Gap {
+            member: Who {
+                addr: "10.0.0.1:7946".to_owned(),
+                name: name.to_owned(),
+            },
+            times,
+            ago,
+        };
+        let member = r#"{"addr":"10.0.0.3:7946","generation":0,"name":"db3","state":"down","since":0,
+            "tags":{"name":"db3","role":"db"}}"#;
+        let mut about = About {
+            member: parse(member).expect("valid"),
+            agent_started: -3_600.0,
+            last_hour: [("down".to_owned(), 3), ("suspect".to_owned(), 7)].into(),
+            no_answer_to: vec![gap("web1", 6, 120), gap("db1", 1, 500)],
+            no_answer_from: vec![],
+            stalls: Some(2),
+            look_at: [("web1".to_owned(), vec!["db1".to_owned(), "db2".to_owned()])].into(),
+            unknown: vec!["old1".to_owned()],
+        };
+        let expected = "db3, 10.0.0.3:7946, down for 2m, role=db\n\
+            last hour: suspected 7 times, down 3 times\n\
+            no answer to: web1 6 times, last 2m ago; db1 once, 8m ago\n\
+            its process stood still 2 times\n\
+            look at web1: it got no answer from db1, db2 either\n\
+            do not say what they know: old1\n";
+        assert_eq!(about.describe(130.0), expected);
+        about.last_hour.clear();
+        assert!(!about.describe(130.0).contains("no trouble"));
+        about.member.state = "alive".to_owned();
+        assert!(about.describe(130.0).contains("last hour: no trouble"));
+        about.agent_started = 125.0;
+        let short = "since this agent started, 5s ago: no trouble";
+        assert!(about.describe(130.0).contains(short));
+    }
+}

@@ -1,0 +1,230 @@
+//! `foca-agent log`: what happened in the cluster, as the agent saw it.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::io::BufRead as _;
+use std::time::Duration;
+
+use base64ct::{Base64, Encoding as _};
+use foca_runtime_tokio::text::sanitize_lines;
+use serde::Deserialize;
+
+use crate::Failure;
+use crate::cli::client_args::LogOptions;
+use crate::client::connection::{Agent, parse};
+use crate::client::format;
+use crate::client::output::{note, print_json, print_text};
+use crate::client::responses::Who;
+use crate::client::selector::Words;
+use crate::daemon::forget::{forgotten, forgotten_members};
+use crate::util::names::with_name;
+use crate::util::time::date;
+
+/// Longer than any agent has run.
+const EVER: Duration = Duration::from_secs(u32::MAX as u64);
+
+#[derive(Deserialize)]
+pub(crate) struct Entry {
+    time: f64,
+    pub(crate) event: String,
+    pub(crate) member: Option<Who>,
+    tags: Option<BTreeMap<String, String>>,
+    times: Option<u64>,
+    seconds: Option<f64>,
+    missing: Option<u64>,
+    /// Of what a member told all others.
+    name: Option<String>,
+    payload: Option<String>,
+    /// In place of a payload that is not one line of text.
+    payload_base64: Option<String>,
+}
+
+pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
+    let words = Words::parse(&options.words)?;
+    let print = if options.asked.json {
+        print_json
+    } else {
+        print_text
+    };
+    let since = crate::util::time::seconds_rounded_up(options.since.unwrap_or(EVER)).to_string();
+    let follow = options.follow.to_string();
+    let route = words.route("/v1/events", &[("since", &since), ("follow", &follow)]);
+    let mut history = String::new();
+    read(&Agent::find(&options.asked)?, &route, |data, entry| {
+        let is_chosen = |who: &Who| words.choose(&who.name, &who.addr);
+        if !entry.member.as_ref().is_none_or(is_chosen) {
+            return Ok(());
+        }
+        let line = match options.asked.json {
+            true => format!("{data}\n"),
+            false => format!("{}\n", describe(entry)),
+        };
+        if options.follow {
+            return print(&line);
+        }
+        history += &line;
+        Ok(())
+    })?;
+    if options.follow {
+        return Err(closed());
+    }
+    // A pager reads when it likes, and the agent would not wait for that.
+    print(&history)?;
+    if history.is_empty() && !options.words.is_empty() {
+        // A name can be misspelt.
+        let when = options.since.map_or("", |_| " in that time");
+        note(format!(
+            "nothing happened to {}{when}",
+            options.words.join(" ")
+        ));
+    }
+    Ok(())
+}
+
+/// Reads events. `hear` gets each of them, as text and in parts.
+pub(crate) fn read(
+    agent: &Agent,
+    route: &str,
+    mut hear: impl FnMut(&str, &Entry) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let mut answer = agent.ask(route, "")?;
+    let mut text = String::new();
+    let stopped = |error| Failure::NoAgent(format!("the agent has stopped: {error}"));
+    while answer.read_line(&mut text).map_err(stopped)? > 0 {
+        let line = text.strip_suffix('\n').ok_or_else(closed)?;
+        if let Some(data) = line.strip_prefix("data: ") {
+            hear(data, &parse(data)?)?;
+        }
+        text.clear();
+    }
+    Ok(())
+}
+
+fn closed() -> Failure {
+    let why = "the agent has stopped, or closed the connection because nobody read this for 30 s";
+    Failure::NoAgent(why.to_owned())
+}
+
+/// Such as `2026-09-21 14:13:20Z  down       db3  10.0.0.3:7946`.
+fn describe(entry: &Entry) -> String {
+    let mut line = format!("{}  {:9}", date(entry.time), entry.event);
+    if let Some(who) = &entry.member {
+        // Writing to memory cannot fail.
+        let _ = write!(line, "  {}  {}", who.called(), who.addr);
+    }
+    if let Some(name) = &entry.name {
+        let payload = payload(entry);
+        let told = match (forgotten(name, &payload), forgotten_members(name, &payload)) {
+            (Some(member), _) => format!("forgot {}", member.socket_addr()),
+            (_, Some(members)) => {
+                let labels = members
+                    .iter()
+                    .map(|(id, name)| with_name(id.socket_addr(), name));
+                format!(
+                    "forgot {}",
+                    one_line(Vec::from_iter(labels).join(", ").as_bytes())
+                )
+            }
+            (None, None) => format!("{name} {}", one_line(&payload)),
+        };
+        return format!("{line}  {told}").trim_end().to_owned();
+    }
+    let more = match (&entry.tags, entry.times, entry.seconds, entry.missing) {
+        (Some(tags), ..) => format::tags(tags),
+        (_, Some(times), ..) => format!("others suspected it {times} times"),
+        (_, _, Some(seconds), _) => format!("its process stood still for {seconds:.1} s"),
+        (.., Some(missing)) => format!("{missing} earlier events"),
+        _ if entry.member.is_none() => "earlier events".to_owned(),
+        _ => String::new(),
+    };
+    if !more.is_empty() {
+        let _ = write!(line, "  {more}");
+    }
+    line
+}
+
+fn payload(entry: &Entry) -> Vec<u8> {
+    match (&entry.payload, &entry.payload_base64) {
+        (Some(text), _) => text.clone().into_bytes(),
+        (None, base64) => {
+            let decode = |text: &String| Base64::decode_vec(text).ok();
+            base64.as_ref().and_then(decode).unwrap_or_default()
+        }
+    }
+}
+
+/// The text of others with all its lines in one.
+fn one_line(text: &[u8]) -> String {
+    sanitize_lines(&String::from_utf8_lossy(text)).replace('\n', " / ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufReader, Write as _};
+    use std::os::unix::net::UnixListener;
+    use std::{env, fs, process, thread};
+
+    use super::*;
+    use crate::cli::client_args::Asked;
+
+    #[test]
+    fn end_of_the_agent_is_an_error_for_who_follows() {
+        let path = env::temp_dir().join(format!("foca-agent-log-{}", process::id()));
+        let listener = UnixListener::bind(&path).expect("a socket");
+        let agent = thread::spawn(move || {
+            for _ in 0..2 {
+                let (mut client, _) = listener.accept().expect("a client");
+                let mut request = BufReader::new(&client).lines().map(|it| it.expect("text"));
+                assert!(request.any(|line| line.is_empty()), "no end");
+                let answer = client.write_all(b"HTTP/1.0 200 OK\r\n\r\n");
+                answer.expect("it reads");
+            }
+        });
+        let read = |follow| {
+            log(&LogOptions {
+                words: Vec::new(),
+                since: None,
+                follow,
+                asked: Asked {
+                    agent: Some(path.clone()),
+                    json: false,
+                },
+            })
+        };
+        assert!(read(false).is_ok());
+        assert!(matches!(read(true), Err(Failure::NoAgent(_))));
+        agent.join().expect("no panic");
+        fs::remove_file(&path).expect("it is ours");
+    }
+
+    #[test]
+    fn entries_are_one_line_each() {
+        let line = |json: &str| describe(&parse(json).expect("valid"));
+        let member = r#""member":{"addr":"10.0.0.3:7946","name":"db3"}"#;
+        let down = format!(r#"{{"time":1790000000.5,"event":"down",{member}}}"#);
+        assert_eq!(
+            line(&down),
+            "2026-09-21 14:13:20Z  down       db3  10.0.0.3:7946"
+        );
+        let tags =
+            format!(r#"{{"time":0,"event":"tags",{member},"tags":{{"name":"db3","zone":"a"}}}}"#);
+        assert!(line(&tags).ends_with("  tags       db3  10.0.0.3:7946  zone=a"));
+        let told =
+            format!(r#"{{"time":0,"event":"user",{member},"name":"deploy","payload":"v2"}}"#);
+        assert!(line(&told).ends_with("  user       db3  10.0.0.3:7946  deploy v2"));
+        let told = |name: &str, payload: &str| {
+            line(&format!(
+                r#"{{"time":0,"event":"user",{member},"name":"{name}",{payload}}}"#
+            ))
+        };
+        let lines = told("deploy", r#""payload_base64":"YQpi""#);
+        assert!(lines.ends_with("  deploy a / b"), "{lines}");
+        let forgot = told("_forget", r#""payload":"127.0.0.1:7943#1798114455387""#);
+        assert!(
+            forgot.ends_with("  10.0.0.3:7946  forgot 127.0.0.1:7943"),
+            "{forgot}"
+        );
+        assert!(line(r#"{"time":0,"event":"lost","missing":7}"#).ends_with("  7 earlier events"));
+        assert!(line(r#"{"time":0,"event":"lost","missing":null}"#).ends_with("  earlier events"));
+    }
+}

@@ -1,0 +1,24 @@
+//! The subcommands, one per file.
+
+pub(crate) mod check;
+pub(crate) mod demo;
+#[cfg(unix)]
+pub(crate) mod event;
+#[cfg(unix)]
+pub(crate) mod info;
+#[cfg(unix)]
+pub(crate) mod info_member;
+pub(crate) mod keys;
+#[cfg(unix)]
+pub(crate) mod log;
+#[cfg(unix)]
+pub(crate) mod members;
+#[cfg(unix)]
+pub(crate) mod ping;
+#[cfg(unix)]
+pub(crate) mod query;
+pub(crate) mod run;
+#[cfg(unix)]
+pub(crate) mod tags;
+#[cfg(unix)]
+pub(crate) mod wait;

@@ -1,0 +1,233 @@
+//! Detection of filters that select every member by mistake.
+//!
+//! A missing tag has the empty value, so a typo in `role!=db` or `drain=` excludes no member. The
+//! syntax cannot reveal that, but the tags that the cluster uses can.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use foca_http::Filter;
+use foca_runtime_tokio::text::sanitize;
+use strsim::osa_distance;
+
+use crate::tags::parse::Tags;
+
+/// Longest key or value that is compared by edit distance, which takes quadratic time.
+const COMPARED_BYTES_MAX: usize = 128;
+
+/// Quotes and pattern syntax of other tools, which filters take literally.
+const PUNCTUATION: &str = "\"'“”‘’()[]{}^$=~ \u{fffd}";
+
+/// A filter that excludes no member and may be a mistake.
+#[derive(Debug)]
+pub(crate) struct Finding {
+    filter: Filter,
+    cause: Cause,
+}
+
+#[derive(Debug, PartialEq)]
+enum Cause {
+    /// The key is `state`, which is a column of `members` and not a tag.
+    State,
+    /// The key is a near miss of this one.
+    MisspeltKey(String),
+    /// The value is this one in another case, in quotes, in a list or as a pattern.
+    DecoratedValue(String),
+    /// No member has the key, which is normal for `drain!=kernel`.
+    UnknownKey,
+    /// The value is a near miss of this one, which is normal for `name!=web3`.
+    SimilarValue(String),
+}
+
+impl Finding {
+    /// Whether a query is rejected. Otherwise it runs with a warning.
+    pub(crate) const fn is_error(&self) -> bool {
+        !matches!(self.cause, Cause::UnknownKey | Cause::SimilarValue(_))
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let key = self.filter.key();
+        let filter = self.filter.to_string();
+        write!(f, "the filter {filter:?} excludes no member: ")?;
+        match &self.cause {
+            Cause::State => f.write_str(
+                "filters match tags, and the state is not a tag; `foca-agent members` shows it",
+            ),
+            Cause::MisspeltKey(known) => write!(
+                f,
+                "no member has the tag {key:?}; did you mean {known:?}? If not, remove the filter"
+            ),
+            Cause::DecoratedValue(known) => write!(
+                f,
+                "values are literal and case-sensitive, one per filter; did you mean {:?}?",
+                format!("{key}!={known}")
+            ),
+            Cause::UnknownKey => write!(f, "no member has the tag {key:?}"),
+            Cause::SimilarValue(known) => write!(f, "did you mean the value {known:?}?"),
+        }
+    }
+}
+
+/// Checks filters against the tags of all members.
+pub(crate) fn check_filters<'a>(
+    filters: &[Filter],
+    members: impl Iterator<Item = &'a Tags> + Clone,
+) -> Vec<Finding> {
+    filters
+        .iter()
+        .filter_map(|filter| {
+            let cause = diagnose(filter, members.clone())?;
+            let filter = filter.clone();
+            Some(Finding { filter, cause })
+        })
+        .collect()
+}
+
+fn diagnose<'a>(filter: &Filter, members: impl Iterator<Item = &'a Tags> + Clone) -> Option<Cause> {
+    // A filter that requires a tag fails closed by itself.
+    if !filter.accepts(|_| "") {
+        return None;
+    }
+    let key = filter.key();
+    let values: BTreeSet<&str> = members
+        .clone()
+        .filter_map(|tags| Some(tags.get(key)?.trim()))
+        .collect();
+    if values.is_empty() {
+        if key.eq_ignore_ascii_case("state") {
+            return Some(Cause::State);
+        }
+        let keys: BTreeSet<&String> = members.flat_map(Tags::keys).collect();
+        return match keys.into_iter().find(|known| is_near_miss(key, known)) {
+            Some(known) => Some(Cause::MisspeltKey(known.clone())),
+            None => filter.is_negated().then_some(Cause::UnknownKey),
+        };
+    }
+    let value = filter.value();
+    if !filter.is_negated() || values.contains(value) {
+        return None;
+    }
+    if let Some(known) = values.iter().find(|known| is_decorated(value, known)) {
+        return Some(Cause::DecoratedValue((*known).to_owned()));
+    }
+    let similar = values.iter().find(|known| is_near_miss(value, known))?;
+    Some(Cause::SimilarValue((*similar).to_owned()))
+}
+
+/// Whether two words differ only in case, punctuation and one edit, or two edits in long words.
+fn is_near_miss(typed: &str, known: &str) -> bool {
+    if typed.len().max(known.len()) > COMPARED_BYTES_MAX {
+        return false;
+    }
+    let normalize = |word: &str| {
+        word.to_lowercase()
+            .replace(|c: char| !c.is_alphanumeric(), "")
+    };
+    let typed = normalize(typed);
+    let known = normalize(known);
+    match typed.chars().count().max(known.chars().count()) {
+        // Any two words this short are close.
+        0..=2 => typed == known || typed.chars().rev().eq(known.chars()),
+        3..=7 => osa_distance(&typed, &known) <= 1,
+        _ => osa_distance(&typed, &known) <= 2,
+    }
+}
+
+fn is_decorated(typed: &str, known: &str) -> bool {
+    let typed = sanitize(typed).to_lowercase();
+    let known = known.to_lowercase();
+    // Spaces are legal in a value, so they separate items only if another filter follows.
+    let has_second_filter = typed.contains('=');
+    let items = typed.split(|char| matches!(char, ',' | '|') || char == ' ' && has_second_filter);
+    items.chain([&*typed]).any(|item| {
+        let item = item.trim_matches(|char| PUNCTUATION.contains(char));
+        match item.strip_suffix('*') {
+            Some(prefix) => known.starts_with(prefix.trim_end_matches('.')),
+            None => !item.is_empty() && item == known,
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(filter: &str) -> Option<Finding> {
+        let members = ["db", "web"].map(|role| {
+            let tags = [
+                ("role", role),
+                ("dc", "a"),
+                ("domain", "example"),
+                ("data-center", "east"),
+            ];
+            Tags::from(tags.map(|(key, value)| (key.to_owned(), value.to_owned())))
+        });
+        check_filters(&[filter.parse().expect(filter)], members.iter()).pop()
+    }
+
+    #[test]
+    fn misspelt_keys_are_errors() {
+        for (filter, key) in [
+            ("rol!=db", "role"),
+            ("roles!=db", "role"),
+            ("rloe!=db", "role"),
+            ("ROLE!=db", "role"),
+            ("\"role\"!=db", "role"),
+            ("ro\u{200b}le!=db", "role"),
+            ("rol=", "role"),
+            ("cd!=a", "dc"),
+            ("datacentre!=east", "data-center"),
+        ] {
+            let finding = check(filter).expect(filter);
+            assert!(finding.is_error(), "{filter}");
+            assert_eq!(finding.cause, Cause::MisspeltKey(key.to_owned()));
+        }
+    }
+
+    #[test]
+    fn state_is_an_error_unless_it_is_a_tag() {
+        let finding = check("state!=alive").expect("a finding");
+        assert!(finding.is_error() && finding.cause == Cause::State);
+        let tags = Tags::from([("state".to_owned(), "ohio".to_owned())]);
+        let filter = "state!=texas".parse().expect("valid");
+        assert!(check_filters(&[filter], [&tags].into_iter()).is_empty());
+    }
+
+    #[test]
+    fn syntax_of_other_tools_is_an_error() {
+        for value in [
+            "DB",
+            "\"db\"",
+            "=db",
+            "db,cache",
+            "(cache|db)",
+            "d*",
+            "db.*",
+            "db dc=a",
+            "db\u{200b}",
+        ] {
+            let finding = check(&format!("role!={value}")).expect(value);
+            assert!(finding.is_error(), "{value}");
+            assert_eq!(finding.cause, Cause::DecoratedValue("db".to_owned()));
+        }
+    }
+
+    #[test]
+    fn plausible_filters_at_most_warn() {
+        for filter in ["drain!=kernel", "os!=bsd", "role!=bd"] {
+            assert!(!check(filter).expect(filter).is_error(), "{filter}");
+        }
+        for filter in [
+            "drain=",
+            "role!=db",
+            "role!=cache",
+            "dc!=b",
+            "rol=db",
+            "rol!=",
+        ] {
+            assert!(check(filter).is_none(), "{filter}");
+        }
+    }
+}

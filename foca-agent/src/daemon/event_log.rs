@@ -1,0 +1,254 @@
+//! Log lines about membership events.
+
+use std::future::pending;
+use std::time::Duration;
+
+use foca_runtime_tokio::{ChangeKind, Event, MemberView, NodeId, RosterChange, State, Update};
+use tokio::time::{Instant, sleep_until};
+use tracing::{Level, error, info, warn};
+
+use crate::cli::args::LogFormat;
+use crate::util::names::{name, with_name};
+
+/// Maximum number of events logged in one [`LINES_INTERVAL`]. One more line has the number of the
+/// others.
+const LINES_MAX: u32 = 1_000;
+
+/// The period of [`LINES_MAX`].
+const LINES_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Logs membership events, one line each, within a bound: any host that can send to us can make up
+/// members that come and go as fast as datagrams arrive.
+pub(crate) struct Report {
+    format: LogFormat,
+    interval_ends: Instant,
+    lines: u32,
+    omitted: u64,
+    has_roster: bool,
+}
+
+impl Report {
+    pub(crate) fn new(format: LogFormat) -> Self {
+        Self {
+            format,
+            interval_ends: Instant::now() + LINES_INTERVAL,
+            lines: 0,
+            omitted: 0,
+            has_roster: false,
+        }
+    }
+
+    /// Logs an event about this agent. Other members are logged from the roster, which has their names.
+    pub(crate) fn log(&mut self, event: &Event<NodeId>) {
+        match about(event) {
+            // Outside the limit: each kind occurs once at most, and says why the agent ends.
+            Some((Level::ERROR, line)) => error!("{line}"),
+            Some((Level::WARN, line)) if self.admit() => warn!("{line}"),
+            Some((Level::INFO, line)) if self.admit() => info!("{line}"),
+            Some(_) | None => {}
+        }
+    }
+
+    pub(crate) fn log_update(&mut self, update: &Update) {
+        // Departed members in the first update come from the state file.
+        let is_first = !std::mem::replace(&mut self.has_roster, true);
+        let is_logged =
+            |member: &MemberView| !member.is_me && (!is_first || member.state.is_active());
+        for change in update.roster_changes(is_logged) {
+            for (event, member) in member_events(&change) {
+                self.log_member(event, member);
+            }
+        }
+    }
+
+    fn log_member(&mut self, event: &str, member: &MemberView) {
+        if !self.admit() {
+            return;
+        }
+        let addr = member.id.socket_addr();
+        let name = name(member);
+        let line = format!("member {event} {}", with_name(addr, &name));
+        match self.format {
+            LogFormat::Text => info!("{line}"),
+            LogFormat::Json => info!(event, %addr, name, "{line}"),
+        }
+    }
+
+    /// Counts a line, and returns whether it is within the limit.
+    fn admit(&mut self) -> bool {
+        if Instant::now() >= self.interval_ends {
+            self.conclude();
+        }
+        let is_admitted = self.lines < LINES_MAX;
+        self.lines += u32::from(is_admitted);
+        self.omitted += u64::from(!is_admitted);
+        is_admitted
+    }
+
+    /// Waits until it is time to [`conclude`](Self::conclude); for ever if every event was logged.
+    pub(crate) async fn until_due(&self) {
+        if self.omitted == 0 {
+            pending().await
+        } else {
+            sleep_until(self.interval_ends).await;
+        }
+    }
+
+    /// Logs how many events were left out, and begins a new period.
+    pub(crate) fn conclude(&mut self) {
+        if self.omitted > 0 {
+            let omitted = self.omitted;
+            warn!(
+                "{omitted} more events within a minute are not in this log: the member list is right"
+            );
+        }
+        *self = Self {
+            has_roster: self.has_roster,
+            ..Self::new(self.format)
+        };
+    }
+}
+
+/// The words that the log has for a change, each with its member.
+fn member_events(change: &RosterChange) -> Vec<(&'static str, &MemberView)> {
+    let member = change.member();
+    let mut events = match (change.kind, change.before.as_deref()) {
+        (ChangeKind::Updated, Some(before)) if before.state == member.state => return Vec::new(),
+        (ChangeKind::Updated, _) if member.state == State::Alive => vec![("refuted", member)],
+        (ChangeKind::Joined, Some(before))
+            if before.id != member.id && before.id.socket_addr() == member.id.socket_addr() =>
+        {
+            vec![("restarted", member), ("up", member)]
+        }
+        (ChangeKind::Joined, _) => vec![("up", member)],
+        (ChangeKind::Restarted, _) => vec![("restarted", member)],
+        (ChangeKind::Moved, Some(before)) => vec![("replaced", before), ("up", member)],
+        (ChangeKind::Replaced, _) => return vec![("replaced", member)],
+        (ChangeKind::Failed, _) => vec![("down", member)],
+        (ChangeKind::Left, _) => vec![("left", member)],
+        _ => Vec::new(),
+    };
+    events.extend((member.state == State::Suspect).then_some(("suspect", member)));
+    events
+}
+
+fn about(event: &Event<NodeId>) -> Option<(Level, String)> {
+    Some(match event {
+        Event::MemberUp(_)
+        | Event::MemberSuspect(_)
+        | Event::MemberRefuted(_)
+        | Event::MemberDown(_)
+        | Event::MemberLeft(_)
+        | Event::Renamed { .. } => return None,
+        Event::Joined => (Level::INFO, "joined the cluster".to_owned()),
+        Event::Alone => (Level::INFO, "no other member is active".to_owned()),
+        Event::Left => (Level::INFO, "said goodbye to the cluster".to_owned()),
+        Event::Renewed(id) => (
+            Level::WARN,
+            format!("somebody knew a later life of our address: going on as {id}"),
+        ),
+        Event::Conflict(id) => (
+            Level::ERROR,
+            format!("somebody else uses our address for ever: {id}"),
+        ),
+        Event::Defunct => (Level::ERROR, "declared down for good".to_owned()),
+        Event::Lost(events) => (
+            Level::WARN,
+            format!("{events} events went by unread: the member list is right, its history is not"),
+        ),
+        // Events of later versions.
+        other => (Level::INFO, format!("{other:?}")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use foca_runtime_tokio::View;
+    use std::collections::BTreeMap;
+    use std::io;
+    use std::sync::{Arc, Mutex};
+
+    /// Collects log output as text.
+    #[derive(Clone, Default)]
+    struct Log(Arc<Mutex<Vec<u8>>>);
+
+    impl io::Write for Log {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0.lock().unwrap().write(bytes)
+        }
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    impl Log {
+        fn take(&self) -> Vec<String> {
+            let bytes = std::mem::take(&mut *self.0.lock().unwrap());
+            let text = String::from_utf8(bytes).expect("text");
+            text.lines().map(str::to_owned).collect()
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn flood_of_changes_is_logged_within_a_bound() {
+        let log = Log::default();
+        let writer = log.clone();
+        let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
+        let _guard = tracing::subscriber::set_default(subscriber.finish());
+
+        let id = NodeId::new("127.0.0.1:8001".parse().expect("an address"), 7);
+        let mut report = Report::new(LogFormat::Text);
+        let view = View::from_iter([id]);
+        let member = view.iter().next().expect("a member");
+        for _ in 0..LINES_MAX {
+            report.log_member("suspect", member);
+            report.log_member("refuted", member);
+        }
+        report.log(&Event::Defunct);
+        let lines = log.take();
+        assert_eq!(lines.len(), LINES_MAX as usize + 1);
+        assert!(lines[lines.len() - 1].contains("ERROR"), "{lines:?}");
+
+        let start = Instant::now();
+        report.until_due().await;
+        assert!(start.elapsed() >= LINES_INTERVAL);
+        report.conclude();
+        report.log_member("down", member);
+        let lines = log.take();
+        assert_eq!(lines.len(), 2, "{lines:?}");
+        assert!(lines[0].contains(" 1000 more events"), "{lines:?}");
+        assert!(lines[1].contains("member down"), "{lines:?}");
+    }
+
+    #[test]
+    fn log_lines_have_the_member_address() {
+        let log = Log::default();
+        let writer = log.clone();
+        let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
+        let _guard = tracing::subscriber::set_default(subscriber.finish());
+
+        let addr = "127.0.0.1:8001".parse().expect("an address");
+        for (name, suffix) in [("", ""), ("db3", " (db3)")] {
+            let tags =
+                BTreeMap::from([("name", name)].map(|(key, tag)| (key.to_owned(), tag.to_owned())));
+            let view =
+                |generation| View::from_meta([(NodeId::new(addr, generation), tags.clone())]);
+            let views = [View::from_iter([]), view(6), view(7), View::from_iter([])];
+            let mut report = Report::new(LogFormat::Text);
+            for (pair, event) in views.windows(2).zip(["up", "restarted", "down"]) {
+                for change in pair[1].roster_changes_since(&pair[0], |_| true) {
+                    for (event, member) in member_events(&change) {
+                        report.log_member(event, member);
+                    }
+                }
+                let lines = log.take();
+                let expected = format!("member {event} 127.0.0.1:8001{suffix}");
+                assert!(
+                    matches!(&lines[..], [line] if line.ends_with(&expected)),
+                    "{lines:?}"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Events that remove departed members from the roster of every agent.
+
+use std::sync::Arc;
+
+use foca_runtime_tokio::{Handle, MemberView, NamedEvent, NodeId};
+use tracing::info;
+
+use crate::util::names::{name, with_name};
+
+/// Forgets the members that departed at an address, up to a generation: `ADDR#GENERATION`.
+///
+/// Version 0.1.0 knows only this event. A copy of [`FORGET_MEMBERS`] for such agents has `ADDR#+GENERATION`, which they
+/// read as the same number. Later ones ignore it, because other members may have departed at that address.
+const FORGET: &str = "_forget";
+
+/// Forgets members by name: a JSON list of `["ADDR#GENERATION", "NAME"]`.
+const FORGET_MEMBERS: &str = "_forget_members";
+
+/// Longest payload of one event. Leaves room for its name and the headers of a sealed datagram.
+#[cfg(unix)]
+const PAYLOAD_BYTES_MAX: usize = 900;
+
+/// Bytes for the entries of one command, so that its events fit into the queue of a node. Beyond it, names are left out.
+#[cfg(unix)]
+const ENTRIES_BYTES_MAX: usize = 56 * PAYLOAD_BYTES_MAX;
+
+/// Most members in one command for which agents of version 0.1.0 are notified too. Each takes an event of its own.
+#[cfg(unix)]
+const COPIES_MAX: usize = 16;
+
+#[cfg(unix)]
+pub(crate) fn address_event(id: &NodeId) -> NamedEvent {
+    NamedEvent::new(FORGET, id.to_string())
+}
+
+/// The events that forget these members.
+///
+/// They list members and not a filter, because an event can arrive late and must not hide a crash that happened since.
+#[cfg(unix)]
+pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
+    let entry_bytes_max = (ENTRIES_BYTES_MAX / members.len().max(1)).min(PAYLOAD_BYTES_MAX);
+    let mut lists: Vec<String> = Vec::new();
+    for member in members {
+        let entry = |name| serde_json::json!([member.id.to_string(), name]).to_string();
+        // Without the name, the identity still matches.
+        let entry = Some(entry(member.name()))
+            .filter(|entry| entry.len() < entry_bytes_max)
+            .unwrap_or_else(|| entry(""));
+        match lists.last_mut() {
+            Some(list) if list.len() + entry.len() < PAYLOAD_BYTES_MAX => {
+                *list += &format!(",{entry}")
+            }
+            Some(_) | None => lists.push(entry),
+        }
+    }
+    let lists = lists
+        .iter()
+        .map(|list| NamedEvent::new(FORGET_MEMBERS, format!("[{list}]")));
+    let copies = members
+        .iter()
+        .filter(|_| members.len() <= COPIES_MAX)
+        .map(|member| {
+            let id = member.id;
+            NamedEvent::new(FORGET, format!("{}#+{}", id.socket_addr(), id.generation()))
+        });
+    lists.chain(copies).collect()
+}
+
+/// Applies one of these events, and ignores any other. Active members stay.
+pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
+    let mut removed = Vec::new();
+    if let Some(members) = forgotten_members(&event.name, &event.payload) {
+        for (id, name) in members {
+            removed.extend(handle.forget_member(&name, &id));
+        }
+    } else if let Some(id) = forgotten(&event.name, &event.payload)
+        && !event.payload.contains(&b'+')
+    {
+        let view = handle.view();
+        // Other members may have departed at that address before.
+        let is_listed = view.gone().any(|member| member.id == id);
+        removed.extend(view.roster().filter(|member| {
+            member.id.socket_addr() == id.socket_addr()
+                && member.id.generation() <= id.generation()
+                && (member.id == id || !is_listed)
+                && handle.forget(&member.id)
+        }));
+    }
+    for member in removed {
+        info!(
+            "forgot {}, because {} says that it will not return",
+            with_name(member.id.socket_addr(), &name(&member)),
+            from.socket_addr()
+        );
+    }
+}
+
+/// The identity in a [`FORGET`] event.
+pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
+    parse_id(
+        std::str::from_utf8(payload)
+            .ok()
+            .filter(|_| name == FORGET)?,
+    )
+}
+
+/// The identities and names in a [`FORGET_MEMBERS`] event.
+pub(crate) fn forgotten_members(name: &str, payload: &[u8]) -> Option<Vec<(NodeId, String)>> {
+    let payload = (name == FORGET_MEMBERS).then_some(payload)?;
+    let members: Vec<(String, String)> = serde_json::from_slice(payload).ok()?;
+    let members = members.into_iter();
+    Some(
+        members
+            .filter_map(|(id, name)| Some((parse_id(&id)?, name)))
+            .collect(),
+    )
+}
+
+fn parse_id(text: &str) -> Option<NodeId> {
+    let (addr, generation) = text.rsplit_once('#')?;
+    Some(NodeId::new(addr.parse().ok()?, generation.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[cfg(unix)]
+    #[tokio::test]
+    async fn forgetting_a_full_roster_fits_into_the_event_queue() {
+        use std::time::{Duration, SystemTime};
+
+        let handle =
+            crate::daemon::node::started(|config| config.keep_gone(Duration::from_secs(60)));
+        for n in 0..foca_runtime_tokio::GONE_MAX as u16 {
+            let id = NodeId::starting_now(([127, 0, 0, 1], n).into());
+            assert!(handle.remember(
+                &id,
+                SystemTime::now(),
+                [("name", format!("worker-{n:057}"))]
+            ));
+        }
+        let departed = || Vec::from_iter(handle.view().roster().filter(|member| !member.is_me));
+        let single = member_events(&departed()[..1]);
+        assert_eq!(
+            forgotten(&single[1].name, &single[1].payload),
+            Some(departed()[0].id)
+        );
+        for event in member_events(&departed()) {
+            handle.send_event(&event).expect("short and few enough");
+            forget(&handle, &event, &handle.identity());
+        }
+        assert_eq!(departed(), []);
+    }
+
+    #[test]
+    fn members_are_told_by_address_and_generation() {
+        for addr in ["10.0.0.3:7946", "[::1]:7946"] {
+            let id = NodeId::new(addr.parse().expect(addr), 1_798_044_355_044);
+            assert_eq!(forgotten(FORGET, id.to_string().as_bytes()), Some(id));
+        }
+        for bad in [
+            "",
+            "10.0.0.3:7946",
+            "10.0.0.3#5",
+            "10.0.0.3:7946#-1",
+            "\u{1b}#5",
+        ] {
+            assert_eq!(forgotten(FORGET, bad.as_bytes()), None, "{bad}");
+        }
+    }
+}

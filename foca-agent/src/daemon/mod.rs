@@ -1,0 +1,17 @@
+//! The parts of a running agent.
+
+pub(crate) mod address;
+pub(crate) mod bind;
+pub(crate) mod event_log;
+pub(crate) mod forget;
+pub(crate) mod http;
+pub(crate) mod internal_queries;
+pub(crate) mod listeners;
+pub(crate) mod node;
+pub(crate) mod reload;
+pub(crate) mod services;
+pub(crate) mod signals;
+pub(crate) mod startup;
+pub(crate) mod status;
+pub(crate) mod systemd;
+pub(crate) mod tasks;

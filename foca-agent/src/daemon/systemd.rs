@@ -1,0 +1,275 @@
+//! Tells systemd how this agent is doing, for units with `Type=notify`.
+
+use std::collections::VecDeque;
+use std::env;
+use std::io::ErrorKind;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use foca_runtime_tokio::{Handle, NodeId, State, View};
+use tokio::join;
+use tokio::time::{interval, sleep};
+
+use crate::util::names::{few, members, name_or_addr};
+
+/// Shortest time between two messages about the members.
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time between attempts to send while the service manager's queue is full.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Messages for the service manager, delivered in order.
+struct Outbox {
+    socket: socket::Manager,
+    /// Holds at most one message of each kind.
+    unsent: Mutex<VecDeque<String>>,
+    blocked: tokio::sync::Notify,
+}
+
+impl Outbox {
+    fn new(socket: socket::Manager) -> Self {
+        Self {
+            socket,
+            unsent: Mutex::default(),
+            blocked: tokio::sync::Notify::new(),
+        }
+    }
+
+    fn unsent(&self) -> MutexGuard<'_, VecDeque<String>> {
+        self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a message, or queues it in place of an older one that sets the same variable.
+    fn send(&self, message: &str) {
+        let variable = message.split('=').next();
+        self.unsent()
+            .retain(|older| older.split('=').next() != variable);
+        self.unsent().push_back(message.to_owned());
+        self.flush();
+    }
+
+    fn flush(&self) {
+        let mut unsent = self.unsent();
+        while let Some(message) = unsent.front() {
+            match self.socket.send(message) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    return self.blocked.notify_one();
+                }
+                // Any other error means that the service manager does not listen.
+                _ => unsent.pop_front(),
+            };
+        }
+    }
+
+    /// Retries queued messages. The queue of systemd fills at boot, and without `READY=1` it would
+    /// kill the agent.
+    async fn retry(&self) {
+        loop {
+            self.blocked.notified().await;
+            sleep(RETRY_INTERVAL).await;
+            self.flush();
+        }
+    }
+}
+
+/// The socket of the service manager, if it wants to be told. Clones are the same socket.
+#[derive(Clone)]
+pub(crate) struct Notify(Option<Arc<Outbox>>);
+
+impl Notify {
+    /// Takes the socket that the environment names.
+    pub(crate) fn find() -> Self {
+        let address = env::var_os("NOTIFY_SOCKET");
+        let socket = address.and_then(|address| socket::Manager::at(&address));
+        Self(socket.map(Outbox::new).map(Arc::new))
+    }
+
+    fn say(&self, state: &str) {
+        if let Some(outbox) = &self.0 {
+            outbox.send(state);
+        }
+    }
+
+    /// Says when the member is ready, who is there, and that this thread is alive, as long as it is polled.
+    pub(crate) async fn follow(self, handle: Handle) {
+        if let Some(outbox) = &self.0 {
+            join!(
+                outbox.retry(),
+                self.tell_ready(&handle),
+                self.tell_status(&handle),
+                self.tell_alive()
+            );
+        }
+    }
+
+    async fn tell_ready(&self, handle: &Handle) {
+        if let Ok(view) = handle.ready().await {
+            self.say(&format!("READY=1\nSTATUS={}", status(&view)));
+        }
+    }
+
+    async fn tell_status(&self, handle: &Handle) {
+        let mut updates = handle.watch();
+        while let Some(update) = updates.next().await {
+            let text = handle.not_ready().unwrap_or_else(|| status(&update.view));
+            self.say(&format!("STATUS={text}"));
+            sleep(STATUS_INTERVAL).await;
+        }
+    }
+
+    async fn tell_alive(&self) {
+        let number = |name| env::var(name).ok()?.parse::<u64>().ok();
+        let own = u64::from(std::process::id());
+        let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == own);
+        let Some(period) = number("WATCHDOG_USEC").filter(|period| is_ours && *period >= 3) else {
+            return;
+        };
+        let mut ticks = interval(Duration::from_micros(period / 3));
+        loop {
+            ticks.tick().await;
+            self.say("WATCHDOG=1");
+        }
+    }
+
+    /// Says that files are read again, until [`reloaded`](Self::reloaded).
+    pub(crate) fn reloading(&self, handle: &Handle) {
+        if self.0.is_some() && handle.not_ready().is_none() {
+            let now = socket::monotonic().as_micros();
+            self.say(&format!("RELOADING=1\nMONOTONIC_USEC={now}"));
+        }
+    }
+
+    pub(crate) fn reloaded(&self, handle: &Handle) {
+        if self.0.is_some() && handle.not_ready().is_none() {
+            self.say("READY=1");
+        }
+    }
+
+    pub(crate) fn stopping(&self) {
+        self.say("STOPPING=1");
+    }
+}
+
+/// Such as `4 members, 1 down: db3`.
+fn status(view: &View<NodeId>) -> String {
+    let members = members(view.len());
+    let down: Vec<_> = view
+        .roster()
+        .filter(|member| member.state == State::Down)
+        .collect();
+    let names = down.iter().map(|it| name_or_addr(it));
+    match down.len() {
+        0 => members,
+        number => format!("{members}, {number} down: {}", few(names, ", ")),
+    }
+}
+
+#[cfg(target_os = "linux")]
+mod socket {
+    use std::ffi::OsStr;
+    use std::os::linux::net::SocketAddrExt as _;
+    use std::os::unix::ffi::OsStrExt as _;
+    use std::os::unix::net::{SocketAddr, UnixDatagram};
+    use std::time::Duration;
+
+    use nix::time::{ClockId, clock_gettime};
+
+    pub(crate) struct Manager {
+        socket: UnixDatagram,
+        addr: SocketAddr,
+    }
+
+    impl Manager {
+        /// A path, or `@` and an abstract name.
+        pub(crate) fn at(address: &OsStr) -> Option<Self> {
+            let addr = match address.as_bytes() {
+                [b'@', name @ ..] => SocketAddr::from_abstract_name(name),
+                _ => SocketAddr::from_pathname(address),
+            };
+            let socket = UnixDatagram::unbound().ok()?;
+            // The member runs on this thread.
+            socket.set_nonblocking(true).ok()?;
+            Some(Self {
+                socket,
+                addr: addr.ok()?,
+            })
+        }
+
+        pub(crate) fn send(&self, state: &str) -> std::io::Result<usize> {
+            self.socket.send_to_addr(state.as_bytes(), &self.addr)
+        }
+    }
+
+    /// The clock that systemd compares with.
+    pub(crate) fn monotonic() -> Duration {
+        clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(Duration::ZERO, Duration::from)
+    }
+}
+
+/// There is no systemd.
+#[cfg(not(target_os = "linux"))]
+mod socket {
+    use std::ffi::OsStr;
+    use std::time::Duration;
+
+    pub(crate) enum Manager {}
+
+    impl Manager {
+        pub(crate) const fn at(_: &OsStr) -> Option<Self> {
+            None
+        }
+
+        pub(crate) const fn send(&self, _: &str) -> std::io::Result<usize> {
+            match *self {}
+        }
+    }
+
+    pub(crate) const fn monotonic() -> Duration {
+        Duration::ZERO
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn status_counts_the_members() {
+        let ids = [1, 2].map(|port| NodeId::new(([127, 0, 0, 1], port).into(), 1));
+        assert_eq!(status(&View::from_iter(ids)), "2 members");
+        assert_eq!(status(&View::from_iter([ids[0]])), "1 member");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test(start_paused = true)]
+    async fn messages_wait_for_a_full_queue() {
+        let path = env::temp_dir().join(format!("foca-notify-{}", std::process::id()));
+        let systemd = std::os::unix::net::UnixDatagram::bind(&path).expect("a socket");
+        systemd.set_nonblocking(true).expect("a mode");
+        let receive_all = || {
+            let mut buffer = [0; 64];
+            let messages = std::iter::from_fn(|| {
+                let length = systemd.recv(&mut buffer).ok()?;
+                Some(String::from_utf8_lossy(&buffer[..length]).into_owned())
+            });
+            messages.collect::<Vec<_>>()
+        };
+        let outbox = Outbox::new(socket::Manager::at(path.as_os_str()).expect("a socket"));
+        assert!((0..100_000).any(|_| outbox.socket.send("FILLER=1").is_err()));
+
+        for message in ["STATUS=joining", "READY=1", "STATUS=2 members"] {
+            outbox.send(message);
+        }
+        let drain_later = async {
+            sleep(10 * RETRY_INTERVAL).await;
+            assert!(receive_all().iter().all(|message| message == "FILLER=1"));
+            sleep(2 * RETRY_INTERVAL).await;
+        };
+        tokio::select! {
+            () = outbox.retry() => panic!("it never returns"),
+            () = drain_later => {}
+        }
+        assert_eq!(receive_all(), ["READY=1", "STATUS=2 members"]);
+        std::fs::remove_file(&path).expect("it is ours");
+    }
+}

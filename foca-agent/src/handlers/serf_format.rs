@@ -1,0 +1,52 @@
+//! Members in the lines that handlers of serf read.
+
+use foca_runtime_tokio::MemberView;
+use foca_runtime_tokio::text::sanitize;
+
+use crate::util::names::name_or_addr;
+
+/// The name, the address without its port, the role, and all tags, with tabs between them.
+pub(crate) fn line(member: &MemberView) -> String {
+    // The name is in the first column.
+    let tags = member.tags().iter().filter(|(key, _)| *key != "name");
+    let tags: Vec<String> = tags.map(|(key, value)| tag(key, value)).collect();
+    let name = name_or_addr(member);
+    let ip = member.id.socket_addr().ip();
+    let role = column(member.tag("role"));
+    format!("{name}\t{ip}\t{role}\t{}\n", column(&tags.join(",")))
+}
+
+/// Formats `KEY=VALUE` so that no part of it reads as another tag.
+///
+/// A comma in a value is escaped only if a `=` follows it, so that lists such as `ports=80,443`
+/// look as they do in serf.
+fn tag(key: &str, value: &str) -> String {
+    let key = key.replace(',', r"\x2c").replace('=', r"\x3d");
+    let (ambiguous, rest) = value.split_at(value.rfind('=').unwrap_or(0));
+    format!("{key}={}{rest}", ambiguous.replace(',', r"\x2c"))
+}
+
+/// Escapes tabs and line breaks as serf does, and sanitises the rest.
+fn column(text: &str) -> String {
+    sanitize(&text.replace('\t', r"\t").replace('\n', r"\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_stay_in_their_column() {
+        assert_eq!(column("a\tb\nc\u{1b}[2J\r"), "a\\tb\\nc\u{fffd}[2J\u{fffd}");
+        assert_eq!(column("a\u{202e}b"), "a\u{fffd}b");
+    }
+
+    #[test]
+    fn one_tag_never_reads_as_two() {
+        assert_eq!(tag("note", "x,role=db"), r"note=x\x2crole=db");
+        assert_eq!(tag("note", "x,y,role=db,z"), r"note=x\x2cy\x2crole=db,z");
+        assert_eq!(tag("a,role=db", "x"), r"a\x2crole\x3ddb=x");
+        assert_eq!(tag("ports", "80,443"), "ports=80,443");
+        assert_eq!(tag("url", "/?a=b"), "url=/?a=b");
+    }
+}

@@ -1,0 +1,5 @@
+//! Loading and rotation of the cluster secret.
+
+pub(crate) mod policy;
+pub(crate) mod rotation;
+pub(crate) mod source;

@@ -1,0 +1,127 @@
+//! Whether this agent seals its datagrams, and with which secret.
+
+use std::net::SocketAddr;
+
+use foca_runtime_tokio::{
+    ClusterTag, Handle, NodeConfig, NodeId, Plaintext, PostcardCodec, Secret,
+};
+use tokio::task::spawn_blocking;
+use tracing::{info, warn};
+
+use crate::cli::args::{Allowed, MemberOptions};
+use crate::keyring::rotation::Rotation;
+use crate::keyring::source::Source;
+use crate::{Failure, RunOptions};
+
+/// The tag of a cluster with this name.
+pub(crate) fn cluster_tag(name: Option<&str>) -> ClusterTag {
+    name.map_or(ClusterTag::DEFAULT, ClusterTag::from_name)
+}
+
+pub(crate) struct Sealing {
+    source: Option<Source>,
+    allowed: Option<Allowed>,
+    cluster: ClusterTag,
+}
+
+impl Sealing {
+    pub(crate) fn choose(options: &MemberOptions) -> Result<Self, Failure> {
+        let source = Source::find(options.secret_file.as_deref());
+        if source.is_none() && options.plaintext == Some(Allowed::Accept) {
+            let problem = "--plaintext accept needs a --secret-file";
+            return Err(Failure::Secret(problem.to_owned()));
+        }
+        #[cfg(unix)]
+        if source.is_none()
+            && options.plaintext.is_none()
+            && let Some(handler) = options.handler.iter().find(|it| it.obeys_others())
+        {
+            return Err(Failure::Secret(format!(
+                "--handler {handler} does what others say, and without a secret that can be anybody; --plaintext send allows it"
+            )));
+        }
+        Ok(Self {
+            source,
+            allowed: options.plaintext,
+            cluster: cluster_tag(options.run.cluster.as_deref()),
+        })
+    }
+
+    pub(crate) const fn source(&self) -> Option<&Source> {
+        self.source.as_ref()
+    }
+
+    pub(crate) const fn cluster(&self) -> ClusterTag {
+        self.cluster
+    }
+
+    /// Warns of what strangers can do to an agent without a secret.
+    pub(crate) fn warn_if_open(allowed: Option<Allowed>, options: &RunOptions, bound: SocketAddr) {
+        if bound.ip().is_loopback() {
+            return;
+        }
+        if allowed.is_some() {
+            info!("nothing is encrypted or authenticated, as --plaintext says");
+        } else {
+            warn!(
+                "nothing is encrypted or authenticated yet: whoever can send to {bound} can read and change what this \
+                 cluster believes; `foca-agent secret FILE` makes a secret, and --secret-file FILE uses it"
+            );
+        }
+        if options.cluster.is_none() {
+            warn!(
+                "clusters without a name merge when their members meet: give this one a --cluster"
+            );
+        }
+    }
+
+    /// Reads the secret, if there is one. It may take for ever, because the file can be a pipe.
+    pub(crate) async fn read(&self) -> Result<Option<Secret>, Failure> {
+        let Some(source) = self.source.clone() else {
+            return Ok(None);
+        };
+        let cluster = self.cluster;
+        let read = spawn_blocking(move || source.read(cluster)).await;
+        read.map_err(|error| Failure::Running(error.to_string()))?
+            .map(Some)
+    }
+
+    pub(crate) fn configure(
+        &self,
+        config: NodeConfig<NodeId, PostcardCodec>,
+        secret: Option<Secret>,
+    ) -> NodeConfig<NodeId, PostcardCodec> {
+        let plaintext = match (self.allowed, &secret) {
+            (Some(Allowed::Accept), _) => Plaintext::Accept,
+            // Otherwise the library would warn as well.
+            (Some(Allowed::Send), _) | (None, None) => Plaintext::Send,
+            (None, Some(_)) => Plaintext::Refuse,
+        };
+        let config = config.plaintext(plaintext);
+        match secret {
+            Some(secret) => config.secret(secret),
+            None => config,
+        }
+    }
+
+    /// Says how a member that has started is protected. Returns what changes its secret, if it has one.
+    pub(crate) fn begin(
+        self,
+        options: &RunOptions,
+        bound: SocketAddr,
+        handle: &Handle,
+    ) -> Option<Rotation> {
+        let Some(source) = self.source else {
+            Self::warn_if_open(self.allowed, options, bound);
+            return None;
+        };
+        let rotation = Rotation {
+            handle: handle.clone(),
+            source,
+            cluster: self.cluster,
+            allowed: self.allowed,
+        };
+        info!("{}", rotation.describe());
+        Some(rotation)
+    }
+}

@@ -1,0 +1,134 @@
+//! Where the secret of the cluster comes from.
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use foca_runtime_tokio::{ClusterTag, Secret};
+use tracing::warn;
+
+use crate::Failure;
+use crate::util::stdout::put;
+
+/// The environment variable that can have the secret.
+const VARIABLE: &str = "FOCA_SECRET";
+
+/// The name of the systemd credential.
+const CREDENTIAL: &str = "foca-secret";
+
+/// The place of a secret.
+#[derive(Clone)]
+pub(crate) enum Source {
+    File(PathBuf),
+    /// The environment variable [`VARIABLE`].
+    Variable,
+    /// The file of a systemd credential.
+    Credential(PathBuf),
+}
+
+impl Source {
+    /// The first that there is: the file of the command line, the variable, the credential.
+    pub(crate) fn find(file: Option<&Path>) -> Option<Self> {
+        let credential = || {
+            let directory = std::env::var_os("CREDENTIALS_DIRECTORY")?;
+            let path = Path::new(&directory).join(CREDENTIAL);
+            // One that we may not read is there as well, and reading it says what is wrong.
+            let found = std::fs::symlink_metadata(&path);
+            let is_missing = found.is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+            (!is_missing).then_some(Self::Credential(path))
+        };
+        file.map(|path| Self::File(path.to_owned()))
+            .or_else(|| std::env::var_os(VARIABLE).map(|_| Self::Variable))
+            .or_else(credential)
+    }
+
+    /// What to say if reading it again found no other secret.
+    pub(crate) const fn unchanged(&self) -> &'static str {
+        match self {
+            Self::File(_) => "as before",
+            Self::Variable => "as before: only a restart changes a variable",
+            Self::Credential(_) => {
+                "as before: systemd usually renews credentials only at a restart"
+            }
+        }
+    }
+
+    /// Reads and checks the secret of this cluster. It may block.
+    pub(crate) fn read(&self, cluster: ClusterTag) -> Result<Secret, Failure> {
+        let secret = match self {
+            Self::File(path) => {
+                warn_if_public(path);
+                Secret::read(path)
+            }
+            Self::Credential(path) => Secret::read(path),
+            Self::Variable => of_variable(),
+        };
+        // An error of a file names it.
+        let secret = secret.map_err(|problem| match self {
+            Self::File(_) => format!("cannot use the secret file {problem}"),
+            Self::Credential(_) | Self::Variable => format!("cannot use {self}: {problem}"),
+        });
+        let prepared = secret.and_then(|secret| {
+            let prepared = secret.prepare(cluster);
+            prepared.map_err(|problem| format!("cannot use {self}: {problem}"))
+        });
+        prepared.map_err(Failure::Secret)
+    }
+}
+
+fn of_variable() -> io::Result<Secret> {
+    let text = std::env::var(VARIABLE).map_err(|_| io::Error::other("it is not text"))?;
+    if Path::new(text.trim()).is_file() {
+        let problem = "it names a file, which --secret-file is for";
+        return Err(io::Error::other(problem));
+    }
+    Ok(Secret::from(text))
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => write!(f, "the secret file {path:?}"),
+            Self::Variable => write!(f, "the variable {VARIABLE}"),
+            Self::Credential(_) => write!(f, "the credential {CREDENTIAL}"),
+        }
+    }
+}
+
+/// Makes a new secret, and writes it to a new file or prints it.
+pub(crate) fn new_secret(file: Option<&Path>) -> Result<(), Failure> {
+    let secret = Secret::generate().map_err(|error| Failure::Running(error.to_string()))?;
+    let Some(path) = file else {
+        return put(&format!("{secret}\n"));
+    };
+    let mut options = File::options();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options
+        .open(path)
+        .and_then(|mut file| writeln!(file, "{secret}"))
+        .map_err(|error| {
+            let problem = if error.kind() == io::ErrorKind::AlreadyExists {
+                "it exists, and a secret is never overwritten".to_owned()
+            } else {
+                error.to_string()
+            };
+            Failure::Secret(format!("cannot write {path:?}: {problem}"))
+        })
+}
+
+/// Does not refuse it: container platforms mount secrets like that.
+#[cfg(unix)]
+fn warn_if_public(path: &Path) {
+    use std::os::unix::fs::PermissionsExt as _;
+    // Reading anything but a file or a pipe fails, and says why.
+    let is_public = |it: std::fs::Metadata| !it.is_dir() && it.permissions().mode() & 0o004 != 0;
+    if std::fs::metadata(path).is_ok_and(is_public) {
+        warn!("every user of this host can read the secret in {path:?}: chmod 600");
+    }
+}
+
+#[cfg(not(unix))]
+fn warn_if_public(_: &Path) {}

@@ -1,0 +1,8 @@
+//! The files that the agent writes.
+
+pub(crate) mod atomic_file;
+pub(crate) mod files;
+pub(crate) mod members_json;
+pub(crate) mod snapshot;
+pub(crate) mod snapshot_load;
+pub(crate) mod writer;

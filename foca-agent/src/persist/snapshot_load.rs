@@ -1,0 +1,244 @@
+//! Loading of the state file, which must tell damage from a file that is not ours to replace.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use serde::Deserialize as _;
+use serde_json::Value;
+use tracing::warn;
+
+use crate::Failure;
+use crate::persist::snapshot::{Owner, State};
+use crate::tags::parse::{NAME, Tags, checked};
+use crate::util::text_file;
+
+/// Size limit of a state file. 65 members with 64 KiB of escaped tags each take 25 MiB.
+const STATE_FILE_BYTES_MAX: u64 = 32 * 1_024 * 1_024;
+
+/// The keys that every version writes.
+const KEYS: [&str; 3] = ["members", "down", "tags"];
+
+const WRONG_PATH: &str = "give --state a path of its own, or delete the file";
+
+/// What to do with a damaged file.
+#[derive(Clone, Copy)]
+pub(crate) enum OnDamage {
+    /// Rename it to `FILE.damaged`.
+    SetAside,
+    Report,
+}
+
+#[derive(Debug)]
+enum Contents {
+    Valid(State),
+    /// `tags` are the overrides that could be salvaged.
+    Damaged {
+        cause: String,
+        tags: Tags,
+    },
+    /// Well-formed JSON that no agent wrote.
+    Foreign(String),
+}
+
+/// Loads the state of `owner`. A damaged file only causes a warning, because a crash must not keep
+/// the agent from restarting.
+///
+/// # Errors
+///
+/// If the file may be intact but cannot be used. Starting without it would undrain the host, or
+/// overwrite another program's data.
+pub(crate) fn load(
+    path: Option<&Path>,
+    owner: &Owner,
+    on_damage: OnDamage,
+) -> Result<State, Failure> {
+    let Some(path) = path else {
+        return Ok(State::default());
+    };
+    let unusable = |problem| Failure::UnusableState {
+        path: path.to_owned(),
+        problem,
+    };
+    let mut state = match read(path) {
+        Ok(Contents::Valid(state)) => state,
+        Ok(Contents::Damaged { cause, tags }) => {
+            let outcome = handle_damage(path, on_damage);
+            warn!("the state file {path:?} cannot be used ({outcome}): {cause}");
+            let mut state = State::default();
+            state.tags = tags;
+            state
+        }
+        Ok(Contents::Foreign(cause)) => {
+            return Err(unusable(format!(
+                "no agent wrote this JSON ({cause}); {WRONG_PATH}"
+            )));
+        }
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+            return Err(unusable(format!("{error}; {WRONG_PATH}")));
+        }
+        Err(error) => {
+            return Err(unusable(format!(
+                "{error}; make it readable for the agent's user"
+            )));
+        }
+    };
+    if let Some(other) = state.claim(owner.clone()) {
+        warn!(
+            "the state file {path:?} belongs to {other}, but this is {owner}: its peers are not \
+             contacted, and its tags are kept"
+        );
+    }
+    if let Some(Err(problem)) = state.tags.get(NAME).map(|name| checked(NAME, name)) {
+        warn!("the state file {path:?} has an ignored tag that {problem}");
+        state.tags.remove(NAME);
+    }
+    Ok(state)
+}
+
+fn read(path: &Path) -> io::Result<Contents> {
+    match fs::metadata(path) {
+        Ok(metadata) if metadata.is_file() => {
+            let bytes = text_file::read_limited(File::open(path)?, STATE_FILE_BYTES_MAX)?;
+            Ok(parse(&bytes))
+        }
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        // A pipe could block. The first write rejects anything but a regular file.
+        Ok(_) | Err(_) => Ok(Contents::Valid(State::default())),
+    }
+}
+
+fn parse(bytes: &[u8]) -> Contents {
+    let json = text_file::decode(bytes).and_then(|text| Ok(serde_json::from_str(text.trim())?));
+    let json: Value = match json {
+        Ok(json) => json,
+        Err(error) => {
+            return Contents::Damaged {
+                cause: error.to_string(),
+                tags: Tags::new(),
+            };
+        }
+    };
+    let Some(object) = json.as_object() else {
+        return Contents::Foreign("it is not an object".to_owned());
+    };
+    // A complete file may have further keys, because a later version can add some.
+    let is_complete = KEYS.iter().all(|key| object.contains_key(*key));
+    let is_unknown = |key: &&String| !KEYS.contains(&key.as_str()) && *key != "owner";
+    if !is_complete && let Some(key) = object.keys().find(is_unknown) {
+        return Contents::Foreign(format!("it has the key {key:?}"));
+    }
+    match State::deserialize(&json) {
+        Ok(state) => Contents::Valid(state),
+        Err(error) if is_complete => Contents::Damaged {
+            cause: error.to_string(),
+            tags: Tags::deserialize(&json["tags"]).unwrap_or_default(),
+        },
+        Err(error) => Contents::Foreign(error.to_string()),
+    }
+}
+
+/// Returns what became of the file, for the log.
+fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
+    let mut aside = path.as_os_str().to_owned();
+    aside.push(".damaged");
+    match on_damage {
+        OnDamage::Report => format!("a start renames it to {aside:?}"),
+        OnDamage::SetAside => match fs::rename(path, &aside) {
+            Ok(()) => format!("now {aside:?}"),
+            Err(error) => error.to_string(),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::util::test_input::Generator;
+
+    #[test]
+    fn foreign_json_is_told_from_damage() {
+        for text in [
+            r#"{"important":[1]}"#,
+            r#"{"tags":{"a":"b"},"image":"x"}"#,
+            r#"{"members":[{"addr":"127.0.0.1:1"}]}"#,
+            "[]",
+            "null",
+        ] {
+            assert!(
+                matches!(parse(text.as_bytes()), Contents::Foreign(_)),
+                "{text}"
+            );
+        }
+        for text in ["", "\0\0\0", r#"{"members":["#] {
+            assert!(
+                matches!(parse(text.as_bytes()), Contents::Damaged { .. }),
+                "{text}"
+            );
+        }
+        for text in ["{}", r#"{"members":[],"down":[],"tags":{},"later":1}"#] {
+            assert!(
+                matches!(parse(text.as_bytes()), Contents::Valid(_)),
+                "{text}"
+            );
+        }
+        let contents = parse(br#"{"members":["?"],"down":[],"tags":{"drain":"x"}}"#);
+        assert!(matches!(contents, Contents::Damaged { tags, .. } if tags["drain"] == "x"));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn unreadable_or_oversized_file_is_left_alone() {
+        let path = std::env::temp_dir().join(format!("foca-unusable-{}", std::process::id()));
+        let error = || {
+            let failure = load(Some(&path), &Owner::default(), OnDamage::SetAside).unwrap_err();
+            fs::remove_file(&path).expect("it was not renamed");
+            failure.to_string()
+        };
+        // Unlike a permission error, a loop of links also stops root.
+        std::os::unix::fs::symlink(&path, &path).unwrap();
+        assert!(error().ends_with("make it readable for the agent's user"));
+        File::create(&path)
+            .unwrap()
+            .set_len(STATE_FILE_BYTES_MAX + 1)
+            .unwrap();
+        assert!(error().contains("it has more than 32768 KiB"));
+    }
+
+    #[test]
+    fn generated_files_round_trip_and_corrupt_ones_do_not_panic() {
+        for seed in 0..200 {
+            let mut random = Generator::new(seed);
+            let expected = json!({
+                "members": [random.pick(&["10.0.0.1:1", "[::1]:2"])],
+                "down": [{
+                    "addr": "10.0.0.2:3",
+                    "generation": random.pick(&[0, u64::MAX]),
+                    "since": random.below(1 << 31) as f64 / 4.0,
+                    "tags": {random.value(): random.value()},
+                }],
+                "tags": {"drain": random.value()},
+                "owner": {"cluster": random.pick(&[None, Some("c")]), "name": random.value()},
+            });
+            let text = format!("{expected:#}");
+            let Contents::Valid(state) = parse(&random.save(&text)) else {
+                panic!("seed {seed}: {text}");
+            };
+            assert_eq!(
+                state.to_json().parse::<Value>().unwrap(),
+                expected,
+                "seed {seed}"
+            );
+            let truncated = parse(&text.as_bytes()[..random.below(text.len())]);
+            assert!(matches!(truncated, Contents::Damaged { .. }), "seed {seed}");
+            if let Contents::Valid(state) = parse(random.corrupt(&text).as_bytes()) {
+                assert!(matches!(
+                    parse(state.to_json().as_bytes()),
+                    Contents::Valid(_)
+                ));
+            }
+        }
+    }
+}

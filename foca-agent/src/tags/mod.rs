@@ -1,0 +1,4 @@
+//! The local member's tags.
+
+pub(crate) mod overrides;
+pub(crate) mod parse;

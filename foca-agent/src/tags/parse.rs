@@ -1,0 +1,327 @@
+//! What this agent tells others about itself: tags like `zone=a`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use foca_runtime_tokio::VALUE_BYTES_MAX;
+use foca_runtime_tokio::text::sanitize;
+use tokio::task::spawn_blocking;
+use tracing::warn;
+
+use crate::Failure;
+use crate::util::names::{check_name_tag, parse_name};
+use crate::util::text_file;
+
+/// The metadata of all agents. Programs that use the same type understand them.
+pub(crate) type Tags = BTreeMap<String, String>;
+
+/// The tag that carries the name of a member.
+pub(crate) const NAME: &str = "name";
+
+/// Size limit of a tags file.
+const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
+
+/// The most that the lengths of a key and a value take.
+const LENGTHS_BYTES: usize = 6;
+
+/// Parses `KEY=VALUE`.
+pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
+    let Some((key, value)) = text.split_once('=') else {
+        return Err(format!("{text:?} is not KEY=VALUE"));
+    };
+    checked(key, value).map_err(|problem| format!("{text:?} {problem}"))
+}
+
+/// Trims and validates a tag. The error is a predicate, to follow the offending text.
+pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), String> {
+    validate(key.trim(), value.trim())
+}
+
+fn validate(key: &str, value: &str) -> Result<(String, String), String> {
+    if key.is_empty() {
+        return Err("has no key".to_owned());
+    }
+    let is_bad = |char: char| char.is_control() && char != '\t';
+    if key.contains(is_bad) || value.contains(is_bad) {
+        return Err("has a control character".to_owned());
+    }
+    let value = if key == NAME && !value.is_empty() {
+        parse_name(value).map_err(|problem| format!("sets the member's name: {problem}"))?
+    } else {
+        value.to_owned()
+    };
+    Ok((key.to_owned(), value))
+}
+
+/// Reads the tags of this agent: those `given` in place of those in the file. It may take for ever, because the file can
+/// be a pipe.
+pub(crate) async fn read(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
+    let (given, file) = (given.to_vec(), file.map(Path::to_owned));
+    let read = spawn_blocking(move || collect(&given, file.as_deref())).await;
+    read.map_err(|error| Failure::Running(error.to_string()))?
+}
+
+/// The tags as one line.
+pub(crate) fn describe(tags: &Tags) -> String {
+    let tags: Vec<String> = tags
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
+    match &tags[..] {
+        [] => "no tags".to_owned(),
+        tags => sanitize(&format!("tags {}", tags.join(" "))),
+    }
+}
+
+/// Those of the file, and those of the command line in their place.
+fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
+    let mut tags = Tags::new();
+    if let Some(path) = file {
+        let bad = |problem: &dyn std::fmt::Display| {
+            Failure::Tags(format!("cannot use the tags in {path:?}: {problem}"))
+        };
+        let text = text_file::read(path, TAGS_FILE_BYTES_MAX).map_err(|error| bad(&error))?;
+        let report = |warning| warn!("the tags in {path:?}, {warning}");
+        tags = parse_file(&text, report).map_err(|problem| bad(&problem))?;
+    }
+    let mut from_line = Tags::new();
+    for (key, value) in given {
+        if from_line.insert(key.clone(), value.clone()).is_some() {
+            return Err(Failure::Tags(format!("--tag {key} is there twice")));
+        }
+    }
+    tags.extend(from_line);
+    check_name_tag(&tags).map_err(Failure::Tags)?;
+    let lengths = tags
+        .iter()
+        .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES);
+    if lengths.sum::<usize>() + LENGTHS_BYTES > VALUE_BYTES_MAX {
+        return Err(Failure::Tags(
+            "all tags together may have 64 KiB".to_owned(),
+        ));
+    }
+    Ok(tags)
+}
+
+/// Parses a line as shells, `.env` files and Kubernetes write it: `export KEY="VALUE" # comment`.
+fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String), String> {
+    let Some((left, right)) = line.split_once('=') else {
+        return Err(format!("{line:?} is not KEY=VALUE"));
+    };
+    let key = match left.trim().split_once(char::is_whitespace) {
+        Some(("export", key)) => key.trim(),
+        _ => left.trim(),
+    };
+    let value = right.trim();
+    let value = match (unquoted(value), comment_start(right)) {
+        (Some(text), _) => text,
+        (None, None) => value.to_owned(),
+        (None, Some(start)) => {
+            let (before, comment) = (right[..start].trim(), &right[start..]);
+            let is_word =
+                comment[1..].starts_with(|char: char| !char.is_whitespace() && char != '#');
+            let ambiguous = format!(
+                "{comment:?} may be a comment or part of {key}: put the whole value in quotes"
+            );
+            match before {
+                // `color = #fff`
+                "" if is_word && left.ends_with(char::is_whitespace) => {
+                    let end = comment_start(comment).unwrap_or(comment.len());
+                    comment[..end].trim().to_owned()
+                }
+                "" if is_word => return Err(ambiguous),
+                _ if before.starts_with(['"', '\'']) => return Err(ambiguous),
+                _ => {
+                    if is_word {
+                        warn(format!(
+                            "{comment:?} is read as a comment: quote the value of {key} to keep it"
+                        ));
+                    }
+                    before.to_owned()
+                }
+            }
+        }
+    };
+    validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))
+}
+
+/// The offset of the first `#` that follows whitespace.
+fn comment_start(text: &str) -> Option<usize> {
+    let mut offsets = text.match_indices('#').map(|(offset, _)| offset);
+    offsets.find(|offset| text[..*offset].ends_with(char::is_whitespace))
+}
+
+/// The text in quotes, if there is nothing behind them but a comment.
+fn unquoted(value: &str) -> Option<String> {
+    let mut chars = value.chars();
+    let quote = chars.next().filter(|first| matches!(first, '"' | '\''))?;
+    let mut text = String::new();
+    while let Some(char) = chars.next() {
+        if char == quote {
+            let rest = chars.as_str();
+            let is_comment =
+                rest.starts_with(char::is_whitespace) && rest.trim_start().starts_with('#');
+            return (rest.is_empty() || is_comment).then_some(text);
+        }
+        let is_escape = char == '\\' && quote == '"' && chars.as_str().starts_with(['"', '\\']);
+        text.extend(if is_escape { chars.next() } else { Some(char) });
+    }
+    None
+}
+
+/// Parses one tag per line, which ends in LF, CR LF or CR. Blank lines and comments are skipped.
+fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> {
+    let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
+    let lines = text.lines().flat_map(|line| line.split('\r'));
+    let lines = lines.map(|line| line.trim_matches(is_blank));
+    let mut tags = Tags::new();
+    for (number, line) in (1..).zip(lines) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        let locate = |problem| format!("line {number}: {problem}");
+        let (key, value) = parse_line(line, |warning| warn(locate(warning))).map_err(locate)?;
+        if tags.insert(key.clone(), value).is_some() {
+            return Err(format!("line {number}: {key} is there twice"));
+        }
+    }
+    Ok(tags)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::util::test_input::Generator;
+
+    fn parse(text: &str) -> Result<Tags, String> {
+        parse_file(text, drop)
+    }
+
+    fn tags(tags: &[(&str, &str)]) -> Tags {
+        let owned = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
+        tags.iter().map(owned).collect()
+    }
+
+    #[test]
+    fn tags_are_read_as_people_write_them() {
+        let text = "\u{feff}# where we are\r\nzone = a\r\n\r\n  url=http://x/?a=b\nempty=\n";
+        let expected = tags(&[("zone", "a"), ("url", "http://x/?a=b"), ("empty", "")]);
+        assert_eq!(parse(text), Ok(expected));
+        assert_eq!(parse(""), Ok(Tags::new()));
+        let fault = parse("zone=a\nrack").expect_err("no value");
+        assert_eq!(fault, "line 2: \"rack\" is not KEY=VALUE");
+        let expected = tags(&[("zone", "a"), ("rack", "7")]);
+        assert_eq!(parse("# host\rzone\t=a\rrack=7\r"), Ok(expected));
+        let fault = parse("zone=a\u{c}rack=7").expect_err("a form feed");
+        assert!(fault.ends_with("has a control character"), "{fault}");
+        assert!(parse("a=1\na=2").is_err() && parse("=1").is_err());
+    }
+
+    #[test]
+    fn tags_of_shells_and_containers_mean_the_same() {
+        let text = r#"
+            export zone="a"
+            export	rack = '7 b'
+            app.kubernetes.io/name="cache"
+            note="he said \"no\" to C:\\temp\new" # yes
+            empty=""
+        "#;
+        let expected = [
+            ("zone", "a"),
+            ("rack", "7 b"),
+            ("app.kubernetes.io/name", "cache"),
+            ("note", r#"he said "no" to C:\temp\new"#),
+            ("empty", ""),
+        ];
+        assert_eq!(parse(text), Ok(tags(&expected)));
+        let plain = [
+            ("export", "1"),
+            ("exported", "2"),
+            ("disk", "3.5\""),
+            ("both", "\"a\" or \"b\""),
+            ("open", "\"a"),
+        ];
+        let lines = plain.map(|(key, value)| format!("{key}={value}\n"));
+        assert_eq!(parse(&lines.concat()), Ok(tags(&plain)));
+        assert!(parse("zone=a\nexport zone=b").is_err());
+    }
+
+    #[test]
+    fn command_line_replaces_tags_of_the_file() {
+        let path = std::env::temp_dir().join(format!("foca-agent-tags-{}", std::process::id()));
+        std::fs::write(&path, "zone=a\nrack=7\n").expect("a file");
+        let given = [("zone".to_owned(), "b".to_owned())];
+        let collected = collect(&given, Some(&path));
+        assert_eq!(
+            collected.expect("valid"),
+            tags(&[("rack", "7"), ("zone", "b")])
+        );
+        let twice = [given[0].clone(), given[0].clone()];
+        assert!(collect(&twice, None).is_err());
+        std::fs::remove_file(&path).expect("the file");
+        assert!(collect(&[], Some(&path)).is_err());
+    }
+
+    #[test]
+    fn comments_follow_whitespace() {
+        for (line, value, warns) in [
+            ("a=web # front", "web", false),
+            ("a=web\t## it's \"front\"", "web", false),
+            ("a=build #5", "build", true),
+            ("a= # unset", "", false),
+            ("a=#fff", "#fff", false),
+            ("a=#fff # white", "#fff", false),
+            ("a = #fff # white", "#fff", false),
+            ("a=http://x/#top", "http://x/#top", false),
+            ("a=\"x # y\" # z", "x # y", false),
+        ] {
+            let mut warned = false;
+            let parsed = parse_file(line, |_| warned = true);
+            assert_eq!(
+                (parsed, warned),
+                (Ok(tags(&[("a", value)])), warns),
+                "{line}"
+            );
+        }
+        for line in ["a= #fff", "a=\"x # y"] {
+            let error = parse(line).expect_err(line);
+            assert!(
+                error.ends_with("part of a: put the whole value in quotes"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn name_tag_obeys_the_rules_of_names() {
+        for line in ["name=a b", " name = a=b", "export name=\"a b\""] {
+            assert!(parse(line).expect_err(line).contains("name: "), "{line}");
+        }
+        assert!(parse_tag("name=a b").is_err() && checked(" name", "a b").is_err());
+        assert_eq!(parse("name='db1' # ours"), Ok(tags(&[("name", "db1")])));
+        assert_eq!(parse("name="), Ok(tags(&[("name", "")])));
+    }
+
+    #[test]
+    fn generated_files_round_trip_and_corrupt_ones_do_not_panic() {
+        for seed in 0..300 {
+            let mut random = Generator::new(seed);
+            let expected: Tags = (0..3).map(|n| (format!("k{n}"), random.value())).collect();
+            let mut text = "# tags\n".to_owned();
+            for (key, value) in &expected {
+                let export = random.pick(&["", "export "]);
+                let equals = random.pick(&["=", " = "]);
+                let comment = random.pick(&["", " # it's \"x\""]);
+                text += &match value.contains(['#', '"', '\'']) {
+                    true => format!("{export}{key}{equals}{value:?}{comment}\n"),
+                    false => format!("{export}{key}{equals}{value}{comment}\n"),
+                };
+            }
+            let saved = text_file::decode(&random.save(&text)).unwrap();
+            assert_eq!(parse(&saved), Ok(expected), "seed {seed}: {saved:?}");
+            if let Err(error) = parse(&random.corrupt(&text)) {
+                assert!(error.starts_with("line "), "seed {seed}: {error}");
+            }
+        }
+    }
+}

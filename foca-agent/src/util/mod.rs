@@ -1,0 +1,12 @@
+//! Formatting, parsing and file utilities.
+
+pub(crate) mod names;
+pub(crate) mod stdout;
+#[cfg(test)]
+pub(crate) mod test_input;
+pub(crate) mod text_file;
+#[cfg_attr(
+    not(unix),
+    expect(dead_code, reason = "only commands and handlers use all of it")
+)]
+pub(crate) mod time;
