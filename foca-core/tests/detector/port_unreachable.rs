@@ -27,7 +27,7 @@ fn config() -> Config {
 
 fn report_unreachable(fixture: &mut Fixture, sent: &Packet<Id>) {
     let quoted = sent.bytes(Wire::Native);
-    fixture.node.handle_refused(fixture.now, &quoted);
+    fixture.node.handle_port_unreachable(fixture.now, &quoted);
 }
 
 const fn is_ping(message: &Message<Id>) -> bool {
@@ -40,7 +40,7 @@ const fn is_ping_req(message: &Message<Id>) -> bool {
 
 fn with_verified_peers(config: &Config) -> Fixture {
     let mut fixture = Fixture::new(config, 13);
-    fixture.node.expect_refusals();
+    fixture.node.enable_port_unreachable();
     fixture.with_verified_peers()
 }
 
@@ -98,7 +98,7 @@ fn icmp_error_fails_probe_immediately() {
     let stats = fixture.node.stats();
     assert_eq!((stats.probes_failed, stats.checks_started), (1, 1));
     assert_eq!(stats.local_health, 0);
-    assert_eq!(fixture.node.take_silent(), Some(id(VICTIM)));
+    assert_eq!(fixture.node.take_probe_failure(), Some(id(VICTIM)));
     let start = fixture.now;
     let sent = fixture.step();
     assert_eq!(
@@ -138,7 +138,7 @@ fn forged_icmp_error_is_ignored() {
     let mut forged = bytes.clone();
     forged[20] ^= 1;
     for quoted in [&forged[..], &bytes[..bytes.len() - 1], &[]] {
-        fixture.node.handle_refused(fixture.now, quoted);
+        fixture.node.handle_port_unreachable(fixture.now, quoted);
     }
     assert_eq!(fixture.node.stats().checks_started, 0);
     report_unreachable(&mut fixture, &ping);

@@ -440,11 +440,14 @@ fn unresponsive_member_is_suspected() {
             .node
             .restore(fixture.now, [member(1, 4, State::Alive)]);
         fixture.next_probe();
-        assert_eq!(fixture.node.take_silent(), None);
+        assert_eq!(fixture.node.take_probe_failure(), None);
         fixture.next_probe();
         assert_eq!(fixture.member(1), Some(member(1, 4, State::Suspect)));
         assert_eq!(fixture.node.stats().probes_failed, 1);
-        let silent = [fixture.node.take_silent(), fixture.node.take_silent()];
+        let silent = [
+            fixture.node.take_probe_failure(),
+            fixture.node.take_probe_failure(),
+        ];
         assert_eq!(
             silent,
             [Some(id(1)), None],

@@ -105,7 +105,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Machine for Watched<I, C, B> {
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
-        self.foca.handle_refused(now, datagram);
+        self.foca.handle_port_unreachable(now, datagram);
         self.record_events(now);
     }
 

@@ -73,7 +73,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Machine for Foca<I, C, B> {
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
-        Self::handle_refused(self, now, datagram);
+        Self::handle_port_unreachable(self, now, datagram);
     }
 
     fn handle_timeout(&mut self, now: Instant) {

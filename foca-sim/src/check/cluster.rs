@@ -177,7 +177,7 @@ impl<'a> Cluster<'a> {
             seed: self.plan.seed.wrapping_mul(0x9e37_79b9) ^ u64::from(self.processes_started),
         };
         let mut foca = Foca::new(setup, self.network.now()).expect("every identity fits");
-        foca.expect_refusals();
+        foca.enable_port_unreachable();
         let mut node = TracedNode::new(foca, process, self.trace.clone(), mutation);
         let now = self.network.now();
         self.trace

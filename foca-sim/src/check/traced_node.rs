@@ -211,7 +211,7 @@ impl Machine for TracedNode {
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
         let before = self.snapshot();
         let node_time = self.node_time(now);
-        self.foca.handle_refused(node_time, datagram);
+        self.foca.handle_port_unreachable(node_time, datagram);
         self.record_events(self.network_time(now), before);
     }
 

@@ -64,7 +64,7 @@ impl Participant for Ours {
     }
 
     fn expect_refusals(&mut self) {
-        self.foca.expect_refusals();
+        self.foca.enable_port_unreachable();
     }
 
     fn announce(&mut self, now: Instant, to: SocketAddr) {
@@ -106,7 +106,7 @@ impl Machine for Ours {
     }
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
-        self.foca.handle_refused(now, datagram);
+        self.foca.handle_port_unreachable(now, datagram);
         self.record_events(now);
     }
 

@@ -112,7 +112,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for Level<I, C, B> {
 
     fn handle_refused(&mut self, now: Instant, datagram: &[u8]) {
         match self {
-            Self::Foca(foca) => foca.handle_refused(now, datagram),
+            Self::Foca(foca) => foca.handle_port_unreachable(now, datagram),
             Self::Node(node) => node.handle_refused(now, datagram),
             Self::Driver(driver) => driver.handle_refused(now, datagram),
         }

@@ -24,6 +24,11 @@ struct Outcome {
     healthy_down: u64,
 }
 
+const NOTE: &str = "Rapid removes a process permanently, whereas here a recovered member rejoins. \
+    Views are therefore checked at the end of each cut and only shown at the end of \
+    each healed phase. memberlist removed fewer than ten and oscillated between 991 \
+    and 1,000 members.";
+
 fn table(run: &Run<'_>) -> Table {
     let members = run.pick(120, 1_000, 1_000) as usize;
     let seeds = run.pick(1, 2, 5);
@@ -87,13 +92,7 @@ fn table(run: &Run<'_>) -> Table {
             )
             .digits(0),
         ],
-        notes: vec![
-            "Rapid removes a process permanently, whereas here a recovered member rejoins. \
-             Views are therefore checked at the end of each cut and only shown at the end of \
-             each healed phase. memberlist removed fewer than ten and oscillated between 991 \
-             and 1,000 members."
-                .to_owned(),
-        ],
+        notes: vec![NOTE.to_owned()],
     }
 }
 

@@ -63,6 +63,14 @@ const FIGURE_3A_STANDARD_ERRORS: f64 = 2.0;
 /// The largest group size in the paper.
 const MEMBERS: usize = 56;
 
+const SETUP: &str = "One of N members crashes at a random moment; T' = 2 s, K = 1, phases of the members \
+     drawn at random";
+
+const NOTE: &str = "The verdict is the first suspicion by any member, raised at the end of the period \
+    of the failed Ping. With unsynchronised phases it takes one period on average \
+    until that Ping and one more until the verdict. The tolerance for figure 3a is two \
+    standard errors of its 29 single-run points.";
+
 fn table(run: &Run<'_>) -> Table {
     let waits = run.seeds("crashes among 56", run.pick(400, 6_000, 40_000), |seed| {
         detection_periods(seed, MEMBERS)
@@ -99,10 +107,7 @@ fn table(run: &Run<'_>) -> Table {
             ],
         }),
         source: "SWIM (DSN 2002), section 3.1 and figure 3a",
-        setup:
-            "One of N members crashes at a random moment; T' = 2 s, K = 1, phases of the members \
-                drawn at random"
-                .to_owned(),
+        setup: SETUP.to_owned(),
         rows: vec![
             Row::new(
                 "periods to the first Ping that fails, e/(e-1)",
@@ -132,13 +137,7 @@ fn table(run: &Run<'_>) -> Table {
             )
             .detail("single runs in the paper"),
         ],
-        notes: vec![
-            "The verdict is the first suspicion by any member, raised at the end of the period \
-             of the failed Ping. With unsynchronised phases it takes one period on average \
-             until that Ping and one more until the verdict. The tolerance for figure 3a is two \
-             standard errors of its 29 single-run points."
-                .to_owned(),
-        ],
+        notes: vec![NOTE.to_owned()],
     }
 }
 

@@ -38,6 +38,9 @@ const LIKELY_PERCENT: (f64, f64) = (0.1, 99.9);
 /// Time limit of a run in periods, long enough for the update to reach all members.
 const PERIODS_MAX: u32 = 60;
 
+const NOTE: &str = "Each point in the figure is a single update, so it is checked against the central \
+    99.8 % of our runs. The mean of our runs is checked against the model.";
+
 fn table(run: &Run<'_>) -> Table {
     let seeds = run.pick(40, 1_000, 5_000);
     let mut rows = Vec::new();
@@ -102,11 +105,7 @@ fn table(run: &Run<'_>) -> Table {
             "One member of N learns that another crashed; T' = 2 s, K = 1, sent 3⌈ln(N + 1)⌉ times, {seeds} runs per size"
         ),
         rows,
-        notes: vec![
-            "Each point in the figure is a single update, so it is checked against the central \
-             99.8 % of our runs. The mean of our runs is checked against the model."
-                .to_owned(),
-        ],
+        notes: vec![NOTE.to_owned()],
     }
 }
 
