@@ -1,34 +1,26 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 
-mod board;
 mod body;
-mod events;
+mod error;
 mod filter;
-mod health;
 mod history;
-mod hosts;
-mod info;
+mod host_check;
 mod json;
-mod members;
-mod metrics;
-mod note;
-mod page;
-mod problem;
-mod process;
-mod query;
-mod recorder;
-mod refused;
+mod params;
+mod process_stats;
+mod rejections;
+mod routes;
 #[cfg(feature = "server")]
 mod server;
-mod targets;
+mod service;
 
-pub use board::Board;
 pub use body::{Body, json};
+pub use error::Problem;
 pub use filter::{Filter, FilterError};
 pub use json::to_json;
-pub use members::member_list;
-pub use problem::Problem;
-pub use refused::{Refused, Why};
+pub use rejections::{Refused, Why};
+pub use routes::members::member_list;
 #[cfg(feature = "server")]
 pub use server::{Bounds, HEAD_BYTES_MAX, Listener, serve};
+pub use service::Board;

@@ -20,9 +20,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tower_service::Service;
 
-use super::paced::Paced;
+use super::timeout_io::Paced;
 use super::{Bounds, HEAD_BYTES_MAX};
-use crate::events::EVENT_STREAM;
+use crate::routes::events::EVENT_STREAM;
 use crate::{Body, Problem, Refused, Why};
 
 /// The limits on concurrent streams, shared by all connections of a server.

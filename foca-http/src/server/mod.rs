@@ -1,11 +1,11 @@
 //! A small server with a bound for everything that others can make it do.
 
-mod bounds;
 mod connection;
+mod limits;
 mod listener;
-mod paced;
 #[cfg(test)]
 mod tests;
+mod timeout_io;
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -21,8 +21,8 @@ use tower_service::Service;
 
 use crate::{Body, Refused, Why};
 
-pub use bounds::{Bounds, HEAD_BYTES_MAX};
 use connection::{Connection, StreamSlots};
+pub use limits::{Bounds, HEAD_BYTES_MAX};
 pub use listener::Listener;
 
 /// Pause after the system refused to accept a connection.

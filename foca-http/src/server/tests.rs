@@ -17,11 +17,11 @@ use tokio::runtime::{Builder, Runtime};
 use tower_service::Service;
 
 use super::{Bounds, serve};
-use crate::events::events;
 use crate::history::{Entry, History, Tags, What, Who};
-use crate::members::members;
-use crate::process::Process;
-use crate::query::Query;
+use crate::params::Query;
+use crate::process_stats::Process;
+use crate::routes::events::events;
+use crate::routes::members::members;
 use crate::{Body, Refused, Why};
 
 #[derive(Clone)]

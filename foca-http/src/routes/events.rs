@@ -15,7 +15,7 @@ use serde::Serialize;
 use crate::body::{Body, answer};
 use crate::history::{History, unix_seconds};
 use crate::json::to_json;
-use crate::query::Query;
+use crate::params::Query;
 use crate::{Filter, Problem};
 
 /// The media type of server-sent events.

@@ -1,8 +1,8 @@
 //! Tests of a board as its readers see it: real members and real connections on loopback.
 
-mod bounds;
 #[cfg(unix)]
-mod control;
+mod custom_service;
 mod health;
+mod limits;
 mod routes;
-mod site;
+mod support;

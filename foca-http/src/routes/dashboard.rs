@@ -5,7 +5,7 @@ use http::{HeaderValue, Response};
 
 use crate::body::{Body, answer};
 
-const PAGE: &str = include_str!("page.html");
+const PAGE: &str = include_str!("dashboard.html");
 
 /// Nothing runs but the script of the page, and it reaches only this server. The hashes are those of its script and its
 /// style.

@@ -9,7 +9,7 @@ use foca_http::{Board, Bounds, serve};
 use foca_runtime_tokio::{Config, Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, spawn};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::site::{Answer, PATIENCE, get, wait_for};
+use crate::support::{Answer, PATIENCE, get, wait_for};
 
 /// A runtime with one worker, as the agent has for its member and for its HTTP server.
 fn runtime() -> Runtime {

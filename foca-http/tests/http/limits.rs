@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use foca_http::{Bounds, Why};
 
-use crate::site::{PATIENCE, Site, wait_for};
+use crate::support::{PATIENCE, Site, wait_for};
 
 fn bounds(change: impl FnOnce(&mut Bounds)) -> Bounds {
     let mut bounds = Bounds::default();

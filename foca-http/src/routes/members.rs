@@ -7,7 +7,7 @@ use http::Response;
 
 use crate::body::{Body, answer};
 use crate::json::to_json;
-use crate::query::Query;
+use crate::params::Query;
 use crate::{Filter, Problem};
 
 const STATES: [(&str, State); 4] = [

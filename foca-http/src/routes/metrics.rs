@@ -2,7 +2,7 @@
 
 use std::fmt::{Display, Write as _};
 
-use crate::process::Process;
+use crate::process_stats::Process;
 use crate::{Refused, Why};
 
 /// Adds to the metrics of a node.

@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use crate::body::{Body, answer};
 use crate::json::to_json;
-use crate::members::state_name;
-use crate::query::Query;
+use crate::params::Query;
+use crate::routes::members::state_name;
 use crate::{Filter, Problem};
 
 #[derive(Serialize)]

@@ -13,7 +13,7 @@ use http::{Request, Response};
 use tokio::net::UnixListener;
 use tower_service::Service;
 
-use crate::site::{PATIENCE, Site};
+use crate::support::{PATIENCE, Site};
 
 /// Answers how long the body of a request is.
 #[derive(Clone)]

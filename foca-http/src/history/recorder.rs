@@ -12,8 +12,8 @@ use foca_runtime::{
     RosterChange, Silent, State, Updates, UserEvents,
 };
 
+use crate::history::user_event::Shown;
 use crate::history::{Entry, History, Tags, What, Who, unix_seconds};
-use crate::note::Shown;
 
 /// Longest time between two looks at counters, and between two signs of life for readers. Each look wakes the process.
 const PERIOD: Duration = Duration::from_secs(15);

@@ -1,5 +1,8 @@
 //! One bounded list of what happened.
 
+pub(crate) mod recorder;
+mod user_event;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,7 +11,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Serialize, Serializer};
 
-use crate::note::Shown;
+use user_event::Shown;
 
 /// Most entries of a history. If there are more, the oldest go.
 const ENTRIES_MAX: usize = 4_096;

@@ -7,7 +7,7 @@ use foca_http::{Board, Bounds, Why};
 use foca_runtime_tokio::NamedEvent;
 use serde_json::{Value, json};
 
-use crate::site::{Answer, PATIENCE, Site};
+use crate::support::{Answer, PATIENCE, Site};
 
 /// The names of the members in an answer.
 fn names(answer: &Answer) -> Vec<String> {

@@ -14,19 +14,19 @@ use serde::Serialize;
 use tower_service::Service;
 
 use crate::body::{Body, answer, json};
-use crate::events::events;
-use crate::health::{livez, readyz, wait_for_lock};
 use crate::history::History;
-use crate::hosts::Hosts;
-use crate::info::Info;
-use crate::members::members;
-use crate::metrics::metrics;
-use crate::page::page;
-use crate::query::Query;
-use crate::recorder::record;
+use crate::history::recorder::record;
 #[cfg(feature = "server")]
-use crate::recorder::record_in_task;
-use crate::targets::targets;
+use crate::history::recorder::record_in_task;
+use crate::host_check::Hosts;
+use crate::params::Query;
+use crate::routes::dashboard::page;
+use crate::routes::events::events;
+use crate::routes::health::{livez, readyz, wait_for_lock};
+use crate::routes::info::Info;
+use crate::routes::members::members;
+use crate::routes::metrics::metrics;
+use crate::routes::targets::targets;
 use crate::{Problem, Refused, Why};
 
 /// Answers questions about a cluster, as one of its members sees it. It only reads.
