@@ -1,4 +1,4 @@
-# Alerts for Prometheus, for agents or programs whose /metrics it reads.
+# Prometheus alerting rules for foca agents and applications that export /metrics.
 #
 # The `name` label of foca_member_* is the member that is down or left. If the scraped target has a `name` label too,
 # Prometheus keeps the target's and moves the member's to `exported_name`. The first branch of each `or` moves it back.
@@ -6,7 +6,7 @@
 groups:
 - name: foca
   rules:
-  # All members that are asked report one that is down, so there is one alert for it.
+  # Every scraped node reports a failed member, so aggregate to get one alert per member.
   - alert: MemberDown
     expr: |
       max by (addr, name) (time() - (
@@ -16,14 +16,14 @@ groups:
       )) > 60
     annotations:
       summary: '{{ if $labels.name }}{{ $labels.name }}, {{ end }}{{ $labels.addr }} is down'
-  # Two groups of members do not see each other. It also fires if members never stop changing.
+  # Nodes disagree about the membership, as in a network partition. Constant churn also fires it.
   - alert: ClusterSplit
     expr: count by (cluster) (count_values by (cluster) ("view", foca_view_hash)) > 1
     for: 2m
     annotations:
       summary: 'members of cluster {{ $labels.cluster }} see {{ $value }} different clusters'
-  # A member said goodbye and did not return, as after an update that broke its host. Forgetting it ends the alert.
-  # Those without a name are left out, because they may have returned at another address.
+  # A member left gracefully and did not return, as after a failed update. `forget` resolves it.
+  # Unnamed members are excluded, because they may have returned at another address.
   - alert: MemberLeft
     expr: |
       max by (addr, name) (time() - (

@@ -1,4 +1,4 @@
-//! What an answer contains.
+//! Response bodies and constructors for responses.
 
 use std::convert::Infallible;
 use std::iter::Fuse;
@@ -13,85 +13,94 @@ use serde::Serialize;
 
 use crate::json::to_json;
 
-/// Most bytes of an answer that are made before its reader takes them, but for one member.
-const PIECE_BYTES: usize = 8_192;
+/// Maximum size of a chunk of a lazily serialized list. The buffer may exceed it by one item.
+const CHUNK_BYTES: usize = 8_192;
 
-/// The body of an answer: a text, or a stream.
+/// An HTTP response body: either a complete buffer or a sequence of frames.
 pub struct Body(Inner);
 
 enum Inner {
-    Text(Bytes),
-    Pieces(Pieces),
+    Full(Bytes),
+    Chunks(Chunks),
     Finite(Frames),
     Stream(Frames),
 }
 
 type Frames = Pin<Box<dyn http_body::Body<Data = Bytes, Error = Infallible> + Send>>;
 
-/// A long text, of which no more is made than its reader takes.
-struct Pieces {
-    rest: Bytes,
-    more: Fuse<Box<dyn Iterator<Item = Vec<u8>> + Send>>,
+/// A long body that is serialized only as fast as the client reads it.
+struct Chunks {
+    buffered: Bytes,
+    items: Fuse<Box<dyn Iterator<Item = Vec<u8>> + Send>>,
 }
 
-impl Pieces {
+impl Chunks {
     fn next(&mut self) -> Bytes {
-        if self.rest.is_empty() {
-            let mut piece = Vec::new();
-            while piece.len() < PIECE_BYTES
-                && let Some(more) = self.more.next()
+        if self.buffered.is_empty() {
+            let mut chunk = Vec::new();
+            while chunk.len() < CHUNK_BYTES
+                && let Some(item) = self.items.next()
             {
-                piece.extend(more);
+                chunk.extend(item);
             }
-            self.rest = piece.into();
+            self.buffered = chunk.into();
         }
-        self.rest.split_to(self.rest.len().min(PIECE_BYTES))
+        self.buffered.split_to(self.buffered.len().min(CHUNK_BYTES))
     }
 }
 
 impl Body {
-    /// A stream that lasts as long as its reader wants. The server bounds how many there are.
+    /// Creates a body that streams until the client disconnects. The server limits the number of
+    /// concurrent streams.
     pub fn stream(
         frames: impl http_body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
     ) -> Self {
         Self(Inner::Stream(Box::pin(frames)))
     }
 
-    /// A body that is produced frame by frame, but ends soon by itself. The server treats it as an
-    /// ordinary response, so open [streams](Self::stream) cannot lock it out.
+    /// Creates a body that is produced frame by frame but ends soon. It does not count toward the
+    /// limit on [streams](Self::stream), so open streams cannot lock it out.
     pub fn finite(
         frames: impl http_body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
     ) -> Self {
         Self(Inner::Finite(Box::pin(frames)))
     }
 
-    /// Whether it was made by [`stream`](Self::stream).
+    /// Returns whether this body was created by [`stream`](Self::stream).
     #[must_use]
     pub const fn is_stream(&self) -> bool {
         matches!(self.0, Inner::Stream(_))
     }
 
-    /// Texts between `begin` and `end`, with commas.
+    /// Creates a body that lazily joins `items` with commas, between `prefix` and `suffix`.
     pub(crate) fn list(
-        begin: &'static str,
+        prefix: &'static str,
         items: impl Iterator<Item = Vec<u8>> + Send + 'static,
-        end: &'static str,
+        suffix: &'static str,
     ) -> Self {
         let mut comma: &[u8] = b"";
         let items = items.map(move |item| [std::mem::replace(&mut comma, b","), &item].concat());
         let outer = |text: &'static str| std::iter::once(text.as_bytes().to_vec());
         let all: Box<dyn Iterator<Item = Vec<u8>> + Send> =
-            Box::new(outer(begin).chain(items).chain(outer(end)));
-        Self(Inner::Pieces(Pieces {
-            rest: Bytes::new(),
-            more: all.fuse(),
+            Box::new(outer(prefix).chain(items).chain(outer(suffix)));
+        Self(Inner::Chunks(Chunks {
+            buffered: Bytes::new(),
+            items: all.fuse(),
         }))
+    }
+}
+
+impl std::fmt::Debug for Body {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Body")
+            .field("is_stream", &self.is_stream())
+            .finish_non_exhaustive()
     }
 }
 
 impl<T: Into<Bytes>> From<T> for Body {
     fn from(text: T) -> Self {
-        Self(Inner::Text(text.into()))
+        Self(Inner::Full(text.into()))
     }
 }
 
@@ -103,28 +112,28 @@ impl http_body::Body for Body {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let piece = match &mut self.get_mut().0 {
-            Inner::Text(text) => std::mem::take(text),
-            Inner::Pieces(pieces) => pieces.next(),
+        let chunk = match &mut self.get_mut().0 {
+            Inner::Full(text) => std::mem::take(text),
+            Inner::Chunks(chunks) => chunks.next(),
             Inner::Finite(frames) | Inner::Stream(frames) => return frames.as_mut().poll_frame(cx),
         };
-        Poll::Ready((!piece.is_empty()).then(|| Ok(Frame::data(piece))))
+        Poll::Ready((!chunk.is_empty()).then(|| Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
-        matches!(&self.0, Inner::Text(text) if text.is_empty())
+        matches!(&self.0, Inner::Full(text) if text.is_empty())
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.0 {
-            Inner::Text(text) => SizeHint::with_exact(text.len() as u64),
-            Inner::Pieces(_) | Inner::Finite(_) | Inner::Stream(_) => SizeHint::default(),
+            Inner::Full(text) => SizeHint::with_exact(text.len() as u64),
+            Inner::Chunks(_) | Inner::Finite(_) | Inner::Stream(_) => SizeHint::default(),
         }
     }
 }
 
-/// An answer that browsers take for nothing else, and do not keep.
-pub(crate) fn answer(content_type: &'static str, body: impl Into<Body>) -> Response<Body> {
+/// Builds a response with headers that disable caching and content sniffing.
+pub(crate) fn build_response(content_type: &'static str, body: impl Into<Body>) -> Response<Body> {
     let mut response = Response::new(body.into());
     let headers = [
         (CONTENT_TYPE, content_type),
@@ -136,9 +145,10 @@ pub(crate) fn answer(content_type: &'static str, body: impl Into<Body>) -> Respo
     response
 }
 
-/// An answer with a value as JSON, in one line. Control characters in text become `U+FFFD`, all but the tab.
+/// Builds a response with `value` as one line of JSON. Control characters in strings, except tab,
+/// are replaced by `U+FFFD`.
 pub fn json(value: &(impl Serialize + ?Sized)) -> Response<Body> {
     let mut text = to_json(value);
     text.push(b'\n');
-    answer("application/json", text)
+    build_response("application/json", text)
 }

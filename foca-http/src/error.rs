@@ -1,12 +1,12 @@
-//! Errors as programs read them.
+//! Machine-readable error responses.
 
 use http::{Response, StatusCode};
 use serde::Serialize;
 
 use crate::{Body, json};
 
-/// Why a request was not answered, such as
-/// `{"error":{"code":"unknown_member","message":"no member is called db9"}}`.
+/// An HTTP error that converts into a JSON response, such as
+/// `{"error":{"code":"unknown_member","message":"no member named db9"}}`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Problem {
     status: StatusCode,
@@ -15,7 +15,8 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Programs decide by `code`, and people read `message`.
+    /// Creates an error. `code` is a stable identifier for clients to match on, and `message` is
+    /// for humans.
     pub fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
         let message = message.into();
         Self {
@@ -31,21 +32,31 @@ impl Problem {
 }
 
 #[derive(Serialize)]
-struct Object<'a> {
-    error: Inner<'a>,
+struct ErrorResponse<'a> {
+    error: ErrorDetails<'a>,
 }
 
 #[derive(Serialize)]
-struct Inner<'a> {
+struct ErrorDetails<'a> {
     code: &'a str,
     message: &'a str,
 }
 
+impl std::fmt::Display for Problem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for Problem {}
+
 impl From<Problem> for Response<Body> {
     fn from(problem: Problem) -> Self {
-        let (code, message) = (problem.code, &*problem.message);
-        let mut response = json(&Object {
-            error: Inner { code, message },
+        let mut response = json(&ErrorResponse {
+            error: ErrorDetails {
+                code: problem.code,
+                message: &problem.message,
+            },
         });
         *response.status_mut() = problem.status;
         response

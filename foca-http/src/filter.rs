@@ -1,14 +1,15 @@
-//! Chooses members by their tags.
+//! Tag filters for selecting members.
 
 use std::fmt;
 use std::str::FromStr;
 
 use foca_runtime::MemberView;
 
-/// Chooses members by one of their tags: `role=web`, or `role!=web` for all others. A missing tag has the empty value,
-/// as labels have in Prometheus. So `drain=` chooses members without a tag `drain`.
+/// A condition on one of a member's tags, written as `role=web` or `role!=web`.
 ///
-/// Whitespace around the key and the value is ignored. Otherwise values are compared literally.
+/// A missing tag has the empty value, like a Prometheus label, so `drain=` matches members without
+/// a `drain` tag. Whitespace around the key and the value is ignored. Otherwise values are compared
+/// literally.
 ///
 /// ```
 /// use foca_http::Filter;
@@ -28,37 +29,38 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// The key of the tag.
+    /// Returns the key of the tag to compare.
     #[must_use]
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// The value that the tag is compared with.
+    /// Returns the value that the tag is compared with.
     #[must_use]
     pub fn value(&self) -> &str {
         &self.value
     }
 
-    /// Whether the operator is `!=`.
+    /// Returns whether the operator is `!=`.
     #[must_use]
     pub const fn is_negated(&self) -> bool {
         self.is_negated
     }
 
-    /// Whether it chooses the member with these tags. `tag` returns the value of a key, or nothing.
+    /// Returns whether a set of tags matches this filter. `tag` looks up a key and returns the
+    /// empty string if it is missing.
     pub fn accepts<'a>(&self, tag: impl FnOnce(&str) -> &'a str) -> bool {
-        // Libraries can publish values with whitespace around them.
+        // Applications can publish tag values with surrounding whitespace.
         (trim(tag(&self.key)) == self.value) != self.is_negated
     }
 
-    /// Whether all of them choose the member with these tags.
+    /// Returns whether the tags that `tag` looks up match all `filters`.
     pub fn all_accept<'a>(filters: &[Self], tag: impl Fn(&str) -> &'a str) -> bool {
         filters.iter().all(|filter| filter.accepts(&tag))
     }
 
-    /// Whether all of them choose this member. No filter chooses a [pending](MemberView::is_pending) member, because its
-    /// tags are unknown and not missing.
+    /// Returns whether `member` matches all `filters`. A [pending](MemberView::is_pending) member
+    /// matches no filter, because its tags are unknown rather than missing.
     #[must_use]
     pub fn all_match<I>(filters: &[Self], member: &MemberView<I>) -> bool {
         filters
@@ -66,14 +68,14 @@ impl Filter {
             .all(|filter| !member.is_pending() && filter.accepts(|key| member.tag(key)))
     }
 
-    /// Reads one that people wrote.
+    /// Parses a filter from user input.
     ///
     /// # Errors
     ///
-    /// A message that names the text.
+    /// Returns a message that quotes `text` if it is not `KEY=VALUE` or `KEY!=VALUE`.
     pub fn read(text: &str) -> Result<Self, String> {
-        let refused = |error| format!("{text:?} cannot be used: {error}");
-        text.parse().map_err(refused)
+        text.parse()
+            .map_err(|error| format!("invalid filter {text:?}: {error}"))
     }
 }
 
@@ -96,7 +98,7 @@ impl FromStr for Filter {
     }
 }
 
-/// Also removes the byte order mark of a filter that was read from a file.
+/// Trims whitespace, and the byte order mark of a filter that was read from a file.
 fn trim(text: &str) -> &str {
     text.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}')
 }
@@ -108,14 +110,14 @@ impl fmt::Display for Filter {
     }
 }
 
-/// A text is no [`Filter`].
+/// The error returned when a string is not a valid [`Filter`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct FilterError;
 
 impl fmt::Display for FilterError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a filter is KEY=VALUE or KEY!=VALUE")
+        f.write_str("expected KEY=VALUE or KEY!=VALUE")
     }
 }
 
@@ -127,18 +129,18 @@ mod tests {
 
     #[test]
     fn filters_treat_missing_tags_as_empty() {
-        let chosen = |filter: &str| {
+        let matches = |filter: &str| {
             let filter: Filter = filter.parse().expect("valid");
             ["", "web", "db"]
                 .map(|role| filter.accepts(|key| if key == "role" { role } else { "" }))
         };
-        assert_eq!(chosen("role=web"), [false, true, false]);
-        assert_eq!(chosen("role!=web"), [true, false, true]);
-        assert_eq!(chosen("role = web"), [false, true, false]);
-        assert_eq!(chosen("role != db\r"), [true, true, false]);
-        assert_eq!(chosen("role="), [true, false, false]);
-        assert_eq!(chosen("role!="), [false, true, true]);
-        assert_eq!(chosen("drain="), [true; 3]);
+        assert_eq!(matches("role=web"), [false, true, false]);
+        assert_eq!(matches("role!=web"), [true, false, true]);
+        assert_eq!(matches("role = web"), [false, true, false]);
+        assert_eq!(matches("role != db\r"), [true, true, false]);
+        assert_eq!(matches("role="), [true, false, false]);
+        assert_eq!(matches("role!="), [false, true, true]);
+        assert_eq!(matches("drain="), [true; 3]);
         for text in ["role", "", "=web", "!=web", " =web", " != web"] {
             assert_eq!(text.parse::<Filter>(), Err(FilterError), "{text}");
         }
@@ -147,7 +149,7 @@ mod tests {
         }
     }
 
-    /// Concatenates up to `count_max` random pieces. Xorshift (Marsaglia 2003).
+    /// Concatenates up to `count_max` pieces, chosen with an xorshift generator (Marsaglia 2003).
     fn random_text(seed: &mut u64, pieces: &[&str], count_max: usize) -> String {
         let mut next = || {
             *seed ^= *seed << 13;

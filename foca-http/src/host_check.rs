@@ -1,7 +1,8 @@
-//! Keeps foreign pages out.
+//! `Host` header validation against DNS rebinding.
 //!
-//! A page of another site can make a browser send requests to any address, and read the answers if the browser takes
-//! that address for one of the site. For this, the request must name a host of that site (DNS rebinding).
+//! A malicious site can point its own domain at this server's address, which lets its scripts read
+//! the responses. Such requests carry that domain in the `Host` header, so unknown names are
+//! rejected.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -10,30 +11,35 @@ use http::{HeaderMap, StatusCode};
 
 use crate::Problem;
 
-/// The names under which a server is reached.
-pub(crate) struct Hosts {
+/// The host names that a server accepts, in addition to IP addresses and `localhost`.
+pub(crate) struct HostCheck {
     names: Vec<String>,
-    is_local: bool,
+    is_loopback: bool,
 }
 
-impl Hosts {
+impl HostCheck {
     pub(crate) fn new(addr: SocketAddr, names: Vec<String>) -> Self {
-        let is_local = addr.ip().to_canonical().is_loopback();
-        Self { names, is_local }
+        let is_loopback = addr.ip().to_canonical().is_loopback();
+        Self { names, is_loopback }
     }
 
-    /// Refuses a request under a foreign name. Machines that ask for health and metrics are no browsers, and may use
-    /// any name of a service.
+    /// Rejects a request whose `Host` header is not allowed. Health checks, and metrics on a
+    /// non-loopback address, are exempt because load balancers and scrapers may use any DNS name.
     pub(crate) fn check(&self, path: &str, headers: &HeaderMap) -> Result<(), Problem> {
-        let is_for_all = match path {
+        let is_exempt = match path {
             "/livez" | "/readyz" => true,
-            "/metrics" => !self.is_local,
+            "/metrics" => !self.is_loopback,
             _ => false,
         };
-        if is_for_all || headers.get_all(HOST).iter().all(|host| self.knows(host)) {
+        if is_exempt
+            || headers
+                .get_all(HOST)
+                .iter()
+                .all(|host| self.is_allowed(host))
+        {
             return Ok(());
         }
-        let message = "this server is not known under that name: ask for its IP address, or allow the name (foca-agent run --http-host NAME)";
+        let message = "host not allowed; use the IP address, or allow the name with `foca-agent run --http-host NAME`";
         Err(Problem::new(
             StatusCode::MISDIRECTED_REQUEST,
             "unknown_host",
@@ -41,19 +47,24 @@ impl Hosts {
         ))
     }
 
-    fn knows(&self, host: &HeaderValue) -> bool {
+    fn is_allowed(&self, host: &HeaderValue) -> bool {
         let Ok(host) = host.to_str() else {
             return false;
         };
-        let is_port = |port: &str| port.bytes().all(|it| it.is_ascii_digit());
+        let is_port = |port: &str| port.bytes().all(|byte| byte.is_ascii_digit());
         let name = match host.rsplit_once(':') {
             Some((name, port)) if is_port(port) => name,
             _ => host,
         };
-        let ip = name.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+        let ip = name
+            .strip_prefix('[')
+            .and_then(|rest| rest.strip_suffix(']'));
         ip.unwrap_or(name).parse::<IpAddr>().is_ok()
             || name.eq_ignore_ascii_case("localhost")
-            || self.names.iter().any(|it| it.eq_ignore_ascii_case(name))
+            || self
+                .names
+                .iter()
+                .any(|allowed| allowed.eq_ignore_ascii_case(name))
     }
 }
 
@@ -62,14 +73,14 @@ mod tests {
     use super::*;
 
     fn is_allowed(bound: &str, path: &str, host: &str) -> bool {
-        let hosts = Hosts::new(bound.parse().expect(bound), vec!["db1.internal".to_owned()]);
+        let hosts = HostCheck::new(bound.parse().expect(bound), vec!["db1.internal".to_owned()]);
         let mut headers = HeaderMap::new();
         headers.insert(HOST, host.parse().expect(host));
         hosts.check(path, &headers).is_ok()
     }
 
     #[test]
-    fn hosts_are_addresses_or_were_named() {
+    fn only_ip_addresses_and_listed_names_are_allowed() {
         let known = [
             "127.0.0.1:9001",
             "127.0.0.1",

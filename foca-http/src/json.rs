@@ -1,4 +1,4 @@
-//! JSON in which no text of other members steers a terminal or begins a line.
+//! JSON serialization that keeps untrusted strings from injecting terminal escapes or line breaks.
 
 use std::io::{self, Write};
 
@@ -7,30 +7,35 @@ use serde::Serialize;
 use serde_json::Serializer;
 use serde_json::ser::{CharEscape, Formatter};
 
-/// A value as [`json`](crate::json) answers with it: in one line, here without its end.
+/// Serializes `value` to one line of JSON like [`json`](crate::json), but without the trailing
+/// newline.
 #[must_use]
 pub fn to_json(value: &(impl Serialize + ?Sized)) -> Vec<u8> {
     let mut text = Vec::new();
-    // What this crate writes has text as keys, and writing to memory cannot fail.
-    let _ = value.serialize(&mut Serializer::with_formatter(&mut text, Visible));
+    // Cannot fail for this crate's types: map keys are strings, and the writer is a `Vec`.
+    let _ = value.serialize(&mut Serializer::with_formatter(
+        &mut text,
+        SanitizingFormatter,
+    ));
     text
 }
 
-/// Programs such as `jq -r` undo escapes. So control characters are replaced, all but the tab.
-struct Visible;
+/// A JSON formatter that replaces control characters except tab. Escaping them is not enough,
+/// because tools such as `jq -r` unescape them.
+struct SanitizingFormatter;
 
 const REPLACEMENT: &[u8] = "\u{FFFD}".as_bytes();
 
-/// The only control character of ASCII that JSON can have as it is.
+/// The only ASCII control character that JSON allows unescaped.
 const DELETE: u8 = 0x7F;
 
-impl Formatter for Visible {
+impl Formatter for SanitizingFormatter {
     fn write_string_fragment<W: ?Sized + Write>(
         &mut self,
         writer: &mut W,
         fragment: &str,
     ) -> io::Result<()> {
-        // Those below the space come as escapes, and most text has no others.
+        // Fast path. Characters below U+0020 go through `write_char_escape` instead.
         if fragment.is_ascii() && !fragment.as_bytes().contains(&DELETE) {
             return writer.write_all(fragment.as_bytes());
         }

@@ -1,7 +1,9 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 mod body;
+mod compat;
 mod error;
 mod filter;
 mod history;
@@ -16,11 +18,13 @@ mod server;
 mod service;
 
 pub use body::{Body, json};
+#[allow(deprecated)]
+pub use compat::*;
 pub use error::Problem;
 pub use filter::{Filter, FilterError};
 pub use json::to_json;
-pub use rejections::{Refused, Why};
+pub use rejections::{RejectReason, Rejections};
 pub use routes::members::member_list;
 #[cfg(feature = "server")]
-pub use server::{Bounds, HEAD_BYTES_MAX, Listener, serve};
-pub use service::Board;
+pub use server::{HEAD_BYTES_MAX, Limits, Listener, serve};
+pub use service::StatusService;

@@ -1,4 +1,4 @@
-//! What a request asks for behind the question mark.
+//! Query string parsing.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use http::Uri;
 
 use crate::{Filter, Problem};
 
-pub(crate) struct Query {
-    /// All of them must accept a member.
+pub(crate) struct Params {
+    /// Filters from the `tag` parameters. A member must match all of them.
     pub(crate) filters: Vec<Filter>,
     others: BTreeMap<String, String>,
 }
 
-impl Query {
-    pub(crate) fn of(uri: &Uri) -> Result<Self, Problem> {
+impl Params {
+    pub(crate) fn from_uri(uri: &Uri) -> Result<Self, Problem> {
         let mut query = Self {
             filters: Vec::new(),
             others: BTreeMap::new(),
@@ -33,12 +33,11 @@ impl Query {
         self.others.remove(key)
     }
 
-    /// Refuses what nobody took: a misspelt filter must not choose everybody.
-    pub(crate) fn end(self) -> Result<Vec<Filter>, Problem> {
+    /// Returns the tag filters, or an error if a parameter was not consumed. Ignoring a misspelled
+    /// filter would select every member.
+    pub(crate) fn finish(self) -> Result<Vec<Filter>, Problem> {
         match self.others.keys().next() {
-            Some(key) => Err(Problem::bad_filter(format!(
-                "there is no parameter {key:?} here"
-            ))),
+            Some(key) => Err(Problem::bad_filter(format!("unknown parameter {key:?}"))),
             None => Ok(self.filters),
         }
     }

@@ -1,24 +1,25 @@
-//! What the system knows about this process.
+//! Resource usage of the current process.
 
-/// As most programs tell Prometheus.
-pub(crate) struct Process {
-    /// Seconds since the Unix epoch.
+/// Values for the standard Prometheus `process_*` metrics.
+pub(crate) struct ProcessStats {
+    /// Start time in seconds since the Unix epoch.
     pub(crate) started: f64,
     pub(crate) resident_bytes: u64,
     pub(crate) cpu_seconds: f64,
 }
 
-impl Process {
-    /// Only Linux tells.
+impl ProcessStats {
+    /// Reads the statistics from `/proc`. Linux only.
     #[cfg(target_os = "linux")]
     pub(crate) fn read() -> Option<Self> {
         use std::fs::read_to_string;
 
-        /// The unit of times in these files, on all common machines.
+        /// `USER_HZ`, the unit of times in `/proc`, on all common architectures.
         const TICKS_PER_SECOND: f64 = 100.0;
 
         let stat = read_to_string("/proc/self/stat").ok()?;
-        // The name of the program is in brackets, and can have spaces and brackets. The third field is behind it.
+        // The second field is the command name in parentheses, and may itself contain spaces and
+        // parentheses. Parsing therefore starts at the third field.
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
         let seconds = |field: usize| {
             let ticks: f64 = fields.get(field - 3)?.parse().ok()?;
@@ -49,8 +50,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn process_started_a_moment_ago() {
-        let process = Process::read().expect("Linux");
+    fn stats_of_current_process_are_plausible() {
+        let process = ProcessStats::read().expect("Linux");
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let age = now.expect("after 1970").as_secs_f64() - process.started;
         assert!((-2.0..600.0).contains(&age), "{age}");

@@ -1,34 +1,34 @@
-//! Counts what was refused.
+//! Counters of rejected requests and connections.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Why something was refused.
+/// The reason why the HTTP server rejected a request or closed a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
-pub enum Why {
-    /// Too many connections: the oldest one was closed.
+pub enum RejectReason {
+    /// The connection limit was reached, so the oldest connection was closed.
     Connections,
-    /// Too many streams.
+    /// The limit on concurrent streams was reached.
     Streams,
-    /// The head of a request was too long.
+    /// The request line and headers exceeded the size limit.
     HeadBytes,
-    /// It came too late.
+    /// The request line and headers did not arrive in time.
     HeadTime,
-    /// The body of a request was too long.
+    /// The request body exceeded the size limit.
     BodyBytes,
-    /// It came too late.
+    /// The request body did not arrive in time.
     BodyTime,
-    /// Nobody took an answer, or too slowly.
+    /// The client read the response too slowly, or not at all.
     Unread,
-    /// The request named an unknown host.
+    /// The `Host` header named a host that is not allowed.
     Host,
-    /// The system refused to accept a connection, for example because the process has too many open files.
+    /// Accepting a connection failed, for example because the process has too many open files.
     Accept,
 }
 
-impl Why {
-    /// All reasons, in the order of the counters.
+impl RejectReason {
+    /// All reasons, in declaration order.
     pub const ALL: [Self; 9] = [
         Self::Connections,
         Self::Streams,
@@ -41,7 +41,7 @@ impl Why {
         Self::Accept,
     ];
 
-    /// The label in metrics.
+    /// Returns the value of the `reason` label in `foca_http_refused_total`.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -58,18 +58,18 @@ impl Why {
     }
 }
 
-/// How much was refused, by reason, since the start. Clones count together.
+/// Cumulative counts of rejected requests and connections, by reason. Clones share the counters.
 #[derive(Clone, Debug, Default)]
-pub struct Refused(Arc<[AtomicU64; Why::ALL.len()]>);
+pub struct Rejections(Arc<[AtomicU64; RejectReason::ALL.len()]>);
 
-impl Refused {
-    /// How often this reason occurred.
+impl Rejections {
+    /// Returns the number of rejections for `reason`.
     #[must_use]
-    pub fn of(&self, why: Why) -> u64 {
-        self.0[why as usize].load(Ordering::Relaxed)
+    pub fn count(&self, reason: RejectReason) -> u64 {
+        self.0[reason as usize].load(Ordering::Relaxed)
     }
 
-    pub(crate) fn count(&self, why: Why) {
-        self.0[why as usize].fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn increment(&self, reason: RejectReason) {
+        self.0[reason as usize].fetch_add(1, Ordering::Relaxed);
     }
 }

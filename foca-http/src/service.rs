@@ -1,4 +1,4 @@
-//! The routes.
+//! The `tower` service and its request routing.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -13,28 +13,29 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde::Serialize;
 use tower_service::Service;
 
-use crate::body::{Body, answer, json};
+use crate::body::{Body, build_response, json};
 use crate::history::History;
 use crate::history::recorder::record;
 #[cfg(feature = "server")]
 use crate::history::recorder::record_in_task;
-use crate::host_check::Hosts;
-use crate::params::Query;
-use crate::routes::dashboard::page;
+use crate::host_check::HostCheck;
+use crate::params::Params;
+use crate::routes::dashboard::dashboard;
 use crate::routes::events::events;
 use crate::routes::health::{livez, readyz, wait_for_lock};
 use crate::routes::info::Info;
 use crate::routes::members::members;
 use crate::routes::metrics::metrics;
 use crate::routes::targets::targets;
-use crate::{Problem, Refused, Why};
+use crate::{Problem, RejectReason, Rejections};
 
-/// Answers questions about a cluster, as one of its members sees it. It only reads.
+/// A read-only HTTP service that reports cluster status as one node sees it.
 ///
-/// It is a `tower` service: mount it in your own web server, or [`serve`](crate::serve) it. Clones are the same board.
+/// Mount it in any web server that accepts `tower` services, or pass it to [`serve`](crate::serve).
+/// Clones share the event history and the counters.
 ///
 /// ```rust
-/// # // Stands for axum 0.8, with its conditions.
+/// # // A stand-in for axum 0.8 with the same trait bounds.
 /// # mod axum {
 /// #     use http::{Request, Response};
 /// #     pub struct Router;
@@ -54,43 +55,45 @@ use crate::{Problem, Refused, Why};
 /// #     }
 /// # }
 /// use axum::Router;
-/// use foca_http::Board;
+/// use foca_http::StatusService;
 /// use foca_runtime::Handle;
 ///
 /// fn routes(node: &Handle) -> Router {
-///     Router::new().nest_service("/cluster", Board::new(node))
+///     Router::new().nest_service("/cluster", StatusService::new(node))
 /// }
 /// ```
 #[derive(Clone)]
-pub struct Board {
+pub struct StatusService {
     node: Arc<dyn Routes>,
-    hosts: Option<Arc<Hosts>>,
-    refused: Refused,
-    more: Option<Arc<More>>,
+    host_check: Option<Arc<HostCheck>>,
+    rejections: Rejections,
+    extension: Option<Arc<Extension>>,
 }
 
-/// Answers `/v1/info` with what a program adds to it.
-type Extend = Box<dyn Fn(&Info) -> Response<Body> + Send + Sync>;
+/// Builds the `/v1/info` response from the built-in fields and the application's.
+type InfoResponder = Box<dyn Fn(&Info) -> Response<Body> + Send + Sync>;
 
-/// What a program adds.
-struct More {
-    info: Extend,
+/// Application-defined additions to `/v1/info` and `/metrics`.
+struct Extension {
+    info: InfoResponder,
     metrics: Box<dyn Fn() -> String + Send + Sync>,
 }
 
 #[derive(Serialize)]
-struct Both<'a, T> {
+struct ExtendedInfo<'a, T> {
     #[serde(flatten)]
-    own: &'a Info,
+    base: &'a Info,
     #[serde(flatten)]
-    more: T,
+    extension: T,
 }
 
-impl Board {
-    /// Makes a board for a node. From now on the node takes part in metadata, so that names and tags are known, and a
-    /// thread writes down what happens, as long as the board exists.
+impl StatusService {
+    /// Creates a service for `node`.
     ///
-    /// Members that went are on it if [`NodeConfig::keep_gone`](foca_runtime::NodeConfig::keep_gone) keeps them.
+    /// This enables metadata exchange on the node, so that names and tags are known. It also spawns
+    /// a thread that records the event history until the service is dropped.
+    ///
+    /// Failed and departed members are listed only while the node's configuration retains them.
     #[must_use]
     pub fn new<I, C, B>(node: &Handle<I, C, B>) -> Self
     where
@@ -98,10 +101,13 @@ impl Board {
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
-        Self::with(node, record(node))
+        Self::from_history(node, record(node))
     }
 
-    /// The same without a thread: the future writes down what happens, on a tokio runtime. It ends with the board.
+    /// Creates a service like [`new`](Self::new), but without spawning a thread.
+    ///
+    /// The returned future records the event history and must run on a tokio runtime. It completes
+    /// after the service is dropped.
     #[cfg(feature = "server")]
     pub fn without_thread<I, C, B>(
         node: &Handle<I, C, B>,
@@ -111,97 +117,110 @@ impl Board {
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
-        let (history, written) = record_in_task(node);
-        (Self::with(node, history), written)
+        let (history, recorder) = record_in_task(node);
+        (Self::from_history(node, history), recorder)
     }
 
-    fn with<I, C, B>(node: &Handle<I, C, B>, history: Arc<History>) -> Self
+    fn from_history<I, C, B>(node: &Handle<I, C, B>, history: Arc<History>) -> Self
     where
         I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
-        let refused = Refused::default();
-        let node = Node {
+        let rejections = Rejections::default();
+        let node = NodeRoutes {
             history,
             handle: node.clone(),
-            refused: refused.clone(),
+            rejections: rejections.clone(),
         };
         Self {
             node: Arc::new(node),
-            hosts: None,
-            refused,
-            more: None,
+            host_check: None,
+            rejections,
+            extension: None,
         }
     }
 
-    /// The same board with something of your program: fields of `/v1/info`, and metrics in the text format of Prometheus.
+    /// Returns a clone that also reports application data: `info` supplies extra fields for
+    /// `/v1/info`, and `metrics` extra lines for `/metrics` in the Prometheus text format.
     ///
     /// ```
-    /// use foca_http::Board;
+    /// use foca_http::StatusService;
     ///
     /// #[derive(serde::Serialize)]
     /// struct Cache {
     ///     keys: u64,
     /// }
     ///
-    /// fn with_cache(board: &Board, keys: fn() -> u64) -> Board {
+    /// fn with_cache(service: &StatusService, keys: fn() -> u64) -> StatusService {
     ///     let metrics = move || format!("# TYPE cache_keys gauge\ncache_keys {}\n", keys());
-    ///     board.also(move || Cache { keys: keys() }, metrics)
+    ///     service.with_extension(move || Cache { keys: keys() }, metrics)
     /// }
     /// ```
     #[must_use]
-    pub fn also<T: Serialize>(
+    pub fn with_extension<T: Serialize>(
         &self,
         info: impl Fn() -> T + Send + Sync + 'static,
         metrics: impl Fn() -> String + Send + Sync + 'static,
     ) -> Self {
-        let info = move |own: &Info| json(&Both { own, more: info() });
-        let more = More {
+        let info = move |base: &Info| {
+            json(&ExtendedInfo {
+                base,
+                extension: info(),
+            })
+        };
+        let extension = Extension {
             info: Box::new(info),
             metrics: Box::new(metrics),
         };
         Self {
-            more: Some(Arc::new(more)),
+            extension: Some(Arc::new(extension)),
             ..self.clone()
         }
     }
 
-    /// The same board for a server of its own that listens at this address, which browsers may reach under these names.
+    /// Returns a clone that checks the `Host` header, to protect against DNS rebinding.
     ///
-    /// Pages of other sites cannot read it then. Requests must name an IP address, `localhost` or one of the names, or
-    /// they get 421. `/livez` and `/readyz` answer under any name, and so does `/metrics` unless the address is loopback.
+    /// `addr` is the address that the server listens on. The header must be an IP address,
+    /// `localhost` or one of `names`; other requests get status 421. `/livez` and `/readyz` accept
+    /// any host, and so does `/metrics` unless `addr` is a loopback address.
     #[must_use]
-    pub fn served_at(&self, addr: SocketAddr, names: impl IntoIterator<Item = String>) -> Self {
-        let hosts = Hosts::new(addr, names.into_iter().collect());
+    pub fn with_host_check(
+        &self,
+        addr: SocketAddr,
+        names: impl IntoIterator<Item = String>,
+    ) -> Self {
+        let host_check = HostCheck::new(addr, names.into_iter().collect());
         Self {
-            hosts: Some(Arc::new(hosts)),
+            host_check: Some(Arc::new(host_check)),
             ..self.clone()
         }
     }
 
-    /// What was refused, which `/metrics` shows as well. Give it to all servers of this board.
+    /// Returns the counters of rejected requests that `/metrics` exports. Pass them to every server
+    /// that runs this service.
     #[must_use]
-    pub fn refused(&self) -> Refused {
-        self.refused.clone()
+    pub fn rejections(&self) -> Rejections {
+        self.rejections.clone()
     }
 
-    fn answer(&self, request: &Parts) -> Result<Response<Body>, Problem> {
-        if let Some(hosts) = &self.hosts {
-            let known = hosts.check(request.uri.path(), &request.headers);
-            known.inspect_err(|_| self.refused.count(Why::Host))?;
+    fn route(&self, request: &Parts) -> Result<Response<Body>, Problem> {
+        if let Some(host_check) = &self.host_check {
+            host_check
+                .check(request.uri.path(), &request.headers)
+                .inspect_err(|_| self.rejections.increment(RejectReason::Host))?;
         }
-        self.node.answer(request, self.more.as_deref())
+        self.node.route(request, self.extension.as_deref())
     }
 }
 
-impl std::fmt::Debug for Board {
+impl std::fmt::Debug for StatusService {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Board").finish_non_exhaustive()
+        f.debug_struct("StatusService").finish_non_exhaustive()
     }
 }
 
-impl<T> Service<Request<T>> for Board {
+impl<T> Service<Request<T>> for StatusService {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = Ready<Result<Response<Body>, Infallible>>;
@@ -212,7 +231,7 @@ impl<T> Service<Request<T>> for Board {
 
     fn call(&mut self, request: Request<T>) -> Self::Future {
         let (request, _) = request.into_parts();
-        let mut response = self.answer(&request).unwrap_or_else(Response::from);
+        let mut response = self.route(&request).unwrap_or_else(Response::from);
         if response.status() == StatusCode::METHOD_NOT_ALLOWED {
             let allowed = HeaderValue::from_static("GET, HEAD");
             response.headers_mut().insert(ALLOW, allowed);
@@ -221,19 +240,24 @@ impl<T> Service<Request<T>> for Board {
     }
 }
 
-/// The routes of a node, whatever types it has.
+/// A request router that erases the node's type parameters.
 trait Routes: Send + Sync {
-    fn answer(&self, request: &Parts, more: Option<&More>) -> Result<Response<Body>, Problem>;
+    fn route(
+        &self,
+        request: &Parts,
+        extension: Option<&Extension>,
+    ) -> Result<Response<Body>, Problem>;
 }
 
-struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+struct NodeRoutes<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     handle: Handle<I, C, B>,
     history: Arc<History>,
-    refused: Refused,
+    rejections: Rejections,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
-    /// Returns the handle once its methods will not block, or 503 if a stalled driver holds the node lock.
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> NodeRoutes<I, C, B> {
+    /// Returns the handle once its methods will not block, or 503 if a stalled driver holds the
+    /// node lock.
     fn unlocked(&self) -> Result<&Handle<I, C, B>, Problem> {
         wait_for_lock(&self.handle)
             .map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "stalled", reason))?;
@@ -241,38 +265,47 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 }
 
-impl<I, C, B> Routes for Node<I, C, B>
+impl<I, C, B> Routes for NodeRoutes<I, C, B>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {
-    fn answer(&self, request: &Parts, more: Option<&More>) -> Result<Response<Body>, Problem> {
+    fn route(
+        &self,
+        request: &Parts,
+        extension: Option<&Extension>,
+    ) -> Result<Response<Body>, Problem> {
         if ![Method::GET, Method::HEAD].contains(&request.method) {
-            let message = "this address only answers questions";
+            let message = "this endpoint is read-only; use GET or HEAD";
             let status = StatusCode::METHOD_NOT_ALLOWED;
             return Err(Problem::new(status, "read_only", message));
         }
-        let query = || Query::of(&request.uri);
+        let params = || Params::from_uri(&request.uri);
         match request.uri.path() {
-            "" | "/" => Ok(page()),
+            "" | "/" => Ok(dashboard()),
             "/metrics" => {
-                let text = metrics(self.unlocked()?.prometheus(), &self.refused);
-                let text = text + &more.map_or_else(String::new, |more| (more.metrics)());
-                Ok(answer("text/plain; version=0.0.4; charset=utf-8", text))
+                let mut text = metrics(self.unlocked()?.prometheus(), &self.rejections);
+                if let Some(extension) = extension {
+                    text += &(extension.metrics)();
+                }
+                Ok(build_response(
+                    "text/plain; version=0.0.4; charset=utf-8",
+                    text,
+                ))
             }
             "/livez" => Ok(livez(&self.handle)),
             "/readyz" => readyz(&self.handle, &request.uri),
-            "/v1/members" => members(&self.unlocked()?.view(), query()?),
-            "/v1/targets" => targets(&self.unlocked()?.view(), query()?),
+            "/v1/members" => members(&self.unlocked()?.view(), params()?),
+            "/v1/targets" => targets(&self.unlocked()?.view(), params()?),
             "/v1/info" => {
-                query()?.end()?;
-                let info = Info::of(self.unlocked()?, &self.history);
-                Ok(more.map_or_else(|| json(&info), |more| (more.info)(&info)))
+                params()?.finish()?;
+                let info = Info::new(self.unlocked()?, &self.history);
+                Ok(extension.map_or_else(|| json(&info), |extension| (extension.info)(&info)))
             }
-            "/v1/events" => events(&self.history, query()?, &request.headers),
+            "/v1/events" => events(&self.history, params()?, &request.headers),
             path => {
-                let message = format!("there is nothing at {path}");
+                let message = format!("no route for {path}");
                 Err(Problem::new(StatusCode::NOT_FOUND, "no_route", message))
             }
         }

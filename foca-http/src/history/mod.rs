@@ -1,4 +1,4 @@
-//! One bounded list of what happened.
+//! A bounded in-memory history of cluster events.
 
 pub(crate) mod recorder;
 mod user_event;
@@ -11,118 +11,120 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Serialize, Serializer};
 
-use user_event::Shown;
+use user_event::UserEventRecord;
 
-/// Most entries of a history. If there are more, the oldest go.
+/// Maximum number of history entries. The oldest are evicted first.
 const ENTRIES_MAX: usize = 4_096;
 
-/// Most bytes of a history. If it has more, the oldest entries go.
+/// Maximum total size of the history entries. The oldest are evicted first.
 const BYTES_MAX: usize = 1_048_576;
 
-/// Most bytes of a member's tags in an entry. Those that do not fit are left out.
+/// Maximum size of the tags stored with one entry. Tags that do not fit are omitted.
 const TAGS_BYTES_MAX: usize = 1_024;
 
-/// The latest events of a cluster, as one node saw them. Each has a number.
+/// The most recent cluster events seen by this node, with sequence numbers that start at 1.
 pub(crate) struct History {
-    /// Milliseconds since the Unix epoch.
+    /// Creation time in milliseconds since the Unix epoch. It prefixes event IDs, to tell processes
+    /// apart.
     start: u64,
     log: Mutex<Log>,
 }
 
-/// The entries, and who waits for more.
+/// The mutable state of the history: its entries and the clients that wait for more.
 pub(crate) struct Log {
     entries: VecDeque<Entry>,
     bytes: usize,
-    /// Entries ever written, which is the number of the last one.
+    /// Total number of entries ever added, which is also the sequence number of the newest.
     pub(crate) written: u64,
-    /// Changes from time to time, so that readers hear something.
-    pub(crate) beats: u64,
-    pub(crate) is_over: bool,
-    /// Readers so far.
+    /// Incremented periodically to make each event stream send a keep-alive.
+    pub(crate) heartbeats: u64,
+    pub(crate) is_closed: bool,
+    /// Number of readers ever registered, used to assign their keys.
     readers: u64,
-    /// Who hears of the next change. Wakers are foreign code, so they run and drop without the lock.
+    /// Readers to wake on the next change. Wakers run arbitrary code, so they are woken and dropped
+    /// outside the lock.
     pub(crate) waiting: BTreeMap<u64, Waker>,
 }
 
-/// Something that happened to a member.
+/// A timestamped event and the member that it concerns.
 #[derive(Serialize)]
 pub(crate) struct Entry {
     /// Seconds since the Unix epoch.
     pub(crate) time: f64,
     #[serde(flatten)]
-    pub(crate) what: What,
-    pub(crate) member: Who,
+    pub(crate) kind: EventKind,
+    pub(crate) member: MemberSnapshot,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "lowercase", tag = "event")]
-pub(crate) enum What {
+pub(crate) enum EventKind {
     Up,
     Suspect,
     Refuted,
     Down,
     Left,
     Restarted,
-    /// The process has departed, and its name lives on at another address.
+    /// The process has departed, and a member at another address now has its name.
     Replaced,
     Tags {
         tags: Tags,
     },
-    /// The member gave this node no answer.
+    /// A probe from this node to the member failed.
     Silent,
-    /// A member told something.
-    User(Shown),
-    /// Others suspected this node, and it refuted that.
+    /// The member broadcast a user event.
+    User(UserEventRecord),
+    /// This node refuted suspicions that peers had raised about it.
     Accused {
         times: u64,
     },
-    /// This process stood still.
+    /// The local process stalled.
     Stalled {
         seconds: u64,
     },
 }
 
 #[derive(Serialize)]
-pub(crate) struct Who {
+pub(crate) struct MemberSnapshot {
     pub(crate) addr: SocketAddr,
     pub(crate) name: String,
-    /// Those of that time, for filters.
+    /// The member's tags at the time of the event. Used only for filtering.
     #[serde(skip)]
     pub(crate) tags: Tags,
 }
 
-/// Tags of a member in one piece, which takes less memory than a map.
+/// A member's tags, packed into one string because that takes less memory than a map.
 #[derive(Clone)]
 pub(crate) struct Tags(Box<str>);
 
-/// Stands behind each key and each value.
-const END: char = '\0';
+/// Terminates each key and each value in the packed tags.
+const TERMINATOR: char = '\0';
 
 impl Tags {
     pub(crate) fn new<'a>(tags: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut text = String::new();
         for (key, value) in tags {
-            if text.len() + key.len() + value.len() + 2 * END.len_utf8() > TAGS_BYTES_MAX {
+            if text.len() + key.len() + value.len() + 2 * TERMINATOR.len_utf8() > TAGS_BYTES_MAX {
                 continue;
             }
             for part in [key, value] {
-                // They are replaced in any case before somebody sees them.
+                // No information is lost, because the JSON output replaces NUL anyway.
                 text.extend(part.chars().map(|char| match char {
-                    END => char::REPLACEMENT_CHARACTER,
+                    TERMINATOR => char::REPLACEMENT_CHARACTER,
                     char => char,
                 }));
-                text.push(END);
+                text.push(TERMINATOR);
             }
         }
         Self(text.into())
     }
 
     fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        let mut parts = self.0.split_terminator(END);
+        let mut parts = self.0.split_terminator(TERMINATOR);
         std::iter::from_fn(move || Some((parts.next()?, parts.next()?)))
     }
 
-    /// A missing one is empty.
+    /// Returns the value of a tag, or the empty string if it is missing.
     pub(crate) fn get(&self, key: &str) -> &str {
         let found = self.iter().find(|(other, _)| *other == key);
         found.map_or("", |(_, value)| value)
@@ -137,26 +139,26 @@ impl Serialize for Tags {
 
 impl Entry {
     fn bytes(&self) -> usize {
-        let more = match &self.what {
-            What::Tags { tags } => tags.0.len(),
-            What::User(event) => event.bytes(),
-            What::Up
-            | What::Suspect
-            | What::Refuted
-            | What::Down
-            | What::Left
-            | What::Restarted
-            | What::Replaced
-            | What::Silent
-            | What::Accused { .. }
-            | What::Stalled { .. } => 0,
+        let payload_bytes = match &self.kind {
+            EventKind::Tags { tags } => tags.0.len(),
+            EventKind::User(event) => event.bytes(),
+            EventKind::Up
+            | EventKind::Suspect
+            | EventKind::Refuted
+            | EventKind::Down
+            | EventKind::Left
+            | EventKind::Restarted
+            | EventKind::Replaced
+            | EventKind::Silent
+            | EventKind::Accused { .. }
+            | EventKind::Stalled { .. } => 0,
         };
-        size_of::<Self>() + self.member.name.len() + self.member.tags.0.len() + more
+        size_of::<Self>() + self.member.name.len() + self.member.tags.0.len() + payload_bytes
     }
 }
 
 impl Log {
-    /// The number of the oldest entry, or of the next one.
+    /// Returns the sequence number of the oldest entry, or of the next one if the log is empty.
     pub(crate) fn first(&self) -> u64 {
         self.written + 1 - self.entries.len() as u64
     }
@@ -165,12 +167,13 @@ impl Log {
         self.entries.get(number.checked_sub(self.first())? as usize)
     }
 
-    /// The number of the first entry at this time or later, or of the next one.
+    /// Returns the sequence number of the first entry at or after `time`, or of the next entry if
+    /// there is none.
     pub(crate) fn since(&self, time: f64) -> u64 {
-        self.first() + self.entries.partition_point(|it| it.time < time) as u64
+        self.first() + self.entries.partition_point(|entry| entry.time < time) as u64
     }
 
-    /// The key of a new reader in `waiting`.
+    /// Allocates a key under which a new reader can register its waker.
     pub(crate) fn add_reader(&mut self) -> u64 {
         self.readers += 1;
         self.readers
@@ -182,7 +185,7 @@ impl Log {
         self.written += 1;
         while self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX {
             let oldest = self.entries.pop_front();
-            self.bytes -= oldest.map_or(0, |it| it.bytes());
+            self.bytes -= oldest.map_or(0, |entry| entry.bytes());
         }
     }
 }
@@ -194,8 +197,8 @@ impl History {
             entries: VecDeque::new(),
             bytes: 0,
             written: 0,
-            beats: 0,
-            is_over: false,
+            heartbeats: 0,
+            is_closed: false,
             readers: 0,
             waiting: BTreeMap::new(),
         };
@@ -209,14 +212,15 @@ impl History {
         self.start
     }
 
-    /// The number of the entry with this id, unless it is of another process.
-    pub(crate) fn number(&self, id: &str) -> Option<u64> {
+    /// Parses an event ID into its sequence number. Returns `None` if it is malformed or was issued
+    /// by another process.
+    pub(crate) fn parse_id(&self, id: &str) -> Option<u64> {
         let (start, number) = id.split_once('-')?;
         let is_ours = start.parse() == Ok(self.start);
         number.parse().ok().filter(|_| is_ours)
     }
 
-    /// Seconds since the Unix epoch.
+    /// Returns the creation time of the history in seconds since the Unix epoch.
     pub(crate) fn started(&self) -> f64 {
         self.start as f64 / 1_000.0
     }
@@ -227,13 +231,13 @@ impl History {
 
     pub(crate) fn add(&self, entries: Vec<Entry>) {
         if !entries.is_empty() {
-            self.change(|log| entries.into_iter().for_each(|entry| log.add(entry)));
+            self.update(|log| entries.into_iter().for_each(|entry| log.add(entry)));
         }
     }
 
-    pub(crate) fn change(&self, change: impl FnOnce(&mut Log)) {
+    pub(crate) fn update(&self, mutate: impl FnOnce(&mut Log)) {
         let mut log = self.lock();
-        change(&mut log);
+        mutate(&mut log);
         let waiting = std::mem::take(&mut log.waiting);
         drop(log);
         waiting.into_values().for_each(Waker::wake);
@@ -258,13 +262,17 @@ mod tests {
         assert_eq!([tags.get("long"), tags.get("longer")], [&*value, ""]);
         assert_eq!(tags.get("zone"), "a\u{FFFD}b");
         for n in 0..5_000 {
-            let member = Who {
+            let member = MemberSnapshot {
                 addr: ([10, 0, 0, 1], n).into(),
                 name: String::new(),
                 tags: tags.clone(),
             };
-            let (time, what) = (0.0, What::Up);
-            history.add(vec![Entry { time, what, member }]);
+
+            history.add(vec![Entry {
+                time: 0.0,
+                kind: EventKind::Up,
+                member,
+            }]);
         }
         let log = history.lock();
         assert!((900_000..=BYTES_MAX).contains(&log.bytes), "{}", log.bytes);
@@ -273,7 +281,10 @@ mod tests {
             log.entries.iter().map(Entry::bytes).sum::<usize>()
         );
         assert_eq!(log.written, 5_000);
-        assert_eq!(log.get(5_000).expect("the last").member.addr.port(), 4_999);
+        assert_eq!(
+            log.get(5_000).expect("newest entry").member.addr.port(),
+            4_999
+        );
         assert!(log.get(log.first() - 1).is_none() && log.get(5_001).is_none());
     }
 }

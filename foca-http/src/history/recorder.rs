@@ -1,4 +1,5 @@
-//! Writes the history, without taking an event away from the program.
+//! The background task that records history. It has its own subscriptions, so the application still
+//! receives every event.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -12,45 +13,48 @@ use foca_runtime::{
     RosterChange, Silent, State, Updates, UserEvents,
 };
 
-use crate::history::user_event::Shown;
-use crate::history::{Entry, History, Tags, What, Who, unix_seconds};
+use crate::history::user_event::UserEventRecord;
+use crate::history::{Entry, EventKind, History, MemberSnapshot, Tags, unix_seconds};
 
-/// Longest time between two looks at counters, and between two signs of life for readers. Each look wakes the process.
-const PERIOD: Duration = Duration::from_secs(15);
+/// Interval between keep-alives on event streams, and the longest time between polls of the node's
+/// counters. It is long because each poll wakes the process.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Time between two failed probes of a member that makes them two events.
-const SILENCE_PAUSE: Duration = Duration::from_secs(60);
+/// Failed probes of one member are recorded as a single event unless they are at least this far
+/// apart.
+const PROBE_FAILURE_WINDOW: Duration = Duration::from_secs(60);
 
-/// Longest name of a member in the history. Others choose it.
+/// Member names are untrusted, so the history truncates them to this length.
 const NAME_CHARS_MAX: usize = 64;
 
 const STACK_BYTES: usize = 262_144;
 
-/// Begins a history, which goes on while somebody has it. A thread writes it, which needs no executor.
+/// Creates a history and spawns a thread that records into it until it is dropped. No async runtime
+/// is needed.
 pub(crate) fn record<I, C, B>(node: &Handle<I, C, B>) -> Arc<History>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {
-    let (history, mut recorder) = Recorder::begin(node);
-    let write = move || {
+    let (history, mut recorder) = Recorder::new(node);
+    let run = move || {
         let waker = Waker::from(Arc::new(Unpark(thread::current())));
-        while let Some(next) = recorder.write(&mut Context::from_waker(&waker)) {
+        while let Some(next) = recorder.poll_events(&mut Context::from_waker(&waker)) {
             thread::park_timeout(next.saturating_duration_since(Instant::now()));
         }
     };
     let thread = thread::Builder::new()
         .name("foca-history".to_owned())
         .stack_size(STACK_BYTES);
-    if thread.spawn(write).is_err() {
-        // Readers of events are told that there are none.
-        history.change(|log| log.is_over = true);
+    if thread.spawn(run).is_err() {
+        // Makes `/v1/events` fail instead of serving a stream that stays empty.
+        history.update(|log| log.is_closed = true);
     }
     history
 }
 
-/// As [`record`], but the returned future writes.
+/// Creates a history and returns it with a future that records into it until it is dropped.
 #[cfg(feature = "server")]
 pub(crate) fn record_in_task<I, C, B>(
     node: &Handle<I, C, B>,
@@ -60,33 +64,33 @@ where
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {
-    let (history, mut recorder) = Recorder::begin(node);
-    let written = async move {
-        let mut due = pin!(tokio::time::sleep(Duration::ZERO));
+    let (history, mut recorder) = Recorder::new(node);
+    let task = async move {
+        let mut timer = pin!(tokio::time::sleep(Duration::ZERO));
         std::future::poll_fn(|cx| {
-            while let Some(next) = recorder.write(cx) {
-                due.as_mut().reset(next.into());
-                std::task::ready!(due.as_mut().poll(cx));
+            while let Some(next) = recorder.poll_events(cx) {
+                timer.as_mut().reset(next.into());
+                std::task::ready!(timer.as_mut().poll(cx));
             }
             Poll::Ready(())
         })
         .await;
     };
-    (history, written)
+    (history, task)
 }
 
 struct Recorder<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
     updates: Updates<I>,
-    told: UserEvents<I, AnyEvent>,
+    user_events: UserEvents<I, AnyEvent>,
     history: Weak<History>,
-    /// Counters when we looked last.
+    /// The node's refutation count at the previous poll.
     refutations: u64,
     driver: DriverStats,
-    /// Who gave no answer until we looked last.
-    silent: Vec<Silent<I>>,
-    /// When readers get the next sign of life.
-    due: Instant,
+    /// The node's probe failures at the previous poll.
+    probe_failures: Vec<Silent<I>>,
+    /// Time at which event streams get the next keep-alive.
+    next_heartbeat: Instant,
 }
 
 impl<I, C, B> Recorder<I, C, B>
@@ -95,131 +99,139 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    fn begin(node: &Handle<I, C, B>) -> (Arc<History>, Self) {
+    fn new(node: &Handle<I, C, B>) -> (Arc<History>, Self) {
         let history = Arc::new(History::new());
         let recorder = Self {
             node: node.clone(),
             updates: node.watch(),
-            told: node.user_events(),
+            user_events: node.user_events(),
             history: Arc::downgrade(&history),
             refutations: node.stats().refutations,
             driver: node.driver_stats(),
-            silent: Vec::new(),
-            due: Instant::now() + PERIOD,
+            probe_failures: Vec::new(),
+            next_heartbeat: Instant::now() + HEARTBEAT_INTERVAL,
         };
         (history, recorder)
     }
 
-    /// Writes down what has happened. Returns when to do it again unless the task is woken before, or `None` if the history
-    /// has ended.
-    fn write(&mut self, cx: &mut Context<'_>) -> Option<Instant> {
+    /// Records pending events. Returns the time at which to poll again unless woken earlier, or
+    /// `None` once the history is dropped or the node has stopped.
+    fn poll_events(&mut self, cx: &mut Context<'_>) -> Option<Instant> {
         let history = self.history.upgrade()?;
-        // One of each, because others can send them faster than they are written down.
-        let mut news = Vec::new();
-        // First, because it is why members are suspected.
-        self.look_at_silence(&mut news);
-        self.look_at_counters(&mut news);
+        // Takes at most one update and one user event per call, because peers can produce them
+        // faster than they are recorded.
+        let mut entries = Vec::new();
+        // Probe failures come first, because they cause the suspicions that follow.
+        self.record_probe_failures(&mut entries);
+        self.record_counters(&mut entries);
         let update = pin!(self.updates.next()).poll(cx);
-        let note = pin!(self.told.next()).poll(cx);
-        let is_over = matches!(update, Poll::Ready(None));
+        let user_event = pin!(self.user_events.next()).poll(cx);
+        let is_closed = matches!(update, Poll::Ready(None));
         let mut is_idle = true;
         if let Poll::Ready(Some(update)) = update {
             for change in update.roster_changes(|_| true) {
-                record_change(&change, &mut news);
+                record_change(&change, &mut entries);
             }
             is_idle = false;
         }
-        if let Poll::Ready(Some(received)) = note {
-            self.take(received, &mut news);
+        if let Poll::Ready(Some(received)) = user_event {
+            self.record_user_event(received, &mut entries);
             is_idle = false;
         }
         let now = Instant::now();
-        if now >= self.due {
-            self.due = now + PERIOD;
-            history.change(|log| log.beats += 1);
+        if now >= self.next_heartbeat {
+            self.next_heartbeat = now + HEARTBEAT_INTERVAL;
+            history.update(|log| log.heartbeats += 1);
         }
-        history.add(news);
-        if is_over {
-            history.change(|log| log.is_over = true);
+        history.add(entries);
+        if is_closed {
+            history.update(|log| log.is_closed = true);
             return None;
         }
-        Some(if is_idle { self.due } else { now })
+        Some(if is_idle { self.next_heartbeat } else { now })
     }
 
-    /// Probes that fail one after the other are one event.
-    fn look_at_silence(&mut self, news: &mut Vec<Entry>) {
-        let before = std::mem::replace(&mut self.silent, self.node.silent());
-        let latest = before.first().map(|it| it.last);
+    /// Records new probe failures, coalescing consecutive failures of one member.
+    fn record_probe_failures(&mut self, entries: &mut Vec<Entry>) {
+        let before = std::mem::replace(&mut self.probe_failures, self.node.silent());
+        let latest = before.first().map(|failure| failure.last);
         let view = self.node.view();
-        for now in self.silent.iter().take_while(|it| Some(it.last) > latest) {
-            let earlier = before.iter().find(|it| it.id == now.id);
-            let pause = earlier.and_then(|it| now.last.duration_since(it.last).ok());
-            if pause.is_some_and(|pause| pause < SILENCE_PAUSE) {
+        for current in self
+            .probe_failures
+            .iter()
+            .take_while(|failure| Some(failure.last) > latest)
+        {
+            let earlier = before.iter().find(|failure| failure.id == current.id);
+            let gap = earlier.and_then(|earlier| current.last.duration_since(earlier.last).ok());
+            if gap.is_some_and(|gap| gap < PROBE_FAILURE_WINDOW) {
                 continue;
             }
-            let gone = || view.gone().find(|member| member.id == now.id);
-            news.push(Entry {
+            let gone = || view.gone().find(|member| member.id == current.id);
+            entries.push(Entry {
                 time: unix_seconds(SystemTime::now()),
-                what: What::Silent,
-                member: who(now.id.peer_addr(), view.get(now.id.addr()).or_else(gone)),
+                kind: EventKind::Silent,
+                member: snapshot(
+                    current.id.peer_addr(),
+                    view.get(current.id.addr()).or_else(gone),
+                ),
             });
         }
     }
 
-    /// Takes what a member told, if it is a named event.
-    fn take(&self, received: Received<I, AnyEvent>, news: &mut Vec<Entry>) {
+    /// Records a received user event if it is a `NamedEvent`, and ignores other types.
+    fn record_user_event(&self, received: Received<I, AnyEvent>, entries: &mut Vec<Entry>) {
         if let Some(event) = received.value.0 {
             let view = self.node.view();
             let sender = view.get(received.from.addr());
-            news.push(Entry {
+            entries.push(Entry {
                 time: unix_seconds(SystemTime::now()),
-                what: What::User(Shown::new(event, received.time)),
-                member: who(received.from.peer_addr(), sender),
+                kind: EventKind::User(UserEventRecord::new(event, received.time)),
+                member: snapshot(received.from.peer_addr(), sender),
             });
         }
     }
 
-    fn look_at_counters(&mut self, news: &mut Vec<Entry>) {
+    fn record_counters(&mut self, entries: &mut Vec<Entry>) {
         let refutations = self.node.stats().refutations;
         let times = refutations - std::mem::replace(&mut self.refutations, refutations);
-        let accused = (times > 0).then_some(What::Accused { times });
+        let accused = (times > 0).then_some(EventKind::Accused { times });
         let driver = self.node.driver_stats();
         let before = std::mem::replace(&mut self.driver, driver);
         let seconds = driver.stalled_seconds - before.stalled_seconds;
-        let stalled = (driver.stalls > before.stalls).then_some(What::Stalled { seconds });
+        let stalled = (driver.stalls > before.stalls).then_some(EventKind::Stalled { seconds });
         if let Some(me) = self.node.view().me() {
-            news.extend(
+            entries.extend(
                 accused
                     .into_iter()
                     .chain(stalled)
-                    .map(|what| entry(what, me)),
+                    .map(|kind| entry(kind, me)),
             );
         }
     }
 }
 
-fn entry<I: Peer>(what: What, member: &MemberView<I>) -> Entry {
+fn entry<I: Peer>(kind: EventKind, member: &MemberView<I>) -> Entry {
     Entry {
         time: unix_seconds(SystemTime::now()),
-        what,
-        member: who(member.id.peer_addr(), Some(member)),
+        kind,
+        member: snapshot(member.id.peer_addr(), Some(member)),
     }
 }
 
-fn record_change<I: Peer>(change: &RosterChange<I>, news: &mut Vec<Entry>) {
+fn record_change<I: Peer>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
     let member = change.member();
     let before = change.before.as_deref();
-    let mut add = |what, member| news.push(entry(what, member));
+    let mut add = |kind, member| entries.push(entry(kind, member));
     match (change.kind, before) {
         (ChangeKind::Updated, Some(before)) => {
             match (before.state, member.state) {
-                (State::Alive, State::Suspect) => add(What::Suspect, member),
-                (State::Suspect, State::Alive) => add(What::Refuted, member),
+                (State::Alive, State::Suspect) => add(EventKind::Suspect, member),
+                (State::Suspect, State::Alive) => add(EventKind::Refuted, member),
                 _ => {}
             }
             if before.tags() != member.tags() {
                 add(
-                    What::Tags {
+                    EventKind::Tags {
                         tags: tags(Some(member)),
                     },
                     member,
@@ -228,27 +240,28 @@ fn record_change<I: Peer>(change: &RosterChange<I>, news: &mut Vec<Entry>) {
             return;
         }
         _ if member.is_me => return,
-        (ChangeKind::Joined, _) => add(What::Up, member),
-        (ChangeKind::Restarted, _) => add(What::Restarted, member),
+        (ChangeKind::Joined, _) => add(EventKind::Up, member),
+        (ChangeKind::Restarted, _) => add(EventKind::Restarted, member),
         (ChangeKind::Moved, Some(before)) => {
-            add(What::Replaced, before);
-            add(What::Up, member);
+            add(EventKind::Replaced, before);
+            add(EventKind::Up, member);
         }
-        (ChangeKind::Replaced, _) => return add(What::Replaced, member),
-        (ChangeKind::Failed, _) if change.was_active() => add(What::Down, member),
-        (ChangeKind::Left, _) if change.was_active() => add(What::Left, member),
+        (ChangeKind::Replaced, _) => return add(EventKind::Replaced, member),
+        (ChangeKind::Failed, _) if change.was_active() => add(EventKind::Down, member),
+        (ChangeKind::Left, _) if change.was_active() => add(EventKind::Left, member),
         _ => return,
     }
-    // Peers may have suspected it before this node met it.
+    // Peers may already have suspected the member when this node learned of it.
     if member.state == State::Suspect {
-        add(What::Suspect, member);
+        add(EventKind::Suspect, member);
     }
 }
 
-/// A member as the history keeps it. It may have left since, so that nothing but its address is known.
-fn who<I>(addr: SocketAddr, member: Option<&MemberView<I>>) -> Who {
-    let name = member.map_or("", |it| it.name());
-    Who {
+/// Captures a member's address, name and tags for a history entry. `member` is `None` if only the
+/// address is still known.
+fn snapshot<I>(addr: SocketAddr, member: Option<&MemberView<I>>) -> MemberSnapshot {
+    let name = member.map_or("", MemberView::name);
+    MemberSnapshot {
         addr,
         name: name.chars().take(NAME_CHARS_MAX).collect(),
         tags: tags(member),
@@ -256,7 +269,7 @@ fn who<I>(addr: SocketAddr, member: Option<&MemberView<I>>) -> Who {
 }
 
 fn tags<I>(member: Option<&MemberView<I>>) -> Tags {
-    let tags = member.into_iter().flat_map(|it| it.tags());
+    let tags = member.into_iter().flat_map(MemberView::tags);
     Tags::new(tags.map(|(key, tag)| (&**key, &**tag)))
 }
 
@@ -276,23 +289,23 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn member_that_is_suspected_from_the_start_is_up_and_suspected() {
+    async fn initially_suspect_member_records_up_then_suspect() {
         let sockets = [0, 0].map(|port| bind(([127, 0, 0, 1], port).into()).expect("a free port"));
         let [me, other] = sockets
             .each_ref()
-            .map(|it| it.local_addr().expect("it is bound"));
+            .map(|socket| socket.local_addr().expect("local address"));
         let mut other = Member::alive(NodeId::new(other, 1));
         other.state = State::Suspect;
         let config = NodeConfig::new(NodeId::starting_now(me), PostcardCodec).saved([other]);
         let [socket, _silent] = sockets;
         let (node, _) = spawn(socket, config).expect("valid");
         let mut updates = node.watch();
-        let (history, mut recorder) = Recorder::begin(&node);
+        let (history, mut recorder) = Recorder::new(&node);
         let settled = async {
             while updates
                 .next()
                 .await
-                .expect("it runs")
+                .expect("node is running")
                 .view
                 .iter()
                 .any(MemberView::is_pending)
@@ -301,13 +314,13 @@ mod tests {
         tokio::time::timeout(Duration::from_secs(20), settled)
             .await
             .expect("timed out");
-        recorder.write(&mut Context::from_waker(Waker::noop()));
+        recorder.poll_events(&mut Context::from_waker(Waker::noop()));
         let log = history.lock();
         let entries = (1..=log.written).filter_map(|number| log.get(number));
-        let events: Vec<&What> = entries
-            .map(|entry| &entry.what)
-            .filter(|what| !matches!(what, What::Silent))
+        let events: Vec<&EventKind> = entries
+            .map(|entry| &entry.kind)
+            .filter(|kind| !matches!(kind, EventKind::Silent))
             .collect();
-        assert!(matches!(events[..], [What::Up, What::Suspect]));
+        assert!(matches!(events[..], [EventKind::Up, EventKind::Suspect]));
     }
 }

@@ -1,23 +1,24 @@
-//! Named events as readers of the history get them.
+//! The JSON representation of user events in the history.
 
 use base64ct::{Base64, Encoding as _};
 use foca_runtime::NamedEvent;
 use foca_runtime::text::replace_controls;
 use serde::Serialize;
 
-/// What a member told all others, such as a deployment.
+/// A user event that a member broadcast, such as a deployment notice.
 #[derive(Serialize)]
-pub(crate) struct Shown {
+pub(crate) struct UserEventRecord {
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     payload: Option<String>,
-    /// In place of a payload that is no text, or has control characters, which JSON of this crate does not keep.
+    /// Replaces `payload` if that is not UTF-8, or has control characters that the JSON output
+    /// would replace.
     #[serde(skip_serializing_if = "Option::is_none")]
     payload_base64: Option<String>,
     lamport: u32,
 }
 
-impl Shown {
+impl UserEventRecord {
     pub(crate) fn new(event: NamedEvent, lamport: u32) -> Self {
         let (payload, payload_base64) = match str::from_utf8(&event.payload) {
             Ok(text) if replace_controls(text, &['\t']) == text => (Some(text.to_owned()), None),
@@ -44,18 +45,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn payload_arrives_as_it_was_sent() {
+    fn payload_is_serialized_losslessly() {
         for (payload, expected) in [
             (&b"v2\tnow"[..], json!({"payload": "v2\tnow"})),
             (b"a\nb", json!({"payload_base64": "YQpi"})),
             (b"\xFF", json!({"payload_base64": "/w=="})),
         ] {
-            let shown = Shown::new(NamedEvent::new("deploy", payload), 1);
-            let mut shown: Value =
-                serde_json::from_slice(&crate::json::to_json(&shown)).expect("JSON");
-            let fields = shown.as_object_mut().expect("an object");
+            let record = UserEventRecord::new(NamedEvent::new("deploy", payload), 1);
+            let mut record: Value =
+                serde_json::from_slice(&crate::json::to_json(&record)).expect("JSON");
+            let fields = record.as_object_mut().expect("an object");
             fields.retain(|key, _| key.starts_with("payload"));
-            assert_eq!(shown, expected);
+            assert_eq!(record, expected);
         }
     }
 }

@@ -1,20 +1,20 @@
-//! The page: one file that reads the other routes.
+//! The dashboard, a single HTML page that polls the JSON routes.
 
 use http::header::CONTENT_SECURITY_POLICY;
 use http::{HeaderValue, Response};
 
-use crate::body::{Body, answer};
+use crate::body::{Body, build_response};
 
 const PAGE: &str = include_str!("dashboard.html");
 
-/// Nothing runs but the script of the page, and it reaches only this server. The hashes are those of its script and its
-/// style.
+/// Content security policy that allows only the dashboard's own script and style, identified by
+/// their hashes, and requests to this server.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; \
-    script-src 'sha256-FnmR+joS01xHQe1hMAU6xtrrJm74XnrWhE8CdQGEB/I='; style-src 'sha256-WU2a29VJwOKz/xK9IsynDrz0jjLB28dWNTfBaZ5qYIc='; \
+    script-src 'sha256-h7v2mJ6QxRhNtiEMzs/Lia+DDBJ+7Yh6c4Jd6+fX+Ow='; style-src 'sha256-WU2a29VJwOKz/xK9IsynDrz0jjLB28dWNTfBaZ5qYIc='; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-pub(crate) fn page() -> Response<Body> {
-    let mut response = answer("text/html; charset=utf-8", PAGE);
+pub(crate) fn dashboard() -> Response<Body> {
+    let mut response = build_response("text/html; charset=utf-8", PAGE);
     let policy = HeaderValue::from_static(POLICY);
     response
         .headers_mut()
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn page_is_what_its_policy_allows() {
+    fn policy_has_the_hashes_of_script_and_style() {
         for (element, directive) in [("script", "script-src"), ("style", "style-src")] {
             let (_, rest) = PAGE.split_once(&format!("<{element}>")).expect(element);
             let (text, _) = rest.split_once(&format!("</{element}>")).expect(element);

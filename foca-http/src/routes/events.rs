@@ -1,4 +1,4 @@
-//! `/v1/events`: the history as server-sent events.
+//! The `/v1/events` route, which serves the history as server-sent events.
 
 use std::convert::Infallible;
 use std::io::Write as _;
@@ -12,40 +12,44 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use http_body::Frame;
 use serde::Serialize;
 
-use crate::body::{Body, answer};
+use crate::body::{Body, build_response};
 use crate::history::{History, unix_seconds};
 use crate::json::to_json;
-use crate::params::Query;
+use crate::params::Params;
 use crate::{Filter, Problem};
 
 /// The media type of server-sent events.
 pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
-/// Most bytes that are written while nothing can be added to the history, but for one entry.
-const PIECE_BYTES: usize = 8_192;
+/// Maximum bytes serialized per acquisition of the history lock. One entry may exceed it.
+const CHUNK_BYTES: usize = 8_192;
 
-/// Answers with the events that a reader has not seen: those after its `Last-Event-ID`, or else those of the time that it
-/// asks for.
+/// Responds with the events after the client's `Last-Event-ID`. Without that header it starts
+/// `since` seconds ago, or else with the next event.
 pub(crate) fn events(
     history: &Arc<History>,
-    mut query: Query,
+    mut params: Params,
     headers: &HeaderMap,
 ) -> Result<Response<Body>, Problem> {
-    let seconds = query.take("since").map(|text| {
-        let bad = |_| Problem::bad_filter(format!("since={text:?} is no number of seconds"));
+    let seconds = params.take("since").map(|text| {
+        let bad = |_| {
+            Problem::bad_filter(format!(
+                "invalid since={text:?}: expected a number of seconds"
+            ))
+        };
         text.parse().map_err(bad)
     });
     let seconds: Option<u64> = seconds.transpose()?;
-    let follows = match query.take("follow").as_deref() {
+    let follows = match params.take("follow").as_deref() {
         None | Some("true") => true,
         Some("false") => false,
-        Some(_) => return Err(Problem::bad_filter("follow is true or false")),
+        Some(_) => return Err(Problem::bad_filter("follow must be true or false")),
     };
-    let filters = query.end()?;
+    let filters = params.finish()?;
     let last = headers.get("last-event-id");
     let mut log = history.lock();
-    if log.is_over {
-        let message = "this member has ended";
+    if log.is_closed {
+        let message = "this member has stopped";
         return Err(Problem::new(
             StatusCode::SERVICE_UNAVAILABLE,
             "stopping",
@@ -53,60 +57,60 @@ pub(crate) fn events(
         ));
     }
     let (next, lost) = match (last, seconds) {
-        (Some(id), _) => match id.to_str().ok().and_then(|id| history.number(id)) {
+        (Some(id), _) => match id.to_str().ok().and_then(|id| history.parse_id(id)) {
             Some(number) if number <= log.written => (number + 1, None),
-            // It was an earlier process.
-            _ => (log.first(), Some(Lost::some())),
+            // The ID is invalid or was issued by an earlier process.
+            _ => (log.first(), Some(Lost::unknown())),
         },
         (None, Some(seconds)) => {
             let time = SystemTime::now().checked_sub(Duration::from_secs(seconds));
             let next = log.since(time.map_or(0.0, unix_seconds));
-            let is_cut = next == log.first() && next > 1;
-            (next, is_cut.then(Lost::some))
+            let is_truncated = next == log.first() && next > 1;
+            (next, is_truncated.then(Lost::unknown))
         }
         (None, None) => (log.written + 1, None),
     };
     let reader = log.add_reader();
     drop(log);
-    let stream = Events {
+    let stream = EventStream {
         history: Arc::clone(history),
         reader,
         filters,
         follows,
         next,
         lost,
-        beats: None,
+        heartbeats: None,
     };
     let body = match follows {
         true => Body::stream(stream),
         false => Body::finite(stream),
     };
-    let mut response = answer(EVENT_STREAM, body);
-    // By default nginx holds a proxied response back until its buffer is full.
+    let mut response = build_response(EVENT_STREAM, body);
+    // By default nginx buffers a proxied response, which would delay events.
     response
         .headers_mut()
         .insert("x-accel-buffering", HeaderValue::from_static("no"));
     Ok(response)
 }
 
-/// A reader of the history. It keeps no entry.
-struct Events {
+/// One client's cursor into the history. It buffers no entries, so a slow client costs no memory.
+struct EventStream {
     history: Arc<History>,
     reader: u64,
     filters: Vec<Filter>,
     follows: bool,
-    /// The number of the next entry.
+    /// Sequence number of the next entry to send.
     next: u64,
     lost: Option<Lost>,
-    beats: Option<u64>,
+    heartbeats: Option<u64>,
 }
 
-/// Entries that a reader has missed.
+/// The `lost` event, which tells a client that it has missed history entries.
 #[derive(Serialize)]
 struct Lost {
     time: f64,
     event: &'static str,
-    /// `None` if nobody knows how many.
+    /// Number of missed entries, or `None` if unknown.
     missing: Option<u64>,
 }
 
@@ -119,12 +123,12 @@ impl Lost {
         }
     }
 
-    fn some() -> Self {
+    fn unknown() -> Self {
         Self::new(None)
     }
 }
 
-impl http_body::Body for Events {
+impl http_body::Body for EventStream {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -140,18 +144,18 @@ impl http_body::Body for Events {
             this.lost = Some(Lost::new(Some(first - this.next)));
             this.next = first;
         }
-        // Writing to memory cannot fail.
+        // Write errors are ignored below, because writing to a `Vec` cannot fail.
         let start = this.history.start();
         let lost = this.lost.take();
-        if this.beats.replace(log.beats) != Some(log.beats) || lost.is_some() {
-            // Without data it is no event, but the reader remembers its place.
+        if this.heartbeats.replace(log.heartbeats) != Some(log.heartbeats) || lost.is_some() {
+            // An ID without data dispatches no event, but updates the client's resume position.
             let _ = writeln!(text, "id: {start}-{}", this.next - 1);
             if let Some(lost) = lost {
                 text.extend([b"data: ", &*to_json(&lost), b"\n"].concat());
             }
             text.push(b'\n');
         }
-        while text.len() < PIECE_BYTES
+        while text.len() < CHUNK_BYTES
             && let Some(entry) = log.get(this.next)
         {
             let tags = &entry.member.tags;
@@ -164,7 +168,7 @@ impl http_body::Body for Events {
         if !text.is_empty() {
             return Poll::Ready(Some(Ok(Frame::data(text.into()))));
         }
-        if !this.follows || log.is_over {
+        if !this.follows || log.is_closed {
             return Poll::Ready(None);
         }
         let replaced = log.waiting.insert(this.reader, cx.waker().clone());
@@ -174,10 +178,10 @@ impl http_body::Body for Events {
     }
 }
 
-impl Drop for Events {
+impl Drop for EventStream {
     fn drop(&mut self) {
-        let left = self.history.lock().waiting.remove(&self.reader);
-        drop(left);
+        let waker = self.history.lock().waiting.remove(&self.reader);
+        drop(waker);
     }
 }
 
@@ -186,14 +190,14 @@ mod tests {
     use http_body::Body as _;
 
     use super::*;
-    use crate::history::{Entry, Tags, What, Who};
+    use crate::history::{Entry, EventKind, MemberSnapshot, Tags};
 
     fn entry(n: u16) -> Entry {
         let name = n.to_string();
         Entry {
             time: f64::from(n),
-            what: What::Down,
-            member: Who {
+            kind: EventKind::Down,
+            member: MemberSnapshot {
                 addr: ([10, 0, 0, 1], n).into(),
                 tags: Tags::new(
                     [("name", &*name), ("even", ["yes", ""][usize::from(n % 2)])].into_iter(),
@@ -203,20 +207,21 @@ mod tests {
         }
     }
 
-    /// The numbers of the members in what a reader gets, and its last id.
-    fn read(history: &Arc<History>, query: &str, last: Option<&str>) -> (Vec<String>, String) {
-        let query = format!("/v1/events?follow=false&{query}")
+    /// Requests `/v1/events` and returns the member name of each event, and the last event ID.
+    fn read(history: &Arc<History>, params: &str, last: Option<&str>) -> (Vec<String>, String) {
+        let uri = format!("/v1/events?follow=false&{params}")
             .parse()
-            .expect(query);
+            .expect(params);
         let mut headers = HeaderMap::new();
         if let Some(id) = last {
             headers.insert("last-event-id", id.parse().expect(id));
         }
-        let query = Query::of(&query).expect("valid");
-        let mut body = events(history, query, &headers)
-            .expect("an answer")
+        let params = Params::from_uri(&uri).expect("valid");
+        let mut body = events(history, params, &headers)
+            .expect("response")
             .into_body();
-        let (mut members, mut last) = (Vec::new(), String::new());
+        let mut members = Vec::new();
+        let mut last = String::new();
         let mut cx = Context::from_waker(std::task::Waker::noop());
         while let Poll::Ready(Some(Ok(frame))) = Pin::new(&mut body).poll_frame(&mut cx) {
             let text = frame.into_data().expect("data").to_vec();
@@ -239,36 +244,36 @@ mod tests {
     }
 
     #[test]
-    fn reader_continues_where_it_was() {
+    fn stream_resumes_after_last_event_id() {
         let history = Arc::new(History::new());
         history.add((1..=10).map(entry).collect());
         let (seen, id) = read(&history, "", None);
-        assert!(seen.is_empty(), "only what happens from now on");
+        assert!(seen.is_empty(), "past events are not replayed");
         history.add((11..=20).map(entry).collect());
         let (seen, id) = read(&history, "", Some(&id));
         let all: Vec<String> = (11..=20).map(|n: u16| n.to_string()).collect();
         assert_eq!(seen, all);
         assert_eq!(read(&history, "", Some(&id)), (vec![], id.clone()));
-        // The filter leaves out the odd ones, and the place is remembered.
+        // Filters also apply to a resumed stream.
         history.add((21..=24).map(entry).collect());
         assert_eq!(read(&history, "tag=even=yes", Some(&id)).0, ["22", "24"]);
         assert_eq!(read(&history, "tag=name=23", Some(&id)).0, ["23"]);
-        // Another process has the same address now.
+        // An ID from an earlier process replays the whole history.
         let (seen, _) = read(&history, "", Some("5-10"));
         assert_eq!((seen.len(), &*seen[0]), (25, "lost null"));
     }
 
     #[test]
-    fn reader_that_went_leaves_no_waker() {
+    fn dropped_stream_removes_its_waker() {
         let history = Arc::new(History::new());
         let mut cx = Context::from_waker(std::task::Waker::noop());
         for _ in 0..100 {
-            let query = Query::of(&"/v1/events".parse().expect("a route")).expect("valid");
-            let answer = events(&history, query, &HeaderMap::new());
-            let mut body = answer.expect("an answer").into_body();
+            let params = Params::from_uri(&"/v1/events".parse().expect("a route")).expect("valid");
+            let response = events(&history, params, &HeaderMap::new());
+            let mut body = response.expect("response").into_body();
             assert!(
                 Pin::new(&mut body).poll_frame(&mut cx).is_ready(),
-                "its place"
+                "the initial ID is sent"
             );
             assert!(Pin::new(&mut body).poll_frame(&mut cx).is_pending());
             assert_eq!(history.lock().waiting.len(), 1);
@@ -277,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_reader_is_told_what_it_missed() {
+    fn slow_client_receives_lost_event() {
         let history = Arc::new(History::new());
         let (_, id) = read(&history, "", None);
         history.add((1..=10_000).map(entry).collect());
@@ -291,7 +296,7 @@ mod tests {
         assert_eq!(
             seen[..2],
             ["lost null", "5905"],
-            "how many are older is unknown"
+            "the number of evicted events in the range is unknown"
         );
     }
 }

@@ -7,7 +7,7 @@ use foca_runtime::{Broadcasts, Codec, Handle, Liveness, Peer};
 use http::{Response, StatusCode, Uri};
 
 use crate::Problem;
-use crate::body::{Body, answer};
+use crate::body::{Body, build_response};
 
 /// Interval at which a request polls the node lock while another thread holds it.
 const LOCK_POLL_INTERVAL: Duration = Duration::from_micros(200);
@@ -34,9 +34,9 @@ pub(crate) fn readyz<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
     Ok(respond(failure))
 }
 
-/// Waits until the node lock is free. Fails with the reason if the driver stalls first.
+/// Waits until the node lock is free, or returns the reason if the driver stalls first.
 ///
-/// A request that blocked on the lock of a stuck driver would take the server's thread with it, and `/livez` too.
+/// Blocking on the lock of a stalled driver would hang the server's thread, and `/livez` with it.
 pub(crate) fn wait_for_lock<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
     node: &Handle<I, C, B>,
 ) -> Result<(), String> {
@@ -61,7 +61,8 @@ fn stalled(time: Duration) -> String {
     format!("this member has been stalled for {} s", time.as_secs())
 }
 
-/// Parses the `strict` parameter. Others are ignored, because health checkers append their own.
+/// Parses the `strict` parameter. Unknown parameters are ignored, because health checkers append
+/// their own.
 fn is_strict(uri: &Uri) -> Result<bool, Problem> {
     let mut params = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
     let Some((_, value)) = params.find(|(key, _)| key == "strict") else {
@@ -74,14 +75,14 @@ fn is_strict(uri: &Uri) -> Result<bool, Problem> {
     }
 }
 
-/// Health checkers read the status, and operators the reason.
+/// Builds a health check response: 200 with `ok`, or 503 with the reason for the failure.
 fn respond(failure: Option<String>) -> Response<Body> {
     let status = match failure {
         Some(_) => StatusCode::SERVICE_UNAVAILABLE,
         None => StatusCode::OK,
     };
     let text = failure.unwrap_or_else(|| "ok".to_owned()) + "\n";
-    let mut response = answer("text/plain; charset=utf-8", text);
+    let mut response = build_response("text/plain; charset=utf-8", text);
     *response.status_mut() = status;
     response
 }

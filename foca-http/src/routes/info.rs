@@ -1,4 +1,4 @@
-//! `/v1/info`: what an operator asks about a node itself.
+//! The `/v1/info` route, which reports the status of the local node.
 
 use std::net::SocketAddr;
 use std::time::SystemTime;
@@ -17,10 +17,10 @@ pub(crate) struct Info {
     started: f64,
     now: f64,
     ready: bool,
-    /// Why it is not.
+    /// The reason why the node is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     not_ready: Option<String>,
-    /// The seeds, while nobody has answered.
+    /// The seeds that the node has tried, as long as no peer has responded.
     #[serde(skip_serializing_if = "Option::is_none")]
     unanswered: Option<String>,
     agreed: Option<f64>,
@@ -41,13 +41,15 @@ struct Counts {
 }
 
 impl Info {
-    pub(crate) fn of<I, C, B>(node: &Handle<I, C, B>, history: &History) -> Self
+    pub(crate) fn new<I, C, B>(node: &Handle<I, C, B>, history: &History) -> Self
     where
         I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
         C: Codec<I>,
         B: Broadcasts<I>,
     {
-        let (view, stats, not_ready) = (node.view(), node.stats(), node.not_ready());
+        let view = node.view();
+        let stats = node.stats();
+        let not_ready = node.not_ready();
         let mut members = Counts::default();
         for member in view.roster() {
             *match member.state {

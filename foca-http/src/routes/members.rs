@@ -1,13 +1,13 @@
-//! `/v1/members`: everybody who is in the cluster, or should be.
+//! The `/v1/members` route, which lists active and departed members.
 
 use std::sync::Arc;
 
 use foca_runtime::{MemberView, Peer, State, View};
 use http::Response;
 
-use crate::body::{Body, answer};
+use crate::body::{Body, build_response};
 use crate::json::to_json;
-use crate::params::Query;
+use crate::params::Params;
 use crate::{Filter, Problem};
 
 const STATES: [(&str, State); 4] = [
@@ -17,17 +17,21 @@ const STATES: [(&str, State); 4] = [
     ("left", State::Left),
 ];
 
-pub(crate) fn members<I>(view: &View<I>, mut query: Query) -> Result<Response<Body>, Problem>
+pub(crate) fn members<I>(view: &View<I>, mut params: Params) -> Result<Response<Body>, Problem>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    let states = query.take("state").map(|text| states(&text)).transpose()?;
-    let states = states.unwrap_or_else(|| STATES.map(|(_, state)| state).to_vec());
-    let list = list(view, states, query.end()?);
-    Ok(answer("application/json", list))
+    let states = params
+        .take("state")
+        .map(|text| parse_states(&text))
+        .transpose()?
+        .unwrap_or_else(|| STATES.map(|(_, state)| state).to_vec());
+    let list = list(view, states, params.finish()?);
+    Ok(build_response("application/json", list))
 }
 
-/// What `/v1/members` answers: the members that all filters accept, as JSON. It is written while it is read.
+/// Returns the members that match all `filters`, in the JSON format of `/v1/members`. The body is
+/// serialized lazily as it is read.
 ///
 /// ```
 /// use foca_http::{Body, member_list};
@@ -48,11 +52,11 @@ fn list<I>(view: &View<I>, states: Vec<State>, filters: Vec<Filter>) -> Body
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    let is_chosen = move |member: &Arc<MemberView<I>>| {
+    let is_selected = move |member: &Arc<MemberView<I>>| {
         states.contains(&member.state) && Filter::all_match(&filters, member)
     };
-    let chosen = view.roster().filter(is_chosen);
-    let members = chosen.map(|member| to_json(&*member));
+    let selected = view.roster().filter(is_selected);
+    let members = selected.map(|member| to_json(&*member));
     Body::list("{\"members\":[", members, "]}\n")
 }
 
@@ -61,12 +65,12 @@ pub(crate) fn state_name(state: State) -> &'static str {
     known.map_or("", |(name, _)| name)
 }
 
-fn states(text: &str) -> Result<Vec<State>, Problem> {
+fn parse_states(text: &str) -> Result<Vec<State>, Problem> {
     let state = |word: &str| {
         let known = STATES.iter().find(|(name, _)| *name == word);
         known.map(|(_, state)| *state).ok_or_else(|| {
             let names = STATES.map(|(name, _)| name).join(", ");
-            Problem::bad_filter(format!("{word:?} is no state: those are {names}"))
+            Problem::bad_filter(format!("unknown state {word:?}: expected one of {names}"))
         })
     };
     text.split(',').map(state).collect()

@@ -1,12 +1,12 @@
-//! `/metrics`: what the node counts, and what belongs to this process.
+//! The `/metrics` route, in the Prometheus text format.
 
 use std::fmt::{Display, Write as _};
 
-use crate::process_stats::Process;
-use crate::{Refused, Why};
+use crate::process_stats::ProcessStats;
+use crate::{RejectReason, Rejections};
 
-/// Adds to the metrics of a node.
-pub(crate) fn metrics(mut text: String, refused: &Refused) -> String {
+/// Appends build, HTTP server and process metrics to the node's metrics in `text`.
+pub(crate) fn metrics(mut text: String, rejections: &Rejections) -> String {
     let version = env!("CARGO_PKG_VERSION");
     let mut add = |name: &str, kind: &str, help: &str, samples: &[(String, &dyn Display)]| {
         let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
@@ -18,36 +18,36 @@ pub(crate) fn metrics(mut text: String, refused: &Refused) -> String {
     add(
         "foca_build_info",
         "gauge",
-        "The version of foca.",
+        "Build information, with the foca version as a label.",
         &[(build, &1)],
     );
-    let counts = Why::ALL.map(|why| (why, refused.of(why)));
-    let counts = counts.each_ref().map(|(why, count)| {
-        let labels = format!("{{reason=\"{}\"}}", why.label());
+    let counts = RejectReason::ALL.map(|reason| (reason, rejections.count(reason)));
+    let samples = counts.each_ref().map(|(reason, count)| {
+        let labels = format!("{{reason=\"{}\"}}", reason.label());
         (labels, count as &dyn Display)
     });
-    let help = "Requests and connections that were refused.";
-    add("foca_http_refused_total", "counter", help, &counts);
-    if let Some(process) = Process::read() {
-        let mut alone = |name, kind, help, value: &dyn Display| {
+    let help = "HTTP requests and connections rejected, by reason.";
+    add("foca_http_refused_total", "counter", help, &samples);
+    if let Some(process) = ProcessStats::read() {
+        let mut add_unlabeled = |name, kind, help, value: &dyn Display| {
             add(name, kind, help, &[(String::new(), value)]);
         };
-        let help = "When this process started, in seconds since the Unix epoch.";
-        alone(
+        let help = "Start time of the process in seconds since the Unix epoch.";
+        add_unlabeled(
             "process_start_time_seconds",
             "gauge",
             help,
             &process.started,
         );
-        let help = "Memory that this process has.";
-        alone(
+        let help = "Resident memory size in bytes.";
+        add_unlabeled(
             "process_resident_memory_bytes",
             "gauge",
             help,
             &process.resident_bytes,
         );
-        let help = "Time that this process used a processor.";
-        alone(
+        let help = "Total user and system CPU time in seconds.";
+        add_unlabeled(
             "process_cpu_seconds_total",
             "counter",
             help,

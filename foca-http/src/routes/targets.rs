@@ -1,4 +1,4 @@
-//! `/v1/targets`: members as Prometheus discovers them, with its `http_sd_configs`.
+//! The `/v1/targets` route, for Prometheus HTTP service discovery (`http_sd_configs`).
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,9 +7,9 @@ use foca_runtime::{MemberView, Peer, State, View};
 use http::Response;
 use serde::Serialize;
 
-use crate::body::{Body, answer};
+use crate::body::{Body, build_response};
 use crate::json::to_json;
-use crate::params::Query;
+use crate::params::Params;
 use crate::routes::members::state_name;
 use crate::{Filter, Problem};
 
@@ -19,56 +19,61 @@ struct Group {
     labels: BTreeMap<String, String>,
 }
 
-/// Where a member is asked for its metrics.
-enum Place {
-    /// At this port of its address.
+/// The source of a member's scrape address.
+enum TargetSource {
+    /// The member's IP address with this port.
     Port(u16),
-    /// Where this tag says.
+    /// The value of the tag with this key.
     Tag(String),
 }
 
-/// Members that are down are targets: if they vanished, Prometheus would not notice that they do not answer.
-pub(crate) fn targets<I>(view: &View<I>, mut query: Query) -> Result<Response<Body>, Problem>
+/// Lists the members as scrape targets. Failed members stay listed, so that Prometheus reports them
+/// as down.
+pub(crate) fn targets<I>(view: &View<I>, mut params: Params) -> Result<Response<Body>, Problem>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
 {
-    let place = match (query.take("port"), query.take("addr")) {
+    let source = match (params.take("port"), params.take("addr")) {
         (Some(port), None) => {
-            let bad = |_| Problem::bad_filter(format!("{port:?} is no port"));
-            Place::Port(port.parse().map_err(bad)?)
+            let bad = |_| Problem::bad_filter(format!("invalid port {port:?}"));
+            TargetSource::Port(port.parse().map_err(bad)?)
         }
-        (None, Some(key)) => Place::Tag(key),
+        (None, Some(key)) => TargetSource::Tag(key),
         _ => {
-            let message = "say where members have their metrics: port=PORT, or addr=TAG";
+            let message = "exactly one of port=PORT and addr=TAG is required";
             return Err(Problem::bad_filter(message));
         }
     };
-    let filters = query.end()?;
+    let filters = params.finish()?;
     let active = view.clone();
     let groups = view
         .roster()
-        // The labels of a pending member would change a moment later.
+        // The labels of a pending member would change as soon as its tags arrive.
         .filter(|member| member.state != State::Left && !member.is_pending())
         .filter(move |member| Filter::all_match(&filters, member))
         .filter_map(move |member| {
-            let own = group(&member, &place)?;
-            // Prometheus would scrape the member that has taken over the address, under the name of the failed one.
+            let own = group(&member, &source)?;
+            // Skips a failed member whose target has been reused, because Prometheus would scrape
+            // the new member under the old name.
             let successor = active
                 .get(member.id.addr())
                 .filter(|next| next.id != member.id && !next.is_pending());
             let is_taken = successor
-                .and_then(|next| group(next, &place))
+                .and_then(|next| group(next, &source))
                 .is_some_and(|next| next.targets == own.targets);
             (!is_taken).then(|| to_json(&own))
         });
-    Ok(answer("application/json", Body::list("[", groups, "]\n")))
+    Ok(build_response(
+        "application/json",
+        Body::list("[", groups, "]\n"),
+    ))
 }
 
-fn group<I: Peer>(member: &MemberView<I>, place: &Place) -> Option<Group> {
+fn group<I: Peer>(member: &MemberView<I>, source: &TargetSource) -> Option<Group> {
     let addr = member.id.peer_addr();
-    let target = match place {
-        Place::Port(port) => SocketAddr::new(addr.ip(), *port).to_string(),
-        Place::Tag(key) => member.tag(key).to_owned(),
+    let target = match source {
+        TargetSource::Port(port) => SocketAddr::new(addr.ip(), *port).to_string(),
+        TargetSource::Tag(key) => member.tag(key).to_owned(),
     };
     let own = [
         ("addr", addr.to_string()),

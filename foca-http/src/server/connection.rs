@@ -1,4 +1,4 @@
-//! One connection, which is for one request.
+//! Per-connection state and request handling. Each connection serves one request.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -13,17 +13,13 @@ use http::header::CONTENT_TYPE;
 use http::{Request, Response, StatusCode};
 use http_body::Body as _;
 use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tower_service::Service;
 
-use super::timeout_io::Paced;
-use super::{Bounds, HEAD_BYTES_MAX};
+use super::limits::Limits;
 use crate::routes::events::EVENT_STREAM;
-use crate::{Body, Problem, Refused, Why};
+use crate::{Body, Problem, RejectReason, Rejections};
 
 /// The limits on concurrent streams, shared by all connections of a server.
 #[derive(Clone)]
@@ -50,23 +46,24 @@ impl StreamSlots {
     }
 }
 
-/// What the parts of a connection know of each other.
+/// State of one connection, shared by its request handler, its I/O wrapper and the accept loop.
 pub(super) struct Connection {
-    pub(super) bounds: Bounds,
-    pub(super) refused: Refused,
+    pub(super) limits: Limits,
+    pub(super) rejections: Rejections,
     start: Instant,
     has_request: AtomicBool,
     is_stream: AtomicBool,
-    /// Held by a stream until the client stops sending.
+    /// The permit that counts a streaming response toward the limit, held until the client
+    /// half-closes.
     slot: Mutex<Option<OwnedSemaphorePermit>>,
     streams: StreamSlots,
 }
 
 impl Connection {
-    pub(super) fn new(bounds: &Bounds, refused: &Refused, streams: &StreamSlots) -> Self {
+    pub(super) fn new(limits: &Limits, rejections: &Rejections, streams: &StreamSlots) -> Self {
         Self {
-            bounds: bounds.clone(),
-            refused: refused.clone(),
+            limits: limits.clone(),
+            rejections: rejections.clone(),
             start: Instant::now(),
             has_request: AtomicBool::new(false),
             is_stream: AtomicBool::new(false),
@@ -75,7 +72,7 @@ impl Connection {
         }
     }
 
-    /// Whether the head of the request is there.
+    /// Returns whether the request headers have been received.
     pub(super) fn has_request(&self) -> bool {
         self.has_request.load(Ordering::Relaxed)
     }
@@ -96,21 +93,21 @@ impl Connection {
         *self.slot() = None;
     }
 
-    /// Whether the answer takes too long.
-    pub(super) fn is_over(&self) -> bool {
-        !self.is_stream() && self.start.elapsed() > self.bounds.answer_time_max
+    /// Returns whether a non-streaming response has exceeded its total time limit.
+    pub(super) fn is_response_overdue(&self) -> bool {
+        !self.is_stream() && self.start.elapsed() > self.limits.answer_time_max
     }
 
-    /// How long a reader may take nothing.
-    pub(super) fn pause_max(&self) -> Duration {
+    /// Returns how long a write may block before the connection is closed.
+    pub(super) fn write_timeout(&self) -> Duration {
         match self.is_stream() {
-            true => self.bounds.stream_pause_max,
-            false => self.bounds.answer_pause_max,
+            true => self.limits.stream_pause_max,
+            false => self.limits.answer_pause_max,
         }
     }
 
-    /// Answers the request. An error closes the connection.
-    async fn answer<S>(
+    /// Reads the request body and calls the service. Returning an error closes the connection.
+    pub(super) async fn handle_request<S>(
         &self,
         request: Request<Incoming>,
         mut service: S,
@@ -120,20 +117,20 @@ impl Connection {
     {
         self.has_request.store(true, Ordering::Relaxed);
         let (head, body) = request.into_parts();
-        let max = self.bounds.body_bytes_max;
+        let max = self.limits.body_bytes_max;
         let body = match max {
             0 => Some(Bytes::new()),
-            _ => match timeout(self.bounds.request_time_max, read(body, max)).await {
+            _ => match timeout(self.limits.request_time_max, read_body(body, max)).await {
                 Ok(body) => body?,
-                Err(late) => {
-                    self.refused.count(Why::BodyTime);
-                    return Err(late.into());
+                Err(elapsed) => {
+                    self.rejections.increment(RejectReason::BodyTime);
+                    return Err(elapsed.into());
                 }
             },
         };
         let Some(body) = body else {
-            self.refused.count(Why::BodyBytes);
-            let message = format!("the body of a request may have {max} bytes");
+            self.rejections.increment(RejectReason::BodyBytes);
+            let message = format!("request body exceeds {max} bytes");
             return Ok(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_long", message).into());
         };
         let Ok(()) = poll_fn(|cx| service.poll_ready(cx)).await;
@@ -148,16 +145,16 @@ impl Connection {
                 Ok(response)
             }
             None => {
-                self.refused.count(Why::Streams);
-                let message = "there are too many streams: try again later";
+                self.rejections.increment(RejectReason::Streams);
+                let message = "too many open streams; try again later";
                 Ok(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message).into())
             }
         }
     }
 }
 
-/// The body of a request, or `None` if it is longer.
-async fn read(body: Incoming, bytes_max: usize) -> io::Result<Option<Bytes>> {
+/// Reads a whole request body, or returns `None` if it exceeds `bytes_max`.
+async fn read_body(body: Incoming, bytes_max: usize) -> io::Result<Option<Bytes>> {
     let mut body = pin!(body);
     let mut all = Vec::new();
     while let Some(frame) = poll_fn(|cx| body.as_mut().poll_frame(cx)).await {
@@ -168,25 +165,4 @@ async fn read(body: Incoming, bytes_max: usize) -> io::Result<Option<Bytes>> {
         }
     }
     Ok(Some(all.into()))
-}
-
-/// Serves a connection to its end.
-pub(super) async fn attend<T, S>(stream: T, service: S, connection: Arc<Connection>)
-where
-    T: AsyncRead + AsyncWrite + Unpin,
-    S: Service<Request<Bytes>, Response = Response<Body>, Error = Infallible> + Clone,
-{
-    let stream = Paced::new(stream, Arc::clone(&connection));
-    let answer = service_fn(|request| connection.answer(request, service.clone()));
-    let served = http1::Builder::new()
-        .keep_alive(false)
-        // `nc -N` and `socat` shut down their sending side after the request.
-        .half_close(true)
-        .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(stream, answer)
-        .await;
-    // Other errors are readers that went away, or were counted.
-    if served.is_err_and(|error| error.is_parse_too_large()) {
-        connection.refused.count(Why::HeadBytes);
-    }
 }

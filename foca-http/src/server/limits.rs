@@ -1,35 +1,48 @@
-//! How much a server does for others.
+//! Connection limits and timeouts.
 
 use std::time::Duration;
 
-/// Most bytes in the head of a request. A longer one gets 431.
+/// Maximum size of the request line and headers. Larger requests get status 431.
 pub const HEAD_BYTES_MAX: usize = 8_192;
 
-/// How much a server does for others. The default suits an address that strangers may reach.
+/// Connection limits and timeouts of the HTTP server. The defaults are suitable for untrusted
+/// clients.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
-pub struct Bounds {
-    /// Connections at a time: 64, and at least one. For another one, the oldest that is no stream is closed.
+pub struct Limits {
+    /// Maximum number of concurrent connections. Defaults to 64; zero is treated as one.
+    ///
+    /// At the limit, a new connection evicts the oldest one, preferring those that are not streams.
     pub connections_max: usize,
-    /// Of these, [streams](crate::Body::stream): 16. Another one gets 503 `busy`.
+    /// Maximum number of concurrent [streams](crate::Body::stream). Defaults to 16. Further
+    /// requests for a stream get 503 `busy`.
     ///
     /// Server-sent events and other streams are counted separately, so neither can lock the other
-    /// out. A stream whose client has half-closed is not counted, and may be closed to make room.
+    /// out. A stream whose client has half-closed is not counted, and may be evicted.
     pub streams_max: usize,
-    /// Bytes in the body of a request: 0, which means that bodies are not read. A longer one gets 413 `too_long`.
+    /// Maximum size of a request body. Larger requests get 413 `too_long`. Defaults to 0, which
+    /// means that bodies are ignored.
     pub body_bytes_max: usize,
-    /// Time for the head of a request, and again for its body: 5 s. Then the connection is closed.
+    /// Timeout for receiving the request headers, and again for the body. Defaults to 5 s. The
+    /// connection is closed when it expires.
+    #[doc(alias = "read_timeout")]
     pub request_time_max: Duration,
-    /// Time for a whole answer that is no stream: 10 min. Then the connection is closed. A list of members keeps their tags
-    /// of that time in memory until it is read.
+    /// Timeout for sending a whole response, except for streams. Defaults to 10 min. The connection
+    /// is closed when it expires.
+    ///
+    /// This limits how long a slow client can keep a snapshot of all members' tags in memory.
+    #[doc(alias = "response_timeout")]
     pub answer_time_max: Duration,
-    /// Time in which nobody takes a byte of an answer: 60 s. Then the connection is closed.
+    /// Write timeout: the connection is closed if the client reads nothing of a response for this
+    /// long. Defaults to 60 s.
+    #[doc(alias = "write_timeout")]
     pub answer_pause_max: Duration,
-    /// The same for a stream that has something to say: 30 s.
+    /// Write timeout for streams: the connection is closed if data is pending and the client reads
+    /// nothing for this long. Defaults to 30 s.
     pub stream_pause_max: Duration,
 }
 
-impl Default for Bounds {
+impl Default for Limits {
     fn default() -> Self {
         Self {
             connections_max: 64,

@@ -1,4 +1,4 @@
-//! Where connections come from.
+//! The listener abstraction over TCP and Unix sockets.
 
 use std::io;
 
@@ -8,15 +8,16 @@ use tokio::net::{TcpListener, TcpStream};
 #[cfg(unix)]
 use tokio::net::{UnixListener, UnixStream};
 
-/// Most bytes of an answer that the system keeps for a reader, as far as it lets us choose. It would keep megabytes.
-const SENT_BYTES_MAX: usize = 262_144;
+/// Requested socket send buffer size. By default the kernel would buffer megabytes for each slow
+/// client.
+const SEND_BUFFER_BYTES: usize = 262_144;
 
-/// Accepts connections: a TCP or a Unix listener of tokio.
+/// A source of incoming connections, implemented for tokio's TCP and Unix listeners.
 pub trait Listener: Send + Sync {
-    /// A connection.
+    /// The byte stream of an accepted connection.
     type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
 
-    /// Waits for the next connection.
+    /// Accepts the next connection.
     fn accept(&self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
 }
 
@@ -25,9 +26,9 @@ impl Listener for TcpListener {
 
     async fn accept(&self) -> io::Result<TcpStream> {
         let (stream, _) = self.accept().await?;
-        // Events are short and must not wait for each other.
+        // Nagle's algorithm would delay small events.
         let _ = stream.set_nodelay(true);
-        let _ = SockRef::from(&stream).set_send_buffer_size(SENT_BYTES_MAX);
+        let _ = SockRef::from(&stream).set_send_buffer_size(SEND_BUFFER_BYTES);
         Ok(stream)
     }
 }

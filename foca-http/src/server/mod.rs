@@ -1,4 +1,4 @@
-//! A small server with a bound for everything that others can make it do.
+//! A minimal HTTP/1 server with limits on connections, request sizes and time.
 
 mod connection;
 mod limits;
@@ -15,68 +15,92 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, Response};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 use tower_service::Service;
 
-use crate::{Body, Refused, Why};
+use crate::{Body, RejectReason, Rejections};
 
 use connection::{Connection, StreamSlots};
-pub use limits::{Bounds, HEAD_BYTES_MAX};
+pub use limits::{HEAD_BYTES_MAX, Limits};
 pub use listener::Listener;
+use timeout_io::TimeoutIo;
 
-/// Pause after the system refused to accept a connection.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Delay before retrying after `accept` fails.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Answers requests on a listener, for as long as the returned future is polled. It needs a tokio runtime with I/O and
-/// time.
+/// Serves HTTP/1 requests on `listener` until the future is dropped. Requires a tokio runtime with
+/// I/O and time enabled.
 ///
-/// Each connection is for one request (HTTP/1). The service gets it with its whole body, which is empty if the
-/// [`Bounds`] allow none. Any service that answers with a [`Body`] will do, such as a [`Board`](crate::Board), or one
-/// that has more routes and passes the others on to it.
-pub async fn serve<L, S>(listener: L, service: S, bounds: Bounds, refused: Refused)
+/// Each connection serves one request. The service receives it with its complete body, which is
+/// empty unless the [`Limits`] allow one. Any service that responds with a [`Body`] works, such as
+/// a [`StatusService`](crate::StatusService) or a wrapper that adds routes to it.
+pub async fn serve<L, S>(listener: L, service: S, limits: Limits, rejections: Rejections)
 where
     L: Listener,
     S: Service<Request<Bytes>, Response = Response<Body>, Error = Infallible>,
     S: Clone + Send + Sync + 'static,
     S::Future: Send,
 {
-    let streams = StreamSlots::new(bounds.streams_max);
+    let streams = StreamSlots::new(limits.streams_max);
     let mut tasks = JoinSet::new();
     let mut open = VecDeque::new();
     loop {
         let Ok(stream) = listener.accept().await else {
-            refused.count(Why::Accept);
-            sleep(ACCEPT_PAUSE).await;
+            rejections.increment(RejectReason::Accept);
+            sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
         while tasks.try_join_next().is_some() {}
-        make_room(&mut open, bounds.connections_max.max(1), &refused);
-        let connection = Arc::new(Connection::new(&bounds, &refused, &streams));
+        evict_connections(&mut open, limits.connections_max.max(1), &rejections);
+        let connection = Arc::new(Connection::new(&limits, &rejections, &streams));
         let state = Arc::downgrade(&connection);
-        // Of one type, because the compiler writes the scheduler again for each.
+        // Boxed so that tokio's task machinery is instantiated once, not for each service type.
         let task: Pin<Box<dyn Future<Output = ()> + Send>> =
-            Box::pin(connection::attend(stream, service.clone(), connection));
-        let task = tasks.spawn(task);
-        open.push_back((task, state));
+            Box::pin(serve_connection(stream, service.clone(), connection));
+        open.push_back((tasks.spawn(task), state));
     }
 }
 
-/// Closes the oldest connections that are no streams, until another one fits.
-fn make_room(
+/// Serves one request on `stream` and closes it.
+async fn serve_connection<T, S>(stream: T, service: S, connection: Arc<Connection>)
+where
+    T: AsyncRead + AsyncWrite + Unpin,
+    S: Service<Request<Bytes>, Response = Response<Body>, Error = Infallible> + Clone,
+{
+    let stream = TimeoutIo::new(stream, Arc::clone(&connection));
+    let handler = service_fn(|request| connection.handle_request(request, service.clone()));
+    let served = http1::Builder::new()
+        .keep_alive(false)
+        // `nc -N` and `socat` shut down their sending side after the request.
+        .half_close(true)
+        .max_buf_size(HEAD_BYTES_MAX)
+        .serve_connection(stream, handler)
+        .await;
+    // Other errors are either client disconnects or have already been counted.
+    if served.is_err_and(|error| error.is_parse_too_large()) {
+        connection.rejections.increment(RejectReason::HeadBytes);
+    }
+}
+
+/// Evicts connections until a new one fits, oldest first, preferring those that are not streams.
+fn evict_connections(
     open: &mut VecDeque<(AbortHandle, Weak<Connection>)>,
     connections_max: usize,
-    refused: &Refused,
+    rejections: &Rejections,
 ) {
     open.retain(|(_, state)| state.strong_count() > 0);
     while open.len() >= connections_max {
         let has_slot =
             |state: &Weak<Connection>| state.upgrade().is_some_and(|state| state.has_slot());
         let oldest = open.iter().position(|(_, state)| !has_slot(state));
-        // If all are streams, it is one of them.
+        // If every connection is a stream, the oldest stream is evicted.
         if let Some((task, _)) = open.remove(oldest.unwrap_or_default()) {
             task.abort();
-            refused.count(Why::Connections);
+            rejections.increment(RejectReason::Connections);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Readers that are slower than what they read, on real connections.
+//! Tests of slow clients over real connections.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,18 +16,18 @@ use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tower_service::Service;
 
-use super::{Bounds, serve};
-use crate::history::{Entry, History, Tags, What, Who};
-use crate::params::Query;
-use crate::process_stats::Process;
+use super::{Limits, serve};
+use crate::history::{Entry, EventKind, History, MemberSnapshot, Tags};
+use crate::params::Params;
+use crate::process_stats::ProcessStats;
 use crate::routes::events::events;
 use crate::routes::members::members;
-use crate::{Body, Refused, Why};
+use crate::{Body, RejectReason, Rejections};
 
 #[derive(Clone)]
-struct Answers<F>(F);
+struct FnService<F>(F);
 
-impl<F: Fn(&Uri) -> Response<Body>> Service<Request<Bytes>> for Answers<F> {
+impl<F: Fn(&Uri) -> Response<Body>> Service<Request<Bytes>> for FnService<F> {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = Ready<Result<Response<Body>, Infallible>>;
@@ -41,75 +41,87 @@ impl<F: Fn(&Uri) -> Response<Body>> Service<Request<Bytes>> for Answers<F> {
     }
 }
 
-/// A server that runs for as long as this exists.
+/// A test server that stops when dropped.
 struct Server {
     addr: SocketAddr,
-    refused: Refused,
+    rejections: Rejections,
     _runtime: Runtime,
 }
 
 impl Server {
     fn new(
-        bounds: Bounds,
-        answer: impl Fn(&Uri) -> Response<Body> + Clone + Send + Sync + 'static,
+        limits: Limits,
+        handler: impl Fn(&Uri) -> Response<Body> + Clone + Send + Sync + 'static,
     ) -> Self {
-        let mut runtime = Builder::new_multi_thread();
-        let runtime = runtime.worker_threads(1).enable_all().build();
-        let runtime = runtime.expect("a runtime");
-        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0"));
-        let listener = listener.expect("a free port");
-        let addr = listener.local_addr().expect("it is bound");
-        let refused = Refused::default();
-        runtime.spawn(serve(listener, Answers(answer), bounds, refused.clone()));
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .expect("a runtime");
+        let listener = runtime
+            .block_on(TcpListener::bind("127.0.0.1:0"))
+            .expect("a free port");
+        let addr = listener.local_addr().expect("local address");
+        let rejections = Rejections::default();
+        runtime.spawn(serve(
+            listener,
+            FnService(handler),
+            limits,
+            rejections.clone(),
+        ));
         Self {
             addr,
-            refused,
+            rejections,
             _runtime: runtime,
         }
     }
 
-    fn ask(&self, path: &str) -> TcpStream {
-        let mut stream = TcpStream::connect(self.addr).expect("it listens");
+    fn get(&self, path: &str) -> TcpStream {
+        let mut stream = TcpStream::connect(self.addr).expect("server is reachable");
         stream
             .set_read_timeout(Some(Duration::from_secs(60)))
             .expect("a timeout");
-        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("it reads");
+        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("request is sent");
         stream
     }
 }
 
-/// Lists a hundred members with long tags.
+/// Responds with 100 members that have 60 kB of tags each.
 fn long_list(uri: &Uri) -> Response<Body> {
     static VIEW: LazyLock<View> = LazyLock::new(|| {
         let long = BTreeMap::from([("long".to_owned(), "x".repeat(60_000))]);
         let id = |n| NodeId::new(([10, 0, 0, 1], n).into(), 1);
         View::from_meta((1..=100).map(|n| (id(n), long.clone())))
     });
-    members(&VIEW, Query::of(uri).expect("valid")).expect("an answer")
+    members(&VIEW, Params::from_uri(uri).expect("valid")).expect("response")
 }
 
 #[test]
-fn stream_that_reads_nothing_is_told_what_it_missed() {
+fn stalled_stream_reports_lost_events() {
     let history = Arc::new(History::new());
-    let shown = Arc::clone(&history);
-    let server = Server::new(Bounds::default(), move |uri| {
-        let query = Query::of(uri).expect("valid");
-        events(&shown, query, &HeaderMap::new()).expect("an answer")
+    let served = Arc::clone(&history);
+    let server = Server::new(Limits::default(), move |uri| {
+        let query = Params::from_uri(uri).expect("valid");
+        events(&served, query, &HeaderMap::new()).expect("response")
     });
-    let mut stream = server.ask("/");
-    stream.read_exact(&mut [0; 12]).expect("an answer");
+    let mut stream = server.get("/");
+    stream.read_exact(&mut [0; 12]).expect("response");
     for n in 0..20_000 {
-        let member = Who {
+        let member = MemberSnapshot {
             addr: ([10, 0, 0, 1], 7_000).into(),
             name: format!("member {n}"),
             tags: Tags::new(std::iter::empty()),
         };
-        let (time, what) = (0.0, What::Down);
-        history.add(vec![Entry { time, what, member }]);
+
+        history.add(vec![Entry {
+            time: 0.0,
+            kind: EventKind::Down,
+            member,
+        }]);
     }
-    history.change(|log| log.is_over = true);
+    history.update(|log| log.is_closed = true);
     let mut text = String::new();
-    stream.read_to_string(&mut text).expect("an answer");
+    stream.read_to_string(&mut text).expect("response");
     let seen = text
         .lines()
         .filter(|line| line.contains("\"down\""))
@@ -125,34 +137,34 @@ fn stream_that_reads_nothing_is_told_what_it_missed() {
 
 #[test]
 fn slow_readers_of_long_lists_cost_little_memory() {
-    let server = Server::new(Bounds::default(), long_list);
+    let server = Server::new(Limits::default(), long_list);
     let mut whole = Vec::new();
-    server.ask("/").read_to_end(&mut whole).expect("an answer");
+    server.get("/").read_to_end(&mut whole).expect("response");
     assert!(whole.len() > 6_000_000);
     drop(whole);
-    let memory = || Process::read().map_or(0, |it| it.resident_bytes);
+    let memory = || ProcessStats::read().map_or(0, |stats| stats.resident_bytes);
     let before = memory();
-    let mut readers: Vec<TcpStream> = (0..64).map(|_| server.ask("/")).collect();
+    let mut readers: Vec<TcpStream> = (0..64).map(|_| server.get("/")).collect();
     for _ in 0..2 {
         for reader in &mut readers {
-            reader.read_exact(&mut [0]).expect("an answer");
+            reader.read_exact(&mut [0]).expect("response");
         }
         std::thread::sleep(Duration::from_millis(500));
     }
-    // As text, all of them would have 390 MB. Other tests of this process need some as well.
+    // Buffering every response would take 390 MB. The margin allows for concurrent tests.
     let grown = memory().saturating_sub(before);
     assert!(grown < 32_000_000, "{grown}");
     let mut none = String::new();
     server
-        .ask("/?tag=long=")
+        .get("/?tag=long=")
         .read_to_string(&mut none)
-        .expect("an answer");
+        .expect("response");
     assert!(none.ends_with("{\"members\":[]}\n"));
 }
 
 #[test]
-fn lowest_and_highest_bounds_harm_nobody() {
-    let bounds = Bounds {
+fn extreme_limits_are_accepted() {
+    let limits = Limits {
         connections_max: 0,
         streams_max: usize::MAX,
         body_bytes_max: usize::MAX,
@@ -161,32 +173,34 @@ fn lowest_and_highest_bounds_harm_nobody() {
         answer_pause_max: Duration::MAX,
         stream_pause_max: Duration::MAX,
     };
-    let server = Server::new(bounds, long_list);
-    let (mut reader, mut whole) = (server.ask("/"), Vec::new());
-    reader.read_to_end(&mut whole).expect("an answer");
+    let server = Server::new(limits, long_list);
+    let mut reader = server.get("/");
+    let mut whole = Vec::new();
+    reader.read_to_end(&mut whole).expect("response");
     assert!(whole.len() > 6_000_000);
 }
 
 #[test]
-fn readers_who_take_nothing_or_too_little_are_left() {
-    let bounds = Bounds {
+fn idle_and_slow_clients_time_out() {
+    let limits = Limits {
         answer_pause_max: Duration::from_millis(300),
-        ..Bounds::default()
+        ..Limits::default()
     };
-    let nothing = Server::new(bounds, long_list);
-    let bounds = Bounds {
+    let idle_server = Server::new(limits, long_list);
+    let limits = Limits {
         answer_time_max: Duration::from_secs(1),
-        ..Bounds::default()
+        ..Limits::default()
     };
-    let little = Server::new(bounds, long_list);
-    let (_idle, mut slow) = (nothing.ask("/"), little.ask("/"));
+    let slow_server = Server::new(limits, long_list);
+    let _idle = idle_server.get("/");
+    let mut slow = slow_server.get("/");
     let start = Instant::now();
-    while [&nothing, &little]
+    while [&idle_server, &slow_server]
         .iter()
-        .any(|it| it.refused.of(Why::Unread) == 0)
+        .any(|server| server.rejections.count(RejectReason::Unread) == 0)
     {
         assert!(start.elapsed() < Duration::from_secs(60));
-        // More than a pause, and less than all.
+        // Fast enough to avoid the write timeout, but too slow to finish in time.
         let _ = slow.read(&mut [0; 50_000]);
         std::thread::sleep(Duration::from_millis(50));
     }

@@ -1,4 +1,4 @@
-//! A connection that does not wait for ever.
+//! An I/O wrapper that enforces read and write timeouts.
 
 use std::io;
 use std::pin::Pin;
@@ -11,52 +11,54 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
 use super::connection::Connection;
-use crate::Why;
+use crate::RejectReason;
 
 const READ_BYTES: usize = 4_096;
 
-/// How long a reader may take to close the connection after the answer. If we closed it first while it still sends, the
-/// system would take back what it has not read.
-const GOODBYE_TIME_MAX: Duration = Duration::from_secs(1);
+/// Time to wait for the client to close after the response. Closing while it is still sending would
+/// reset the connection and discard the unread response.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A stream as hyper wants it, whose other end must send its request in time, and take the answer.
-pub(super) struct Paced<T> {
+/// Adapts a tokio stream to hyper, and times out clients that send the request or read the response
+/// too slowly.
+pub(super) struct TimeoutIo<T> {
     inner: T,
     connection: Arc<Connection>,
-    /// The time for the request, and then for what `waits_for` says.
+    /// Times the request headers at first, and later the phase in `waiting_for`.
     sleep: Pin<Box<Sleep>>,
-    waits_for: Option<Wait>,
+    waiting_for: Option<Wait>,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Wait {
-    Reader,
-    Goodbye,
+    Writable,
+    Close,
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Paced<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> TimeoutIo<T> {
     pub(super) fn new(inner: T, connection: Arc<Connection>) -> Self {
-        let sleep = Box::pin(sleep(connection.bounds.request_time_max));
+        let sleep = Box::pin(sleep(connection.limits.request_time_max));
         Self {
             inner,
             connection,
             sleep,
-            waits_for: None,
+            waiting_for: None,
         }
     }
 
-    /// Waits for at most this time, which begins with the first call.
-    fn poll_limit(&mut self, cx: &mut Context<'_>, wait: Wait, limit: Duration) -> Poll<()> {
-        if self.waits_for.replace(wait) != Some(wait) {
+    /// Polls the timeout of a phase. The timer starts at the first call for that phase.
+    fn poll_timeout(&mut self, cx: &mut Context<'_>, wait: Wait, limit: Duration) -> Poll<()> {
+        if self.waiting_for.replace(wait) != Some(wait) {
             self.sleep.set(sleep(limit));
         }
         self.sleep.as_mut().poll(cx)
     }
 
-    /// Frees the slot of a stream whose client has stopped sending. Fails if the client is gone.
+    /// Releases a stream's permit once the client stops sending. Fails if the client has
+    /// disconnected.
     ///
-    /// TCP does not tell a close from a half-close until data is written, so the stream continues,
-    /// but must not lock out other clients meanwhile.
+    /// TCP cannot distinguish a close from a half-close until data is written, so the stream
+    /// continues, but must not lock out other clients in the meantime.
     fn watch_for_close(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         while self.connection.has_slot() {
             let mut bytes = [0; READ_BYTES];
@@ -76,13 +78,13 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Paced<T> {
         Ok(())
     }
 
-    fn give_up<R>(&self, why: Why) -> Poll<io::Result<R>> {
-        self.connection.refused.count(why);
+    fn time_out<R>(&self, reason: RejectReason) -> Poll<io::Result<R>> {
+        self.connection.rejections.increment(reason);
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Read for Paced<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> Read for TimeoutIo<T> {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -100,28 +102,28 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Read for Paced<T> {
             Poll::Pending if this.connection.has_request() => Poll::Pending,
             Poll::Pending => {
                 ready!(this.sleep.as_mut().poll(cx));
-                this.give_up(Why::HeadTime)
+                this.time_out(RejectReason::HeadTime)
             }
         }
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Write for Paced<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> Write for TimeoutIo<T> {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        if this.connection.is_over() {
-            return this.give_up(Why::Unread);
+        if this.connection.is_response_overdue() {
+            return this.time_out(RejectReason::Unread);
         }
         if let Poll::Ready(outcome) = Pin::new(&mut this.inner).poll_write(cx, bytes) {
-            this.waits_for = None;
+            this.waiting_for = None;
             return Poll::Ready(outcome);
         }
-        ready!(this.poll_limit(cx, Wait::Reader, this.connection.pause_max()));
-        this.give_up(Why::Unread)
+        ready!(this.poll_timeout(cx, Wait::Writable, this.connection.write_timeout()));
+        this.time_out(RejectReason::Unread)
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -132,14 +134,15 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Write for Paced<T> {
         Pin::new(&mut this.inner).poll_flush(cx)
     }
 
-    /// Says that the answer is complete, and waits until the reader has closed the connection.
+    /// Shuts down the write side, then drains input until the client closes or the linger timeout
+    /// expires.
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         ready!(Pin::new(&mut this.inner).poll_shutdown(cx))?;
         let mut bytes = [0; READ_BYTES];
         loop {
             if this
-                .poll_limit(cx, Wait::Goodbye, GOODBYE_TIME_MAX)
+                .poll_timeout(cx, Wait::Close, LINGER_TIMEOUT)
                 .is_ready()
             {
                 return Poll::Ready(Ok(()));

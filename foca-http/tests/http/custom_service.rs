@@ -1,4 +1,4 @@
-//! Another service around a board, at a Unix socket.
+//! Tests of a custom service that wraps the status service on a Unix socket.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -8,18 +8,18 @@ use std::path::Path;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use foca_http::{Board, Body, Bounds, Why, json, serve};
+use foca_http::{Body, Limits, RejectReason, StatusService, json, serve};
 use http::{Request, Response};
 use tokio::net::UnixListener;
 use tower_service::Service;
 
-use crate::support::{PATIENCE, Site};
+use crate::support::{TIMEOUT, TestCluster};
 
-/// Answers how long the body of a request is.
+/// Adds a `/length` route that responds with the size of the request body.
 #[derive(Clone)]
-struct Measure(Board);
+struct BodyLength(StatusService);
 
-impl Service<Request<Bytes>> for Measure {
+impl Service<Request<Bytes>> for BodyLength {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = Ready<Result<Response<Body>, Infallible>>;
@@ -37,31 +37,35 @@ impl Service<Request<Bytes>> for Measure {
 }
 
 #[test]
-fn service_around_a_board_gets_whole_bodies() {
-    let site = Site::new(Bounds::default());
+fn custom_service_receives_complete_bodies() {
+    let cluster = TestCluster::new(Limits::default());
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("control.sock");
     let _ = std::fs::remove_file(&path);
-    let mut bounds = Bounds::default();
-    bounds.body_bytes_max = 65_536;
-    let (service, refused) = (Measure(site.board.clone()), site.board.refused());
-    site.run(async || {
+    let mut limits = Limits::default();
+    limits.body_bytes_max = 65_536;
+    let service = BodyLength(cluster.service.clone());
+    let rejections = cluster.service.rejections();
+    cluster.run(async || {
         let listener = UnixListener::bind(&path).expect("a new path");
-        tokio::spawn(serve(listener, service, bounds, refused));
+        tokio::spawn(serve(listener, service, limits, rejections));
     });
-    let ask = |path_and_body: (&str, usize)| {
-        let mut stream = UnixStream::connect(&path).expect("it listens");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-        stream.set_write_timeout(Some(PATIENCE)).expect("a timeout");
-        let (target, length) = path_and_body;
+    let send = |target: &str, length: usize| {
+        let mut stream = UnixStream::connect(&path).expect("server is reachable");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+        stream.set_write_timeout(Some(TIMEOUT)).expect("a timeout");
+
         let head = format!("POST {target} HTTP/1.1\r\nContent-Length: {length}\r\n\r\n");
         let _ = stream.write_all(format!("{head}{}", "x".repeat(length)).as_bytes());
-        let mut answer = String::new();
-        let _ = stream.read_to_string(&mut answer);
-        answer
+        let mut response = String::new();
+        let _ = stream.read_to_string(&mut response);
+        response
     };
-    assert!(ask(("/length", 65_536)).ends_with("\r\n\r\n65536\n"));
-    assert!(ask(("/length", 0)).ends_with("\r\n\r\n0\n"));
-    assert!(ask(("/length", 65_537)).contains("\"too_long\""));
-    assert!(ask(("/v1/members", 5)).contains("\"read_only\""));
-    assert_eq!(site.board.refused().of(Why::BodyBytes), 1);
+    assert!(send("/length", 65_536).ends_with("\r\n\r\n65536\n"));
+    assert!(send("/length", 0).ends_with("\r\n\r\n0\n"));
+    assert!(send("/length", 65_537).contains("\"too_long\""));
+    assert!(send("/v1/members", 5).contains("\"read_only\""));
+    assert_eq!(
+        cluster.service.rejections().count(RejectReason::BodyBytes),
+        1
+    );
 }

@@ -1,17 +1,17 @@
-//! `/livez` and `/readyz` of a member that is stalled or isolated.
+//! Tests of `/livez` and `/readyz` on a stalled or isolated node.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use foca_http::{Board, Bounds, serve};
+use foca_http::{Limits, StatusService, serve};
 use foca_runtime_tokio::{Config, Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, spawn};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::support::{Answer, PATIENCE, get, wait_for};
+use crate::support::{TIMEOUT, TestResponse, get, wait_for};
 
-/// A runtime with one worker, as the agent has for its member and for its HTTP server.
+/// Builds a runtime with one worker, like those that run the agent's node and HTTP server.
 fn runtime() -> Runtime {
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(1).enable_all();
@@ -24,7 +24,7 @@ fn socket() -> UdpSocket {
 
 fn member(runtime: &Runtime, socket: UdpSocket, seed: Option<SocketAddr>) -> Handle {
     let _guard = runtime.enter();
-    let id = NodeId::starting_now(socket.local_addr().expect("it is bound"));
+    let id = NodeId::starting_now(socket.local_addr().expect("local address"));
     let config = NodeConfig::new(id, PostcardCodec)
         .config(Config::local())
         .patience(Duration::from_millis(100))
@@ -41,23 +41,24 @@ struct Server {
 impl Server {
     fn new(node: &Handle) -> Self {
         let runtime = runtime();
-        let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0"));
-        let listener = listener.expect("a free port");
-        let addr = listener.local_addr().expect("it is bound");
-        let board = Board::new(node);
-        let refused = board.refused();
-        runtime.spawn(serve(listener, board, Bounds::default(), refused));
+        let listener = runtime
+            .block_on(tokio::net::TcpListener::bind("127.0.0.1:0"))
+            .expect("a free port");
+        let addr = listener.local_addr().expect("local address");
+        let service = StatusService::new(node);
+        let rejections = service.rejections();
+        runtime.spawn(serve(listener, service, Limits::default(), rejections));
         Self {
             addr,
             _runtime: runtime,
         }
     }
 
-    fn get(&self, path: &str) -> Answer {
+    fn get(&self, path: &str) -> TestResponse {
         get(self.addr, path)
     }
 
-    fn wait_for_status(&self, path: &str, status: u16) -> Answer {
+    fn wait_for_status(&self, path: &str, status: u16) -> TestResponse {
         wait_for(path, || {
             Some(self.get(path)).filter(|response| response.status == status)
         })
@@ -97,7 +98,7 @@ fn stuck_node_lock_does_not_hang_the_server() {
         });
     });
     wait_for_lock
-        .recv_timeout(PATIENCE)
+        .recv_timeout(TIMEOUT)
         .expect("the lock is taken");
 
     // This request arrives before the stall timeout has passed.
@@ -117,7 +118,7 @@ fn stuck_node_lock_does_not_hang_the_server() {
 fn strict_readiness_waits_for_a_seed() {
     let runtime = runtime();
     let seed_socket = socket();
-    let seed_addr = seed_socket.local_addr().expect("it is bound");
+    let seed_addr = seed_socket.local_addr().expect("local address");
     let server = Server::new(&member(&runtime, socket(), Some(seed_addr)));
     for path in ["/readyz", "/readyz?strict=false", "/readyz?from=haproxy"] {
         server.wait_for_status(path, 200);

@@ -1,22 +1,22 @@
-//! What others can make a server do.
+//! Tests of the server's limits and timeouts.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
-use foca_http::{Bounds, Why};
+use foca_http::{Limits, RejectReason};
 
-use crate::support::{PATIENCE, Site, wait_for};
+use crate::support::{TIMEOUT, TestCluster, wait_for};
 
-fn bounds(change: impl FnOnce(&mut Bounds)) -> Bounds {
-    let mut bounds = Bounds::default();
-    change(&mut bounds);
-    bounds
+fn limits(change: impl FnOnce(&mut Limits)) -> Limits {
+    let mut limits = Limits::default();
+    change(&mut limits);
+    limits
 }
 
-/// Whether the server has closed this connection.
+/// Returns whether the server has closed the connection.
 fn is_closed(mut stream: &TcpStream) -> bool {
-    stream.set_nonblocking(true).expect("a mode");
+    stream.set_nonblocking(true).expect("non-blocking mode");
     match stream.read(&mut [0; 1_024]) {
         Ok(read) => read == 0,
         Err(error) => error.kind() != std::io::ErrorKind::WouldBlock,
@@ -24,72 +24,84 @@ fn is_closed(mut stream: &TcpStream) -> bool {
 }
 
 #[test]
-fn connections_beyond_the_bound_replace_the_oldest() {
-    let site = Site::new(bounds(|it| (it.connections_max, it.streams_max) = (8, 2)));
-    let events = |site: &Site| {
-        let mut stream = site.connect();
-        write!(stream, "GET /v1/events HTTP/1.0\r\n\r\n").expect("it listens");
-        let mut begin = [0; 12];
-        stream.read_exact(&mut begin).expect("an answer");
-        (stream, String::from_utf8_lossy(&begin[9..]).into_owned())
+fn connection_limit_evicts_the_oldest() {
+    let cluster = TestCluster::new(limits(|limits| {
+        limits.connections_max = 8;
+        limits.streams_max = 2;
+    }));
+    let events = |cluster: &TestCluster| {
+        let mut stream = cluster.connect();
+        write!(stream, "GET /v1/events HTTP/1.0\r\n\r\n").expect("server is reachable");
+        let mut status_line = [0; 12];
+        stream.read_exact(&mut status_line).expect("response");
+        (
+            stream,
+            String::from_utf8_lossy(&status_line[9..]).into_owned(),
+        )
     };
-    let streams = [events(&site), events(&site)];
-    assert_eq!(events(&site).1, "503");
-    // They send nothing, like many others before and after.
-    let silent: Vec<TcpStream> = (0..100).map(|_| site.connect()).collect();
-    assert_eq!(site.get("/livez").status, 200);
-    wait_for("the end of the oldest", || {
-        silent[..90].iter().all(is_closed).then_some(())
+    let streams = [events(&cluster), events(&cluster)];
+    assert_eq!(events(&cluster).1, "503");
+    // These connections never send a request.
+    let idle: Vec<TcpStream> = (0..100).map(|_| cluster.connect()).collect();
+    assert_eq!(cluster.get("/livez").status, 200);
+    wait_for("the oldest connections to close", || {
+        idle[..90].iter().all(is_closed).then_some(())
     });
-    assert!(!is_closed(&silent[99]));
-    let refused = site.board.refused();
-    assert!(refused.of(Why::Connections) >= 94 && refused.of(Why::Streams) == 1);
+    assert!(!is_closed(&idle[99]));
+    let rejections = cluster.service.rejections();
+    assert!(
+        rejections.count(RejectReason::Connections) >= 94
+            && rejections.count(RejectReason::Streams) == 1
+    );
     for (stream, status) in &streams {
-        assert!(status == "200" && !is_closed(stream), "streams stay");
+        assert!(
+            status == "200" && !is_closed(stream),
+            "streams are not evicted"
+        );
     }
 }
 
 #[test]
-fn requests_are_short_and_come_in_time() {
-    let site = Site::new(bounds(|it| {
-        it.request_time_max = Duration::from_millis(300)
+fn oversized_and_slow_requests_are_rejected() {
+    let cluster = TestCluster::new(limits(|limits| {
+        limits.request_time_max = Duration::from_millis(300)
     }));
     let long = format!("GET /livez?{} HTTP/1.0\r\n\r\n", "x".repeat(9_000));
-    assert_eq!(site.ask(&long).status, 431);
-    let mut slow = site.connect();
+    assert_eq!(cluster.send(&long).status, 431);
+    let mut slow = cluster.connect();
     let start = Instant::now();
     while !is_closed(&slow) {
-        // A byte from time to time helps nobody.
+        // Trickling bytes does not extend the timeout.
         let _ = slow.write(b"G");
         std::thread::sleep(Duration::from_millis(50));
         assert!(start.elapsed() < Duration::from_secs(10));
     }
-    let refused = site.board.refused();
+    let rejections = cluster.service.rejections();
     assert_eq!(
-        [Why::HeadBytes, Why::HeadTime].map(|why| refused.of(why)),
+        [RejectReason::HeadBytes, RejectReason::HeadTime].map(|reason| rejections.count(reason)),
         [1, 1]
     );
-    // Nobody reads a body here. Its sender gets the answer nevertheless.
+    // The server ignores the body, but the client still receives the response.
     let body = "x".repeat(200_000);
     let posted = format!(
         "POST /v1/tags HTTP/1.1\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
-    assert_eq!(site.ask(&posted).code(), "read_only");
+    assert_eq!(cluster.send(&posted).code(), "read_only");
 }
 
 #[test]
 fn half_closed_clients_get_their_response() {
-    let site = Site::new(bounds(|bounds| bounds.streams_max = 1));
+    let cluster = TestCluster::new(limits(|limits| limits.streams_max = 1));
     let request = |path: &str| {
-        let mut stream = site.connect();
-        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("it listens");
-        stream.shutdown(Shutdown::Write).expect("it is open");
+        let mut stream = cluster.connect();
+        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("server is reachable");
+        stream.shutdown(Shutdown::Write).expect("socket is open");
         BufReader::new(stream)
             .lines()
             .map(|line| line.expect("text"))
     };
-    // The end of the input races with the response.
+    // Repeated because the client's FIN races with the response.
     for _ in 0..50 {
         assert_eq!(request("/livez").last().as_deref(), Some("ok"));
     }
@@ -102,11 +114,12 @@ fn half_closed_clients_get_their_response() {
             .then_some(lines)
     };
     let mut first = subscribe().expect("a free slot");
-    // Over TCP it may as well have gone, so it must not keep the only slot.
+    // Over TCP a half-close looks like a disconnect, so the first stream must give up the only
+    // slot.
     let _second = wait_for("a free slot", subscribe);
-    let _peer = site.join(&[]);
-    let deadline = Instant::now() + PATIENCE;
-    while !first.next().expect("it stays open").contains("\"up\"") {
+    let _peer = cluster.join(&[]);
+    let deadline = Instant::now() + TIMEOUT;
+    while !first.next().expect("stream stays open").contains("\"up\"") {
         assert!(Instant::now() < deadline, "no event");
     }
 }

@@ -1,4 +1,4 @@
-//! Tests of a board as its readers see it: real members and real connections on loopback.
+//! Integration tests with real nodes and HTTP connections on loopback.
 
 #[cfg(unix)]
 mod custom_service;

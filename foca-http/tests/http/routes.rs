@@ -1,31 +1,37 @@
-//! What each route answers.
+//! Tests of each route's responses.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::time::Instant;
 
-use foca_http::{Board, Bounds, Why};
+use foca_http::{Limits, RejectReason, StatusService};
 use foca_runtime_tokio::NamedEvent;
 use serde_json::{Value, json};
 
-use crate::support::{Answer, PATIENCE, Site};
+use crate::support::{TIMEOUT, TestCluster, TestResponse};
 
-/// The names of the members in an answer.
-fn names(answer: &Answer) -> Vec<String> {
-    let members = answer.json()["members"].as_array().expect("a list").clone();
-    let name = |it: &Value| it["name"].as_str().expect("a name").to_owned();
+/// Returns the member names in a `/v1/members` response.
+fn names(response: &TestResponse) -> Vec<String> {
+    let members = response.json()["members"]
+        .as_array()
+        .expect("a list")
+        .clone();
+    let name = |member: &Value| member["name"].as_str().expect("a name").to_owned();
     members.iter().map(name).collect()
 }
 
 #[test]
-fn members_are_chosen_by_tag_and_state() {
-    let site = Site::new(Bounds::default());
-    let web = site.join(&[("name", "web\u{1b}[31m"), ("role", "web")]);
-    let _db = site.join(&[("name", "db"), ("role", "db")]);
+fn members_are_filtered_by_tag_and_state() {
+    let cluster = TestCluster::new(Limits::default());
+    let web = cluster.join(&[("name", "web\u{1b}[31m"), ("role", "web")]);
+    let _db = cluster.join(&[("name", "db"), ("role", "db")]);
     let path = "/v1/members?state=alive,suspect&tag=role!=";
-    site.wait(path, |it| (names(it).len() == 2).then_some(()));
-    site.kill(&web);
-    let down = site.wait("/v1/members?state=down", |it| {
-        let members = it.json()["members"].as_array().expect("a list").clone();
+    cluster.wait(path, |response| (names(response).len() == 2).then_some(()));
+    cluster.kill(&web);
+    let down = cluster.wait("/v1/members?state=down", |response| {
+        let members = response.json()["members"]
+            .as_array()
+            .expect("a list")
+            .clone();
         members.first().cloned()
     });
     assert_eq!(
@@ -36,20 +42,20 @@ fn members_are_chosen_by_tag_and_state() {
         [&down["state"], &down["me"]],
         [&json!("down"), &json!(false)]
     );
-    assert_eq!(names(&site.get("/v1/members")).len(), 3);
-    assert_eq!(names(&site.get("/v1/members?tag=role%3Ddb")), ["db"]);
+    assert_eq!(names(&cluster.get("/v1/members")).len(), 3);
+    assert_eq!(names(&cluster.get("/v1/members?tag=role%3Ddb")), ["db"]);
     assert_eq!(
-        names(&site.get("/v1/members?tag=role=&state=alive")),
+        names(&cluster.get("/v1/members?tag=role=&state=alive")),
         ["first"]
     );
     assert_eq!(
-        site.get("/v1/members?tag=role=x").body,
+        cluster.get("/v1/members?tag=role=x").body,
         "{\"members\":[]}\n"
     );
     for query in ["tags=role=web", "tag=role", "state=up", "tag=role=db&x"] {
-        let answer = site.get(&format!("/v1/members?{query}"));
+        let response = cluster.get(&format!("/v1/members?{query}"));
         assert_eq!(
-            (answer.status, &*answer.code()),
+            (response.status, &*response.code()),
             (400, "bad_filter"),
             "{query}"
         );
@@ -58,35 +64,38 @@ fn members_are_chosen_by_tag_and_state() {
 
 #[test]
 fn info_describes_the_node() {
-    let site = Site::new(Bounds::default());
-    let _other = site.join(&[]);
-    let info = site.wait("/v1/info", |it| {
-        let info = it.json();
+    let cluster = TestCluster::new(Limits::default());
+    let _other = cluster.join(&[]);
+    let info = cluster.wait("/v1/info", |response| {
+        let info = response.json();
         (info["members"]["alive"] == 2 && info["agreed"].is_number()).then_some(info)
     });
-    assert_eq!(info["addr"], site.node.identity().socket_addr().to_string());
+    assert_eq!(
+        info["addr"],
+        cluster.node.identity().socket_addr().to_string()
+    );
     assert_eq!(
         [&info["name"], &info["ready"]],
         [&json!("first"), &json!(true)]
     );
     assert_eq!(
         info["view"],
-        format!("{:012x}", site.node.view().fingerprint())
+        format!("{:012x}", cluster.node.view().fingerprint())
     );
     let time = |key: &str| info[key].as_f64().expect("a time");
     assert!(time("started") > 1.7e9 && (0.0..20.0).contains(&(time("now") - time("started"))));
 }
 
-/// Reads events until one of this kind comes.
+/// Skips to the next server-sent event of the given kind, and returns its ID and data.
 fn next(lines: &mut impl Iterator<Item = std::io::Result<String>>, event: &str) -> (String, Value) {
     let mut id = String::new();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         // Heartbeats keep the read timeout from expiring.
         assert!(Instant::now() < deadline, "no {event} event");
-        let line = lines.next().expect("no end").expect("no error");
-        if let Some(it) = line.strip_prefix("id: ") {
-            id = it.to_owned();
+        let line = lines.next().expect("stream stays open").expect("no error");
+        if let Some(value) = line.strip_prefix("id: ") {
+            id = value.to_owned();
         } else if let Some(data) = line.strip_prefix("data: ") {
             let data: Value = serde_json::from_str(data).expect(data);
             if data["event"] == event {
@@ -98,100 +107,108 @@ fn next(lines: &mut impl Iterator<Item = std::io::Result<String>>, event: &str) 
 
 #[test]
 fn events_are_a_stream_that_can_be_resumed() {
-    let site = Site::new(Bounds::default());
-    let mut stream = site.connect();
-    write!(stream, "GET /v1/events HTTP/1.0\r\n\r\n").expect("it listens");
+    let cluster = TestCluster::new(Limits::default());
+    let mut stream = cluster.connect();
+    write!(stream, "GET /v1/events HTTP/1.0\r\n\r\n").expect("server is reachable");
     let mut lines = BufReader::new(stream).lines();
-    // Events count from the answer on.
-    lines.next().expect("an answer").expect("text");
-    let web = site.join(&[("name", "web"), ("role", "web")]);
+    // The subscription is active once the status line has arrived.
+    lines.next().expect("response").expect("text");
+    let web = cluster.join(&[("name", "web"), ("role", "web")]);
     let addr = web.identity().socket_addr().to_string();
     let (id, up) = next(&mut lines, "up");
     assert_eq!(up["member"], json!({"addr": addr, "name": "web"}));
-    web.set_tags([("role", "db")]).expect("short");
+    web.set_tags([("role", "db")])
+        .expect("within the size limit");
     assert_eq!(next(&mut lines, "tags").1["tags"]["role"], "db");
-    site.kill(&web);
+    cluster.kill(&web);
     let (last, down) = next(&mut lines, "down");
     assert!(down["time"].as_f64() > up["time"].as_f64());
     drop(lines);
-    // The last ones again: it gave no answer, perhaps several times, and may have been suspected.
+    // Resuming replays the tag change, at least one probe failure, possibly a suspicion, and the
+    // failure.
     let request = format!("GET /v1/events?follow=false HTTP/1.0\r\nLast-Event-ID: {id}\r\n\r\n");
-    let answer = site.ask(&request);
-    assert!(answer.head.contains("text/event-stream"));
-    assert!(answer.head.contains("x-accel-buffering: no"));
-    let data = |it: &Answer| it.body.lines().filter(|it| it.starts_with("data")).count();
+    let response = cluster.send(&request);
+    assert!(response.head.contains("text/event-stream"));
+    assert!(response.head.contains("x-accel-buffering: no"));
+    let data = |response: &TestResponse| {
+        response
+            .body
+            .lines()
+            .filter(|line| line.starts_with("data"))
+            .count()
+    };
     assert!(
-        data(&answer) >= 3 && answer.body.contains(&last),
-        "{answer:?}"
+        data(&response) >= 3 && response.body.contains(&last),
+        "{response:?}"
     );
-    assert!(answer.body.contains("\"silent\""), "{answer:?}");
-    assert!(!answer.body.contains("\"up\""));
-    let hour = site.get("/v1/events?follow=false&since=3600");
-    assert_eq!(data(&hour), data(&answer) + 1);
-    assert_eq!(site.get("/v1/events?since=1h").code(), "bad_filter");
+    assert!(response.body.contains("\"silent\""), "{response:?}");
+    assert!(!response.body.contains("\"up\""));
+    let hour = cluster.get("/v1/events?follow=false&since=3600");
+    assert_eq!(data(&hour), data(&response) + 1);
+    assert_eq!(cluster.get("/v1/events?since=1h").code(), "bad_filter");
 }
 
 #[test]
-fn health_follows_the_member() {
-    let site = Site::new(Bounds::default());
-    assert_eq!(site.get("/livez").body, "ok\n");
-    site.wait("/readyz", |it| (it.status == 200).then_some(()));
-    site.node.leave();
-    let left = site.get("/readyz");
+fn health_checks_reflect_leave_and_stop() {
+    let cluster = TestCluster::new(Limits::default());
+    assert_eq!(cluster.get("/livez").body, "ok\n");
+    cluster.wait("/readyz", |response| (response.status == 200).then_some(()));
+    cluster.node.leave();
+    let left = cluster.get("/readyz");
     assert_eq!(
         (left.status, &*left.body),
         (503, "this member has left the cluster\n")
     );
-    assert_eq!(site.get("/livez").status, 200);
-    site.kill(&site.node);
-    assert_eq!(site.get("/livez").status, 503);
-    site.wait("/v1/events?follow=false", |it| {
-        (it.status == 503).then_some(())
+    assert_eq!(cluster.get("/livez").status, 200);
+    cluster.kill(&cluster.node);
+    assert_eq!(cluster.get("/livez").status, 503);
+    cluster.wait("/v1/events?follow=false", |response| {
+        (response.status == 503).then_some(())
     });
 }
 
 #[test]
-fn requests_that_browsers_can_be_tricked_into_are_refused() {
-    let site = Site::new(Bounds::default());
-    let ask = |request: &str, host: &str| {
-        site.ask(&format!(
+fn unknown_hosts_methods_and_routes_are_rejected() {
+    let cluster = TestCluster::new(Limits::default());
+    let send = |request: &str, host: &str| {
+        cluster.send(&format!(
             "{request} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n"
         ))
     };
-    let foreign = ask("GET /v1/members", "evil.example");
+    let foreign = send("GET /v1/members", "evil.example");
     assert_eq!((foreign.status, &*foreign.code()), (421, "unknown_host"));
-    assert_eq!(site.board.refused().of(Why::Host), 1);
+    assert_eq!(cluster.service.rejections().count(RejectReason::Host), 1);
     for host in ["127.0.0.1:80", "localhost", "db1.internal"] {
-        assert_eq!(ask("GET /v1/members", host).status, 200, "{host}");
+        assert_eq!(send("GET /v1/members", host).status, 200, "{host}");
     }
-    assert_eq!(ask("GET /readyz", "evil.example").status, 200);
-    let posted = ask("POST /v1/members", "localhost");
+    assert_eq!(send("GET /readyz", "evil.example").status, 200);
+    let posted = send("POST /v1/members", "localhost");
     assert_eq!((posted.status, &*posted.code()), (405, "read_only"));
     assert!(posted.head.contains("allow: get, head"));
-    let missing = ask("GET /v2/members", "localhost");
+    let missing = send("GET /v2/members", "localhost");
     assert_eq!((missing.status, &*missing.code()), (404, "no_route"));
-    for answer in [foreign, posted, missing] {
-        assert!(answer.head.contains("x-content-type-options: nosniff"));
-        assert!(answer.head.contains("cache-control: no-store"));
-        assert!(!answer.head.contains("access-control"));
+    for response in [foreign, posted, missing] {
+        assert!(response.head.contains("x-content-type-options: nosniff"));
+        assert!(response.head.contains("cache-control: no-store"));
+        assert!(!response.head.contains("access-control"));
     }
 }
 
 #[test]
 fn targets_include_members_that_are_down() {
-    let site = Site::new(Bounds::default());
-    let web = site.join(&[("name", "web"), ("http", "10.0.0.1:80"), ("a.b/c", "d")]);
-    let left = site.join(&[("http", "10.0.0.2:80")]);
+    let cluster = TestCluster::new(Limits::default());
+    let web = cluster.join(&[("name", "web"), ("http", "10.0.0.1:80"), ("a.b/c", "d")]);
+    let left = cluster.join(&[("http", "10.0.0.2:80")]);
     let path = "/v1/targets?addr=http";
-    let count = |it: &Answer| it.json().as_array().expect("a list").len();
-    site.wait(path, |it| (count(it) == 2).then_some(()));
+    let count = |response: &TestResponse| response.json().as_array().expect("a list").len();
+    cluster.wait(path, |response| (count(response) == 2).then_some(()));
     left.leave();
-    site.wait(path, |answer| (count(answer) == 1).then_some(()));
-    site.kill(&web);
-    site.wait("/v1/members?state=down", |it| {
-        (!names(it).is_empty()).then_some(())
+    cluster.wait(path, |response| (count(response) == 1).then_some(()));
+    cluster.kill(&web);
+    cluster.wait("/v1/members?state=down", |response| {
+        (!names(response).is_empty()).then_some(())
     });
-    let targets = site.get(path).json();
+    let targets = cluster.get(path).json();
     let labels = json!({
         "__meta_foca_addr": web.identity().socket_addr(),
         "__meta_foca_name": "web",
@@ -204,105 +221,116 @@ fn targets_include_members_that_are_down() {
         targets,
         json!([{"targets": ["10.0.0.1:80"], "labels": labels}])
     );
-    let ports = site.get("/v1/targets?port=9100&tag=name=web").json();
+    let ports = cluster.get("/v1/targets?port=9100&tag=name=web").json();
     assert_eq!(ports[0]["targets"], json!(["127.0.0.1:9100"]));
-    assert_eq!(site.get("/v1/targets?port=9100&tag=name=x").body, "[]\n");
+    assert_eq!(cluster.get("/v1/targets?port=9100&tag=name=x").body, "[]\n");
     for query in ["", "?port=x", "?port=1&addr=a"] {
         assert_eq!(
-            site.get(&format!("/v1/targets{query}")).code(),
+            cluster.get(&format!("/v1/targets{query}")).code(),
             "bad_filter"
         );
     }
 }
 
 #[test]
-fn metrics_and_page_are_there() {
-    let site = Site::new(Bounds::default());
-    let metrics = site.get("/metrics");
+fn metrics_and_dashboard_are_served() {
+    let cluster = TestCluster::new(Limits::default());
+    let metrics = cluster.get("/metrics");
     assert!(metrics.head.contains("text/plain; version=0.0.4"));
     for line in [
         "foca_members{state=\"alive\"} 1",
         "# TYPE foca_http_refused_total counter",
         "foca_http_refused_total{reason=\"host\"} 0",
     ] {
-        assert!(metrics.body.lines().any(|it| it == line), "{line}");
+        assert!(metrics.body.lines().any(|actual| actual == line), "{line}");
     }
-    let page = site.get("/");
+    let page = cluster.get("/");
     assert!(page.head.contains("frame-ancestors 'none'") && page.body.starts_with("<!doctype"));
 }
 
 #[test]
 fn named_events_are_in_the_history() {
-    let site = Site::new(Bounds::default());
-    let web = site.join(&[("name", "web")]);
-    site.wait("/v1/members?tag=name=web", |it| {
-        (!names(it).is_empty()).then_some(())
+    let cluster = TestCluster::new(Limits::default());
+    let web = cluster.join(&[("name", "web")]);
+    cluster.wait("/v1/members?tag=name=web", |response| {
+        (!names(response).is_empty()).then_some(())
     });
-    web.send_event(&"an event of the program").expect("short");
+    web.send_event(&"an application event")
+        .expect("within the size limit");
     web.send_event(&NamedEvent::new("deploy", "v2"))
-        .expect("short");
+        .expect("within the size limit");
     web.send_event(&NamedEvent::new("raw", [0xFF, 0]))
-        .expect("short");
-    let notes = site.wait("/v1/events?since=60&follow=false", |it| {
-        let data = it
+        .expect("within the size limit");
+    let events = cluster.wait("/v1/events?since=60&follow=false", |response| {
+        let data = response
             .body
             .lines()
             .filter_map(|line| line.strip_prefix("data: "));
-        let notes = data.map(|it| serde_json::from_str(it).expect("JSON"));
-        let notes: Vec<Value> = notes.filter(|it: &Value| it["event"] == "user").collect();
-        (notes.len() == 2).then_some(notes)
+        let parsed = data.map(|text| serde_json::from_str(text).expect("JSON"));
+        let events: Vec<Value> = parsed
+            .filter(|event: &Value| event["event"] == "user")
+            .collect();
+        (events.len() == 2).then_some(events)
     });
-    let deploy = notes
+    let deploy = events
         .iter()
-        .find(|it| it["name"] == "deploy")
-        .expect("both");
+        .find(|event| event["name"] == "deploy")
+        .expect("event is recorded");
     assert_eq!(
         [&deploy["payload"], &deploy["member"]["name"]],
         ["v2", "web"]
     );
-    let raw = notes.iter().find(|it| it["name"] == "raw").expect("both");
+    let raw = events
+        .iter()
+        .find(|event| event["name"] == "raw")
+        .expect("event is recorded");
     assert_eq!(raw["payload_base64"], "/wA=");
     assert!(raw["lamport"].is_number());
-    assert_eq!(site.node.driver_stats().undecodable, 0);
+    assert_eq!(cluster.node.driver_stats().undecodable, 0);
 }
 
 #[test]
 fn quick_restart_is_one_event() {
-    let site = Site::new(Bounds::default());
-    let mut web = site.join(&[("name", "web")]);
-    // On a busy machine a restart can take so long that the member is down before.
+    let cluster = TestCluster::new(Limits::default());
+    let mut web = cluster.join(&[("name", "web")]);
+    // Retries because on a busy machine the member may be declared down before it restarts.
     for restarts in 0..10 {
-        let is_restarted = site.wait("/v1/events?since=60&follow=false", |it| {
-            let count = |event: &str| it.body.matches(&format!("\"event\":\"{event}\"")).count();
+        let is_restarted = cluster.wait("/v1/events?since=60&follow=false", |response| {
+            let count = |event: &str| {
+                response
+                    .body
+                    .matches(&format!("\"event\":\"{event}\""))
+                    .count()
+            };
             let restarted = count("restarted");
             (count("up") + restarted > restarts).then_some(restarted > 0)
         });
         if is_restarted {
             return;
         }
-        site.kill(&web);
-        web = site.join_at(web.identity().socket_addr(), &[("name", "web")]);
+        cluster.kill(&web);
+        web = cluster.join_at(web.identity().socket_addr(), &[("name", "web")]);
     }
     panic!("no restart was quick");
 }
 
 #[test]
-fn history_without_a_thread_ends_with_its_board() {
-    let site = Site::new(Bounds::default());
-    site.run(async || {
-        let (board, written) = Board::without_thread(&site.node);
-        let written = tokio::spawn(written);
-        drop(board);
-        written.await.expect("no panic");
+fn recorder_task_ends_when_service_is_dropped() {
+    let cluster = TestCluster::new(Limits::default());
+    cluster.run(async || {
+        let (service, recorder) = StatusService::without_thread(&cluster.node);
+        let task = tokio::spawn(recorder);
+        drop(service);
+        task.await.expect("no panic");
     });
 }
 
 #[test]
 fn targets_list_a_reused_address_once() {
-    let site = Site::new(Bounds::default());
-    let db = site.join(&[("name", "db3"), ("role", "app")]);
-    let names_of = |answer: &Answer| {
-        let groups = answer.json().as_array().expect("a list").clone();
+    let cluster = TestCluster::new(Limits::default());
+    let db = cluster.join(&[("name", "db3"), ("role", "app")]);
+    let names_of = |response: &TestResponse| {
+        let groups = response.json().as_array().expect("a list").clone();
         Vec::from_iter(
             groups
                 .iter()
@@ -310,12 +338,16 @@ fn targets_list_a_reused_address_once() {
         )
     };
     let path = "/v1/targets?port=9100&tag=role=app";
-    site.wait(path, |answer| (names_of(answer) == ["db3"]).then_some(()));
-    site.kill(&db);
-    let _web = site.join_at(
+    cluster.wait(path, |response| {
+        (names_of(response) == ["db3"]).then_some(())
+    });
+    cluster.kill(&db);
+    let _web = cluster.join_at(
         db.identity().socket_addr(),
         &[("name", "web7"), ("role", "app")],
     );
-    site.wait(path, |answer| (names_of(answer) == ["web7"]).then_some(()));
-    assert_eq!(names(&site.get("/v1/members?state=down")), ["db3"]);
+    cluster.wait(path, |response| {
+        (names_of(response) == ["web7"]).then_some(())
+    });
+    assert_eq!(names(&cluster.get("/v1/members?state=down")), ["db3"]);
 }
