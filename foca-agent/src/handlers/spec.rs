@@ -249,7 +249,7 @@ mod tests {
             ("members,member-join=a.sh", "a handler of its own"),
             (r#"{"run":"a","wher":"b=c"}"#, "unknown field `wher`"),
             (r#"{"run":"a","timeout":"0"}"#, "at least 1s"),
-            (r#"{"run":"a","where":"b"}"#, "\"b\" cannot be used"),
+            (r#"{"run":"a","where":"b"}"#, "invalid filter \"b\""),
         ] {
             let refused = parse_handler(text).expect_err(text);
             assert!(refused.contains(problem), "{refused}");
