@@ -155,7 +155,7 @@ impl BenchNode for Kinship {
         self.drain();
     }
 
-    /// The crate has no address validation. This only exhausts the retransmissions of the node's
+    /// kinship needs no address validation, so this only drains the pending gossip of the node's
     /// own record.
     fn verify_addresses(&mut self, others: &[Id]) {
         for id in others.iter().cycle().take(OWN_UPDATE_PINGS) {

@@ -26,7 +26,7 @@ const WORD_BYTES: usize = 7;
 /// A [`BuildHasher`] with a secret key.
 #[derive(Clone, Copy)]
 pub struct Keyed {
-    /// The point at which polynomials are evaluated.
+    /// The secret key: the point at which the polynomial hash is evaluated.
     point: u64,
     /// An odd multiplier that spreads the result over all 64 bits.
     spread: u64,

@@ -74,7 +74,7 @@ pub struct TransmitQueue {
     vacant: u32,
     /// Indexed by budget, up to the highest one seen.
     lists: Vec<List>,
-    /// One bit for each budget, set if its list has entries.
+    /// One bit per number of remaining transmissions, set if that list has entries.
     occupied: [u64; 4],
     /// Where to resume if the entries at the front do not fit, so that a few large entries cannot
     /// block the rest.
@@ -303,7 +303,7 @@ impl TransmitQueue {
         self.entries[last as usize].next = NONE;
     }
 
-    /// Unlinks a chain of entries from the list for `budget`.
+    /// Unlinks a chain of entries from the list of those with `budget` transmissions left.
     #[inline]
     fn cut(&mut self, first: u32, last: u32, budget: u8) {
         let previous = self.entries[first as usize].previous;

@@ -16,8 +16,8 @@ pub const DATAGRAM_BYTES_MAX: usize = 1_232;
 /// How long a datagram waits for an ARP reply, which never comes if the host is down.
 const ARP_TIMEOUT: Duration = Duration::from_millis(20);
 
-/// A UDP socket that buffers one datagram in each direction. Further datagrams wait in the network
-/// controller or in `Foca`.
+/// A UDP socket that buffers one datagram in each direction. Further incoming datagrams wait in the
+/// network controller, and outgoing ones in `Foca`.
 pub struct Udp {
     nic: Nic,
     interface: Interface,

@@ -84,7 +84,7 @@ impl Message {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Peer<I> {
     pub(crate) id: I,
-    /// The address validation token to echo from the peer's datagram, or 0.
+    /// The address validation token that the peer sent and our reply returns, or 0.
     pub(crate) echo: u32,
     /// The number of bytes that may still be sent to the peer; `usize::MAX` for no limit.
     pub(crate) room: usize,

@@ -20,7 +20,7 @@ pub(crate) fn draw(name: u64, key: u64) -> f64 {
     (mixed >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// Returns `-ln(1 - drawn)`, which is never less than `drawn`.
+/// Returns the rendezvous score `-ln(1 - drawn)` of a uniform draw. It is never less than `drawn`.
 ///
 /// It uses only basic arithmetic, because the logarithms of different platforms differ in the last
 /// bit.

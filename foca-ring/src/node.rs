@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-/// A node in a [`Ring`](crate::Ring): its name, zone, weight and process.
+/// A node in a [`Ring`](crate::Ring): its name, zone, weight and generation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RingNode {
     pub(crate) name: String,

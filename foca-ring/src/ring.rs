@@ -30,8 +30,8 @@ struct Member<T> {
 impl<T> Ring<T> {
     /// Creates a ring from nodes and their values.
     ///
-    /// Among nodes with the same name, one that is not gone wins, then the latest process, then the
-    /// last in `members`.
+    /// Among nodes with the same name, an active node beats a departed one, then the higher
+    /// generation wins, then the last in `members`.
     pub fn new(members: impl IntoIterator<Item = (RingNode, T)>) -> Self {
         let member = |(node, value): (RingNode, T)| Member {
             hash: hash(node.name.as_bytes()),
@@ -121,7 +121,7 @@ impl<T> Ring<T> {
     }
 }
 
-/// Returns the name and process number that identify one run of a node.
+/// Returns the name and generation that identify one run of a node.
 fn process<T>(owner: &Member<T>) -> (&str, u64) {
     (&owner.node.name, owner.node.process)
 }

@@ -29,8 +29,8 @@ const ROWS: &[(Work, usize)] = &[
     (Work::Merge, 10),
 ];
 
-/// Runs the selected workloads in row order and prints each run count. This is the child process
-/// that valgrind runs as `report --count-instructions`.
+/// Runs the selected workloads in table order and prints their iteration counts. This is the child
+/// process that valgrind runs as `report --count-instructions`.
 pub fn run_counted(implementation: Implementation, rows: &Rows) {
     for (work, members) in wanted(rows) {
         let mut workload = work.prepare(implementation, *members);

@@ -107,7 +107,7 @@ impl SealedEnvelope {
     /// Sets how many datagrams the replay cache keeps for at least three minutes. It holds up to
     /// twice as many, at about 16 bytes each.
     ///
-    /// At a higher rate the oldest are evicted early and could be replayed.
+    /// If more arrive within three minutes, the oldest are evicted early and could be replayed.
     /// [`forgotten`](Self::forgotten) counts them.
     #[must_use]
     #[doc(alias = "replay_cache_size")]

@@ -44,7 +44,7 @@ pub(crate) struct FlapDamping {
     list: Vec<Flapping>,
     /// Number of suppressions.
     suppressed: u64,
-    /// Suppressions skipped because too many members were flapping.
+    /// Flapping members that were not suppressed, because too many members were flapping at once.
     skipped: u64,
     /// Refutations not tracked because `watched_max` was reached.
     unwatched: u64,

@@ -30,7 +30,7 @@ pub(crate) struct LocalMember<I> {
 /// Rate limits on refutations, which peers could otherwise trigger continuously.
 #[derive(Default)]
 struct RefutationLimits {
-    /// The probe period in which `rounds` were counted.
+    /// The probe period for which `rounds` counts our refutation broadcasts.
     epoch: u16,
     rounds: u8,
     /// When we last refuted a `Down` that named no incarnation.

@@ -28,7 +28,8 @@ impl Accuser {
         Self(1 + (hash % u32::from(Self::MAX)) as u8)
     }
 
-    /// Returns a bit mask with only this tag set, or zero if the accuser is unknown.
+    /// Returns this suspecting member's bit in a set of suspecting members, or zero if it is
+    /// unknown.
     pub(crate) const fn mask(self) -> u64 {
         (1 << self.0) & !1
     }

@@ -1,4 +1,4 @@
-//! Item keys and digests: keyed hashes on which all members agree.
+//! Hashes that identify a metadata value or event, and its version, across the cluster.
 
 use core::hash::Hasher as _;
 

@@ -17,8 +17,8 @@ use crate::user_events::{Age, UserEvent};
 const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
 
 impl<I: Identity> Meta<I> {
-    /// Publishes pending local events if the clock is synchronized. Without peers, delivers them
-    /// locally and keeps them for later.
+    /// Gossips this node's pending events once its Lamport clock is synchronized. Without peers,
+    /// delivers them to the application now and gossips them after joining.
     pub(crate) fn publish_events<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

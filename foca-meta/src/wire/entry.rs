@@ -200,7 +200,7 @@ fn read_length(input: &mut &[u8], limit: usize) -> Option<usize> {
     (len <= limit).then_some(len)
 }
 
-/// Encodes a range of positions as a prefix: its length in bits, then its value.
+/// Encodes a range of the hash space as a prefix: its length in bits, then its value.
 fn write_range(writer: &mut Writer<'_>, range: Range) -> Option<()> {
     let bits = range.prefix_bits()?;
     writer.u8(bits as u8)?;

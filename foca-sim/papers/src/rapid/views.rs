@@ -147,7 +147,7 @@ pub(super) struct DownEvents {
 }
 
 impl DownEvents {
-    /// Drains the cluster's journal and adds its Down events.
+    /// Drains the cluster's journal and counts the Down events in it.
     pub(super) fn read(&mut self, cluster: &Cluster) {
         for entry in cluster.journal.take() {
             let Event::MemberDown(member) = entry.event else {

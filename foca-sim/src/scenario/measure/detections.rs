@@ -105,8 +105,7 @@ impl Detections {
         }
     }
 
-    /// Records that an observer's entry for `member` changed from one generation, or none, to
-    /// another.
+    /// Records that an observer now lists a different generation of `member`.
     pub(in crate::scenario) fn relisted(
         &mut self,
         at: Instant,

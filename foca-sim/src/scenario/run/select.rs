@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::scenario::schema::{Pick, Selection};
 use foca_sim_network::random::Dice;
 
-/// Selection state that persists between occurrences, by fault index and field.
+/// The members that each repeating fault has selected so far.
 #[derive(Default)]
 pub(super) struct Choices {
     once: BTreeMap<(usize, Field), Vec<usize>>,
