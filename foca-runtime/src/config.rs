@@ -142,7 +142,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     ///
     /// The value is replicated to all members, including those that join later, which read it with
     /// [`MemberView::meta`](crate::MemberView::meta). Its encoded size is limited to
-    /// [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX). Pass `&()` to receive metadata without
+    /// [`VALUE_BYTES_MAX`](crate::limits::VALUE_BYTES_MAX). Pass `&()` to receive metadata without
     /// publishing any. [`Handle::set_meta`](crate::Handle::set_meta) replaces the value at runtime.
     ///
     /// All members must use the same type. To evolve it, append fields: older members ignore them,
@@ -257,13 +257,13 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self.retain_failed(time).retain_left(time)
     }
 
-    /// Like [`keep_gone`](Self::keep_gone), but only for failed members.
+    /// Like [`retain_departed`](Self::retain_departed), but only for failed members.
     pub fn retain_failed(mut self, time: Duration) -> Self {
         self.common.retention.failed = time;
         self
     }
 
-    /// Like [`keep_gone`](Self::keep_gone), but only for members that left gracefully.
+    /// Like [`retain_departed`](Self::retain_departed), but only for members that left gracefully.
     pub fn retain_left(mut self, time: Duration) -> Self {
         self.common.retention.left = time;
         self

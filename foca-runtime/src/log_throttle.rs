@@ -8,8 +8,8 @@ use foca_core::Instant;
 
 use crate::node::reject_log::NOTICE_INTERVAL;
 
-/// Decides when to log errors of a socket, and why others miss this member: the first time at once,
-/// and then at most one line per [`NOTICE_INTERVAL`].
+/// Decides when to log errors of a socket, and why others miss this member: the first time at once, and then at most one
+/// line per [`NOTICE_INTERVAL`].
 #[derive(Default)]
 pub(crate) struct Outage {
     unreported: u64,
@@ -62,8 +62,7 @@ impl Outage {
     }
 }
 
-/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing`
-/// feature the core does that.
+/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing` feature the core does that.
 #[cfg(not(feature = "tracing"))]
 pub(crate) fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
     if let foca_core::Event::Conflict(theirs) = event {

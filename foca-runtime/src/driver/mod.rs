@@ -27,8 +27,8 @@ use crate::{Io, NodeId, Peer};
 
 /// Maximum number of I/O rounds that the driver runs before it yields to the executor. It also
 /// yields after any round that reaches
-/// [`RECEIVES_PER_ROUND_MAX`](crate::RECEIVES_PER_ROUND_MAX) or
-/// [`SENDS_PER_ROUND_MAX`](crate::SENDS_PER_ROUND_MAX).
+/// [`RECEIVES_PER_ROUND_MAX`](crate::limits::RECEIVES_PER_ROUND_MAX) or
+/// [`SENDS_PER_ROUND_MAX`](crate::limits::SENDS_PER_ROUND_MAX).
 pub const ROUNDS_PER_POLL_MAX: usize = 8;
 
 /// The future that performs the I/O of a node, on any executor. Created by [`start`](crate::start).
@@ -57,13 +57,13 @@ pub const ROUNDS_PER_POLL_MAX: usize = 8;
 ///
 /// A send error is counted and drops one datagram. It is never fatal, because peers control the
 /// destinations. An unreachable member is treated as unresponsive. Local errors
-/// ([`SocketError::is_our_own`]) cause no suspicion for ten probe periods. If they persist, they
+/// ([`SocketError::is_local`]) cause no suspicion for ten probe periods. If they persist, they
 /// count as packet loss until 60 probe periods pass without one.
 ///
-/// [`RECEIVES_PER_ROUND_MAX`]: crate::RECEIVES_PER_ROUND_MAX
-/// [`SENDS_PER_ROUND_MAX`]: crate::SENDS_PER_ROUND_MAX
-/// [`SocketError::is_fatal`]: crate::SocketError::is_fatal
-/// [`SocketError::is_our_own`]: crate::SocketError::is_our_own
+/// [`RECEIVES_PER_ROUND_MAX`]: crate::limits::RECEIVES_PER_ROUND_MAX
+/// [`SENDS_PER_ROUND_MAX`]: crate::limits::SENDS_PER_ROUND_MAX
+/// [`SocketError::is_fatal`]: crate::io::SocketError::is_fatal
+/// [`SocketError::is_local`]: crate::io::SocketError::is_local
 #[must_use = "a member runs while its driver is polled: spawn it"]
 pub struct Driver<T, I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
 {

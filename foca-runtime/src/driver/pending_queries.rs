@@ -59,7 +59,7 @@ impl Answered {
 /// Request/response queries between members.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Sends a query to a member and waits for the response, for at most `timeout` (capped at ten
-    /// minutes). The member receives it from [`questions`](Self::questions).
+    /// minutes). The member receives it from [`queries`](Self::queries).
     ///
     /// The query is delivered at most once, even if datagrams are duplicated. Name and payload
     /// together are limited to 1,024 bytes, the name to 64, and the response to 1,024.
@@ -71,7 +71,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// async fn print_loads(node: Handle) {
     ///     for member in node.view().iter() {
-    ///         match node.ask(&member.id, "load", b"", Duration::from_secs(3)).await {
+    ///         match node.query(&member.id, "load", b"", Duration::from_secs(3)).await {
     ///             Ok(load) => println!("{}: {}", member.id, String::from_utf8_lossy(&load)),
     ///             Err(error) => println!("{}: {error}", member.id),
     ///         }
@@ -81,7 +81,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// # Errors
     ///
-    /// See [`AskError`].
+    /// See [`QueryError`].
     pub async fn ask(
         &self,
         member: &I,

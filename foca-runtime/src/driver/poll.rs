@@ -100,7 +100,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         }
     }
 
-    /// Runs each step of the I/O loop once. Receiving stops at `time_is_up`.
+    /// Runs each step of the I/O loop once. Receiving stops at `yield_at`.
     pub(crate) fn round(&mut self, cx: &mut Context<'_>, time_is_up: Instant) -> io::Result<Work> {
         let work = match self.receive(cx, time_is_up)? {
             Work::TimeUp => Work::TimeUp,

@@ -424,8 +424,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             crate::log_throttle::log_conflict(&event);
             self.happened.push(event);
         }
-        // Until all events are polled, a new generation can appear to have the metadata of the old
-        // one.
+        // Until all events are polled, a new generation can appear to have the metadata of the old one.
         if let Some(follower) = &mut self.follower {
             for event in &self.happened[first..] {
                 follower.refresh(&self.node, event);

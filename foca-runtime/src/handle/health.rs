@@ -12,8 +12,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Call it from a thread other than the driver's.
     ///
     /// An idle driver has no deadline to miss, so a call wakes it, and later calls report whether
-    /// it ran. Stall detection requires an [`Io`](crate::Io) with a
-    /// [`clock`](crate::Io::clock), which those for tokio and smol have.
+    /// it ran. Stall detection requires an [`Io`](crate::io::Io) with a
+    /// [`clock`](crate::io::Io::clock), which those for tokio and smol have.
     ///
     /// ```
     /// use foca_runtime::{Handle, Liveness};
@@ -30,12 +30,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.shared().watchdog.check()
     }
 
-    /// Returns whether a thread holds the node lock right now, so that most other methods would
-    /// wait for it.
+    /// Returns whether a thread holds the node lock right now, so that most other methods would wait for it.
     ///
-    /// The lock is normally held for microseconds. A health check that calls such methods can poll
-    /// this together with [`liveness`](Self::liveness), to avoid waiting for a driver that is
-    /// stuck.
+    /// The lock is normally held for microseconds. A health check that calls such methods can poll this together with
+    /// [`liveness`](Self::liveness), to avoid waiting for a driver that is stuck.
     #[must_use]
     pub fn is_locked(&self) -> bool {
         self.shared().is_locked()

@@ -126,8 +126,7 @@ where
             .elect(|electorate, now, _, _| electorate.on_rejected(now, stored_token));
     }
 
-    /// Moves this node to the back of the line in all its elections, so that the next candidate
-    /// leads.
+    /// Moves this node to the back of the line in all its elections, so that the next candidate leads.
     pub fn step_down(&self) {
         // Determines whether the next candidate is a version that cannot read our rank.
         self.evaluate();

@@ -327,15 +327,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         }
     }
 
-    /// Describes why this node is not [`ready`](Self::ready), or returns `None` if it is.
+    /// Returns whether this node is [`ready`](Self::ready), or else what it is waiting for.
     ///
     /// ```
     /// use foca_runtime::Handle;
     ///
     /// /// Returns the status and body of `/readyz`.
     /// fn readyz(node: &Handle) -> (u16, String) {
-    ///     let readiness = node.not_ready();
-    ///     readiness.map_or((200, "ready".to_owned()), |reason| (503, reason))
+    ///     let readiness = node.readiness();
+    ///     (if readiness.is_ready() { 200 } else { 503 }, readiness.to_string())
     /// }
     /// ```
     #[must_use]
@@ -347,8 +347,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Describes the seeds (or `the saved members`) as long as no peer has responded. If the node
-    /// is [`ready`](Self::ready) regardless, it is the first member or cut off from the cluster.
+    /// Returns the configured seeds as long as no peer at all has responded, and an empty list
+    /// afterwards. A node without seeds lists the addresses of its saved members instead.
+    ///
+    /// If the list is not empty and the node is [`ready`](Self::ready), the node is either the
+    /// first member or cut off from the cluster.
     #[must_use]
     pub fn unanswered(&self) -> Option<String> {
         self.0.command(|state, now| state.node.unanswered(now))

@@ -24,7 +24,7 @@ where
     /// `text/plain; version=0.0.4`.
     ///
     /// Departed members are included for as long as
-    /// [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone) retains them.
+    /// [`NodeConfig::retain_departed`](crate::NodeConfig::retain_departed) retains them.
     ///
     /// ```
     /// use foca_runtime::Handle;

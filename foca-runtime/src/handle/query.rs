@@ -16,17 +16,17 @@ use crate::notify::Watch;
 use crate::{Handle, NodeId, Peer};
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Returns a stream of the queries that members send to this node with [`ask`](Self::ask).
+    /// Returns a stream of the queries that members send to this node with [`query`](Self::query).
     /// While no such stream exists, incoming queries are declined.
     ///
     /// ```
     /// use foca_runtime::Handle;
     ///
     /// async fn serve_queries(node: Handle) {
-    ///     let mut queries = node.questions();
+    ///     let mut queries = node.queries();
     ///     while let Some(query) = queries.next().await {
     ///         match query.name.as_str() {
-    ///             "load" => query.answer(b"0.7").expect("a short response"),
+    ///             "load" => query.respond(b"0.7").expect("a short response"),
     ///             _ => {} // Dropping a query declines it.
     ///         }
     ///     }
@@ -46,7 +46,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 }
 
-/// A stream of incoming queries. Created by [`Handle::questions`].
+/// A stream of incoming queries. Created by [`Handle::queries`].
 ///
 /// All streams of a node share one queue, and each query goes to one of them unless it has timed
 /// out. The queue holds 4,096 queries, at most 32 per sender. When it is full, senders retry until
@@ -101,7 +101,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Questions<I, C, B> {
     }
 }
 
-/// An incoming query, sent with [`Handle::ask`]. Dropping it without a response tells the sender
+/// An incoming query, sent with [`Handle::query`]. Dropping it without a response tells the sender
 /// that this node has no handler for it.
 #[non_exhaustive]
 pub struct Question<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
@@ -135,7 +135,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
     ///
     /// # Errors
     ///
-    /// Fails with [`AskError::TooLong`] if the response is too large, and reports that failure to
+    /// Fails with [`QueryError::TooLong`] if the response is too large, and reports that failure to
     /// the sender.
     pub fn answer(self, bytes: impl AsRef<[u8]>) -> Result<(), AskError> {
         let Self { mut reply, .. } = self;
@@ -146,7 +146,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
         answered
     }
 
-    /// Sends an error response. The sender gets [`AskError::Failed`] with `code` (0 becomes 1)
+    /// Sends an error response. The sender gets [`QueryError::Failed`] with `code` (0 becomes 1)
     /// and the first 1,024 bytes of `text`.
     pub fn fail(self, code: u8, text: impl AsRef<[u8]>) {
         let Self { mut reply, .. } = self;

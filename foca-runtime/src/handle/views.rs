@@ -101,7 +101,7 @@ where
     /// only.
     ///
     /// It stays until it returns or the rest of
-    /// [`keep_gone`](crate::NodeConfig::keep_gone) has passed. Returns `false` if the
+    /// [`retain_departed`](crate::NodeConfig::retain_departed) has passed. Returns `false` if the
     /// member is active, its retention time is over, or its tags are too large.
     ///
     /// ```
@@ -142,7 +142,7 @@ where
     /// A node is ready when it has found the cluster, a peer has had the same member list, and the
     /// metadata of those members has arrived. That usually takes less than a second. A node that
     /// has met only other joining nodes waits until all its seeds have responded or the
-    /// [`patience`](crate::NodeConfig::patience) expires. If no seed or saved member
+    /// [`join_timeout`](crate::NodeConfig::join_timeout) expires. If no seed or saved member
     /// responds by then, it counts as the first member. It stays ready until it leaves.
     ///
     /// ```

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use foca_core::Instant;
 
-/// A shareable function that reads the time of an [`Io`](crate::Io) from any thread.
+/// A shareable function that reads the time of an [`Io`](crate::io::Io) from any thread.
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> Instant + Send + Sync>);
 

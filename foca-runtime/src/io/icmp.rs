@@ -3,10 +3,10 @@
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 
-/// Enables ICMP error reporting (`IP_RECVERR`), for [`take_refusal`]. Does nothing except on
+/// Enables ICMP error reporting (`IP_RECVERR`), for [`recv_icmp_error`]. Does nothing except on
 /// Linux.
 ///
-/// Every later operation on the socket must be wrapped in [`despite_reports`].
+/// Every later operation on the socket must be wrapped in [`retry_on_icmp_error`].
 pub fn hear_refusals(socket: &UdpSocket) {
     system::hear(socket);
 }

@@ -1,6 +1,6 @@
 //! The interface between the driver and an executor, and socket helpers.
 //!
-//! To support another executor, implement [`Io`](crate::Io) and pass it to [`start`](crate::start).
+//! To support another executor, implement [`Io`] and pass it to [`start`](crate::start).
 
 pub(crate) mod advertised_addr;
 pub(crate) mod bind;

@@ -65,7 +65,7 @@ impl SocketError {
     /// Returns whether a receive error means that the socket is permanently unusable.
     ///
     /// OS errors are checked against a list of fatal codes. Any other error, from an executor or an
-    /// [`Io`](crate::Io), is fatal unless its kind is transient.
+    /// [`Io`](crate::io::Io), is fatal unless its kind is transient.
     #[must_use]
     pub fn is_fatal(error: &io::Error) -> bool {
         match error.raw_os_error() {

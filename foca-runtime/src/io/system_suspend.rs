@@ -5,8 +5,8 @@ use std::time::Duration;
 /// Returns the total time that this machine has been suspended since boot. Always zero except on
 /// Linux.
 ///
-/// An [`Io`](crate::Io) on real sockets should return it from
-/// [`suspended`](crate::Io::suspended).
+/// An [`Io`](crate::io::Io) on real sockets should return it from
+/// [`suspended`](crate::io::Io::suspended).
 #[must_use]
 pub fn suspended() -> Duration {
     #[cfg(target_os = "linux")]

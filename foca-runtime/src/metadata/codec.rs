@@ -45,8 +45,7 @@ impl Types {
         *lock(&self.sent) = Some(value);
     }
 
-    /// Decodes a value. Fields that were appended to the type since it was encoded are zero or
-    /// empty.
+    /// Decodes a value. Fields that were appended to the type since it was encoded are zero or empty.
     pub(crate) fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Option<T> {
         self.check::<T>();
         let value = decode(bytes);

@@ -1,7 +1,7 @@
 //! Types for member metadata, user events and queries.
 //!
 //! Start with [`Handle::set_meta`](crate::Handle::set_meta),
-//! [`Handle::send_event`](crate::Handle::send_event) and [`Handle::ask`](crate::Handle::ask).
+//! [`Handle::send_event`](crate::Handle::send_event) and [`Handle::query`](crate::Handle::query).
 
 pub(crate) mod codec;
 pub(crate) mod named_event;

@@ -23,7 +23,7 @@ pub struct NamedEvent {
 
 impl NamedEvent {
     /// Creates an event. Name and payload together are limited to about a kilobyte: see
-    /// [`EVENT_BYTES_MAX`](crate::EVENT_BYTES_MAX).
+    /// [`EVENT_BYTES_MAX`](crate::limits::EVENT_BYTES_MAX).
     pub fn new(name: impl Into<String>, payload: impl Into<Vec<u8>>) -> Self {
         let (name, payload) = (name.into(), payload.into());
         Self { name, payload }

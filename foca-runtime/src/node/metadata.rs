@@ -180,12 +180,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Sends a query to a member, and returns the ID under which
-    /// [`poll_answer`](Self::poll_answer) reports the result. See
-    /// [`Handle::ask`](crate::Handle::ask).
+    /// [`poll_response`](Self::poll_response) reports the result. See
+    /// [`Handle::query`](crate::Handle::query).
     ///
     /// # Errors
     ///
-    /// See [`AskError`]. On error nothing is sent.
+    /// See [`QueryError`]. On error nothing is sent.
     pub fn ask(
         &mut self,
         now: Instant,
@@ -222,11 +222,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Sends the response to a query. A non-zero `code` reports a failure, which the sender sees as
-    /// [`AskError::Failed`].
+    /// [`QueryError::Failed`].
     ///
     /// # Errors
     ///
-    /// Fails with [`AskError::TooLong`] if the response is too large. The query then stays open.
+    /// Fails with [`QueryError::TooLong`] if the response is too large. The query then stays open.
     pub fn answer(
         &mut self,
         question: &UserQuestion<I>,

@@ -146,7 +146,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// # Errors
     ///
     /// Returns the reason if the datagram is rejected. That changes only counters, and logs at most
-    /// one line per [`NOTICE_INTERVAL`](crate::NOTICE_INTERVAL).
+    /// one line per [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
     pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
         self.take_in(now, None, datagram)
     }

@@ -37,7 +37,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.own.name().map(|_| self.namesake.look_at)
     }
 
-    /// Warns if a peer has had `name` for longer than [`TOGETHER_MAX`].
+    /// Warns if a peer has had `name` for longer than [`NAME_OVERLAP_MAX`].
     pub(crate) fn look_for_namesake(&mut self, now: Instant) {
         let is_due = self.namesake.look_at <= now;
         let Some(name) = self.own.name().filter(|_| is_due) else {

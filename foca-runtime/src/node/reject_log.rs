@@ -8,11 +8,10 @@ use std::time::Duration;
 use foca_codec::KeyId;
 use foca_core::{Instant, Reject};
 
-/// Minimum interval between repeated warnings of one kind.
 pub const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Logs the first rejected datagram immediately, then one summary per
-/// [`NOTICE_INTERVAL`](crate::NOTICE_INTERVAL). Rejections that occur in normal operation are not
+/// [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL). Rejections that occur in normal operation are not
 /// logged.
 #[derive(Default)]
 pub(crate) struct Notice {

@@ -100,8 +100,7 @@ impl<I: Identity> Gone<I> {
         true
     }
 
-    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to
-    /// another member.
+    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to another member.
     pub(crate) fn on_departed(&mut self, now: Instant, member: MemberView<I>, view: &View<I>) {
         let is_forgotten = self
             .forgotten

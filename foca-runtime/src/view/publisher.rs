@@ -22,7 +22,7 @@ pub(crate) struct Newest<I: Peer> {
     pub(crate) is_last: bool,
 }
 
-/// The interface of a [`Follower`]. It is a trait only so that nodes without views can use
+/// The interface of a [`Publisher`]. It is a trait only so that nodes without views can use
 /// identities that are not `Sync`.
 pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     /// Updates the view entry of the member that `event` refers to.
@@ -51,7 +51,7 @@ pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     fn electorate(&mut self) -> Option<&mut Electorate<I>>;
 
     /// Returns whether an election result may have changed since the last
-    /// [`show`](Self::show).
+    /// [`publish`](Self::publish).
     fn has_election_news(&self) -> bool;
 
     fn newest(&self) -> Arc<Watched<Newest<I>>>;

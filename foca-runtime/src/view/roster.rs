@@ -1,5 +1,4 @@
-//! The roster: active and departed members, identified by name, and the changes between two
-//! versions of it.
+//! The roster: active and departed members, identified by name, and the changes between two versions of it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

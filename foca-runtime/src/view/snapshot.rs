@@ -172,7 +172,7 @@ impl<I: Identity> View<I> {
     /// Iterates over the departed (`Down` or `Left`) members with their last metadata, ordered by
     /// address.
     ///
-    /// Each is retained for [`NodeConfig::keep_gone`](crate::NodeConfig::keep_gone), or
+    /// Each is retained for [`NodeConfig::retain_departed`](crate::NodeConfig::retain_departed), or
     /// until a member with its [name](MemberView::name) (its address, if unnamed) is active again.
     /// This lets an application wait for a restart before it reassigns the member's work.
     pub fn gone(&self) -> impl Iterator<Item = &MemberView<I>> {

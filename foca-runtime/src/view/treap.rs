@@ -173,7 +173,7 @@ pub(crate) type Difference<'a, I> = (
     Option<&'a Arc<MemberView<I>>>,
 );
 
-/// Calls `tell` in address order for each entry that the trees do not share. The entries may still
+/// Calls `visit` in address order for each entry that the trees do not share. The entries may still
 /// be equal.
 pub(crate) fn compare<I: Identity>(
     old: &Tree<I>,
