@@ -1,12 +1,12 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 
-mod io;
+mod socket;
 mod spawn;
 
 #[doc(inline)]
 pub use foca_runtime::*;
-pub use io::TokioIo;
+pub use socket::TokioIo;
 pub use spawn::{bind, spawn};
 
 /// Compiles the examples of the page on metadata.

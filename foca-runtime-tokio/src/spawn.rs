@@ -7,7 +7,7 @@ use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, hear_r
 use tokio::task::JoinHandle;
 
 use crate::TokioIo;
-use crate::io::current_runtime;
+use crate::socket::current_runtime;
 
 /// Binds a UDP socket. Port 0 lets the system choose; [`TokioIo::local_addr`] returns its choice.
 ///
