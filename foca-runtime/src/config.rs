@@ -10,7 +10,6 @@ use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
 use crate::crypto::config::Wrapping;
-use crate::join::progress::PATIENCE_DEFAULT;
 use crate::join::resolver::Resolver;
 use crate::metadata::codec::Encoded;
 use crate::metadata::value::MetaConfig;
@@ -22,6 +21,8 @@ pub const EVENTS_MAX_DEFAULT: usize = 16_384;
 
 /// Default interval between attempts to reach an inactive seed. See [`NodeConfig::seed_period`].
 pub const SEED_PERIOD_DEFAULT: Duration = Duration::from_secs(60);
+
+const PATIENCE_DEFAULT: Duration = Duration::from_secs(10);
 
 /// Builder for the configuration of a node, which is passed to [`start`](crate::start).
 ///

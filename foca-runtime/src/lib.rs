@@ -23,13 +23,15 @@ pub mod text;
 mod view;
 
 pub use config::{EVENTS_MAX_DEFAULT, NodeConfig, SEED_PERIOD_DEFAULT};
-pub use crypto::secret::{PASSPHRASE_CHARS_MIN, SECRET_FILE_BYTES_MAX, Secret, SecretError};
+pub use crypto::error::{PASSPHRASE_CHARS_MIN, SecretError};
+pub use crypto::secret::{SECRET_FILE_BYTES_MAX, Secret};
 pub use driver::event_queue::Events;
 pub use driver::leave::LeaveError;
 pub use driver::poll::{
     POLL_TIME_MAX, RECEIVE_ERRORS_MAX, RECEIVE_PAUSE, RECEIVES_PER_ROUND_MAX, SENDS_PER_ROUND_MAX,
 };
-pub use driver::start::{StartError, start};
+pub use driver::start::start;
+pub use driver::start_error::StartError;
 pub use driver::stats::DriverStats;
 pub use driver::watchdog::Liveness;
 pub use driver::{Driver, ROUNDS_PER_POLL_MAX};
@@ -70,8 +72,8 @@ pub use node::reject_log::NOTICE_INTERVAL;
 pub use node_id::NodeId;
 pub use peer::Peer;
 pub use view::departed::{GONE_BYTES_MAX, GONE_MAX};
-pub use view::member::MemberView;
+pub use view::member::{MemberView, Why};
 pub use view::ring::Ring;
 pub use view::roster::{ChangeKind, RosterChange};
-pub use view::snapshot::{Change, View, Why};
+pub use view::snapshot::{Change, View};
 pub use view::subscription::{Ended, Update, Updates};

@@ -5,6 +5,7 @@
 
 pub(crate) mod config;
 pub(crate) mod envelope;
+pub(crate) mod error;
 #[cfg(test)]
 mod proptests;
 pub(crate) mod secret;

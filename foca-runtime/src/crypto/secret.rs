@@ -6,16 +6,13 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use argon2::{Algorithm, Argon2, Params, Version};
-use foca_codec::{ClusterTag, KEYS_MAX, KeysError, SealedEnvelope, SealingKey};
-use foca_core::{ConfigError, Instant};
+use foca_codec::{ClusterTag, KEYS_MAX, SealedEnvelope, SealingKey};
+use foca_core::Instant;
 use tracing::warn;
 use zeroize::Zeroizing;
 
+use crate::crypto::error::{PASSPHRASE_CHARS_MIN, SecretError};
 use crate::crypto::validate::{has_wrapped_key, mistake};
-use crate::macros::plain_error;
-
-/// Minimum length of a passphrase, in characters.
-pub const PASSPHRASE_CHARS_MIN: usize = 12;
 
 /// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
@@ -237,104 +234,6 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// An invalid secret, or a setting that conflicts with it.
-#[derive(Clone, Copy, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum SecretError {
-    /// A passphrase has fewer than [`PASSPHRASE_CHARS_MIN`] characters.
-    TooShort,
-    /// A line looks like a key but has this many characters instead of 64.
-    Damaged(usize),
-    /// A key contains a character that is not a hexadecimal digit.
-    NoDigit {
-        /// The invalid character.
-        char: char,
-        /// Its position in the line, starting at 1.
-        place: usize,
-    },
-    /// A key is wrapped across several lines.
-    Wrapped,
-    /// A line is a path, URL, variable or `NAME=VALUE` setting instead of the secret itself.
-    Reference,
-    /// The secret has no entries, too many, or a duplicate.
-    Keys(KeysError),
-    /// The `plaintext` policy requires a secret, and none is set.
-    Missing,
-    /// The node has a custom envelope, which excludes a secret.
-    Envelope,
-    /// The system's random source failed.
-    Randomness,
-    /// The memory for deriving a key from a passphrase could not be allocated.
-    Memory,
-    /// The protocol configuration does not support encryption.
-    Config(ConfigError),
-    /// A key is in quotes.
-    Quoted,
-    /// A key is followed by a comment on the same line.
-    TrailingComment,
-}
-
-impl fmt::Display for SecretError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooShort => write!(
-                f,
-                "a passphrase needs at least {PASSPHRASE_CHARS_MIN} characters; a random key of 64 hexadecimal digits is \
-                 safer. If the line is a title, start it with #"
-            ),
-            Self::Damaged(len @ ..64) => write!(
-                f,
-                "a key has 64 hexadecimal digits, but this line has only {len} characters: copy \
-                 the whole key again"
-            ),
-            Self::Damaged(len) => write!(
-                f,
-                "a key has 64 hexadecimal digits, but this line has {len} characters: put each key \
-                 on its own line, without a label, separators or invisible characters"
-            ),
-            Self::Quoted => f.write_str("a key is in quotes: remove them"),
-            Self::TrailingComment => f.write_str(
-                "a key is followed by a comment: move the comment to its own line, starting with #",
-            ),
-            Self::NoDigit { char, place } => write!(
-                f,
-                "a key has 64 hexadecimal digits, and character {place} of this one is {char:?}"
-            ),
-            Self::Wrapped => f.write_str(
-                "a key of 64 hexadecimal digits is broken into lines: join them; a line with # keeps two passphrases apart",
-            ),
-            Self::Reference => f.write_str(
-                "this is a path, an address, a variable or a line of settings: give the secret alone",
-            ),
-            Self::Keys(KeysError::None) => f.write_str("there is no secret in it"),
-            Self::Keys(KeysError::Twice(_)) => f.write_str("two lines have the same secret"),
-            Self::Keys(error) => error.fmt(f),
-            Self::Missing => f.write_str("plaintext can only be accepted or refused with a secret"),
-            Self::Envelope => f.write_str("a node has either a secret or an envelope of its own"),
-            Self::Randomness => f.write_str("the system has no randomness, which sealing needs"),
-            Self::Memory => f.write_str(
-                "a passphrase takes 19 MiB of memory, which the system does not give; a random key of 64 hexadecimal digits \
-                 takes none",
-            ),
-            Self::Config(error) => error.fmt(f),
-        }
-    }
-}
-
-impl From<KeysError> for SecretError {
-    fn from(error: KeysError) -> Self {
-        Self::Keys(error)
-    }
-}
-
-impl From<ConfigError> for SecretError {
-    fn from(error: ConfigError) -> Self {
-        Self::Config(error)
-    }
-}
-
-plain_error!(SecretError, InvalidInput);
-
 fn hex(key: &[u8; 32]) -> String {
     // Allocate once, because a reallocation would leave a copy that is not zeroized.
     let mut text = String::with_capacity(64);
@@ -385,6 +284,7 @@ fn key_of_passphrase(text: &str, ClusterTag(tag): ClusterTag) -> Result<MasterKe
 #[cfg(test)]
 mod tests {
     use super::*;
+    use foca_codec::KeysError;
     use std::fs;
 
     const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";

@@ -1,14 +1,12 @@
 //! Construction of a handle and its driver.
 
-use std::fmt;
 use std::net::SocketAddr;
 
-use foca_core::{Broadcasts, Codec, ConfigError};
-use foca_meta::MetaError;
+use foca_core::{Broadcasts, Codec};
 
 use crate::driver::shared::Shared;
-use crate::macros::plain_error;
-use crate::{Driver, Handle, Io, Node, NodeConfig, Peer, SecretError};
+
+use crate::{Driver, Handle, Io, Node, NodeConfig, Peer, StartError};
 
 /// Creates a node on `io`, and returns its handle and driver. The node runs while the driver is
 /// polled, so spawn the driver on your executor.
@@ -45,82 +43,6 @@ const fn can_receive(bound: SocketAddr, addr: SocketAddr) -> bool {
     let gets_both = matches!(bound, SocketAddr::V6(v6) if v6.ip().is_unspecified());
     gets_both || bound.ip().to_canonical().is_ipv4() == addr.ip().to_canonical().is_ipv4()
 }
-
-/// An error that prevents a node from starting.
-#[derive(Clone, Copy, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum StartError {
-    /// The protocol configuration is invalid.
-    Config(ConfigError),
-    /// `events_max` is zero.
-    EventsMax,
-    /// `seed_period` is zero.
-    SeedPeriod,
-    /// The identity and the socket have addresses of different IP families.
-    Family {
-        /// The address of the identity.
-        addr: SocketAddr,
-        /// The bound address of the socket.
-        bound: SocketAddr,
-    },
-    /// Peers cannot send to the identity's address, because it is a wildcard or has port 0.
-    Unreachable(SocketAddr),
-    /// The system's random source failed, and no `random_seed` is set.
-    Randomness,
-    /// The secret is invalid, or conflicts with another setting.
-    Secret(SecretError),
-    /// The metadata is too large or cannot be encoded.
-    Meta(MetaError),
-}
-
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Config(error) => error.fmt(f),
-            Self::Secret(error) => error.fmt(f),
-            Self::Meta(error) => error.fmt(f),
-            Self::Randomness => {
-                f.write_str("the system has no randomness, which address tokens need")
-            }
-            Self::EventsMax => f.write_str("events_max must be at least 1"),
-            Self::SeedPeriod => f.write_str("seed_period must not be zero"),
-            Self::Family { addr, bound } => {
-                write!(
-                    f,
-                    "a socket bound to {bound} does not receive what is sent to {addr}: bind it to an address of the same \
-                     family, or give the identity another"
-                )
-            }
-            Self::Unreachable(addr) => {
-                write!(
-                    f,
-                    "other members cannot send to {addr}: give the identity an address at which they reach this host, and \
-                     the port that `local_addr` tells"
-                )
-            }
-        }
-    }
-}
-
-impl From<ConfigError> for StartError {
-    fn from(error: ConfigError) -> Self {
-        Self::Config(error)
-    }
-}
-
-impl From<MetaError> for StartError {
-    fn from(error: MetaError) -> Self {
-        Self::Meta(error)
-    }
-}
-
-impl From<SecretError> for StartError {
-    fn from(error: SecretError) -> Self {
-        Self::Secret(error)
-    }
-}
-
-plain_error!(StartError, InvalidInput);
 
 #[cfg(test)]
 mod tests {

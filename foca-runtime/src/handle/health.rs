@@ -2,7 +2,7 @@
 
 use foca_core::{Broadcasts, Codec};
 
-use crate::{Handle, Liveness, Peer};
+use crate::{Handle, Liveness, Peer, Silent};
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns whether the driver is running, for a health check such as `/livez`.
@@ -37,5 +37,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn is_locked(&self) -> bool {
         self.shared().is_locked()
+    }
+
+    /// Returns the peers that did not acknowledge probes from this node, most recent failure first.
+    ///
+    /// A listed peer is not necessarily down, because others may reach it. Compare the lists of
+    /// several nodes to locate broken network paths.
+    #[must_use]
+    pub fn silent(&self) -> Vec<Silent<I>> {
+        self.shared().lock().node.silence.iter().cloned().collect()
     }
 }

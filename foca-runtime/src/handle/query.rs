@@ -4,6 +4,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::mem::take;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -12,10 +13,60 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 use foca_meta::{ANSWER_BYTES_MAX, AskError};
 use futures_core::Stream;
 
-use crate::notify::Watch;
+use crate::driver::pending_queries::Answer;
+use crate::driver::shared::{Locked, Phase};
+use crate::notify::{Watch, Watched};
 use crate::{Handle, NodeId, Peer};
 
+/// Request/response queries between members.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+    /// Sends a query to a member and waits for the response, for at most `timeout` (capped at ten
+    /// minutes). The member receives it from [`queries`](Self::queries).
+    ///
+    /// The query is delivered at most once, even if datagrams are duplicated. Name and payload
+    /// together are limited to 1,024 bytes, the name to 64, and the response to 1,024.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use foca_runtime::Handle;
+    ///
+    /// async fn print_loads(node: Handle) {
+    ///     for member in node.view().iter() {
+    ///         match node.query(&member.id, "load", b"", Duration::from_secs(3)).await {
+    ///             Ok(load) => println!("{}: {}", member.id, String::from_utf8_lossy(&load)),
+    ///             Err(error) => println!("{}: {error}", member.id),
+    ///         }
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// See [`QueryError`].
+    pub async fn ask(
+        &self,
+        member: &I,
+        name: &str,
+        payload: &[u8],
+        within: Duration,
+    ) -> Result<Vec<u8>, AskError> {
+        let (number, letterbox) = self.shared().command(|state, now| match state.phase {
+            Phase::Running => {
+                let number = state.node.ask(now, member, (name, payload), within)?;
+                let letterbox = Watched::new(None);
+                let waiting = &mut state.asking.waiting;
+                waiting.insert(number, Arc::clone(&letterbox));
+                Ok((number, letterbox))
+            }
+            Phase::Stopping | Phase::Ended => Err(AskError::Stopped),
+        })?;
+        let _question = ForgetOnDrop { node: self, number };
+        let letterbox = letterbox.watch();
+        let answer = |it: &mut Option<Answer>| it.take().map_or(Poll::Pending, Poll::Ready);
+        poll_fn(|cx| letterbox.poll(cx, answer)).await
+    }
+
     /// Returns a stream of the queries that members send to this node with [`query`](Self::query).
     /// While no such stream exists, incoming queries are declined.
     ///
@@ -42,6 +93,21 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         Questions {
             ended: self.shared().questions.watch(),
             node: self.clone(),
+        }
+    }
+}
+
+/// Cancels an outgoing query if its future is dropped before the response arrives.
+struct ForgetOnDrop<'a, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+    node: &'a Handle<I, C, B>,
+    number: u32,
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for ForgetOnDrop<'_, I, C, B> {
+    fn drop(&mut self) {
+        let Locked { node, asking, .. } = &mut *self.node.shared().lock();
+        if asking.waiting.remove(&self.number).is_some() {
+            node.forget_question(self.number);
         }
     }
 }

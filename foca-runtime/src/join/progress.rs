@@ -10,8 +10,6 @@ use crate::Peer;
 use crate::config::Common;
 use crate::join::metadata_wait::MetadataWait;
 
-pub(crate) const PATIENCE_DEFAULT: Duration = Duration::from_secs(10);
-
 /// Maximum number of seeds listed in one message.
 const SEEDS_SHOWN_MAX: usize = 10;
 

@@ -1,6 +1,5 @@
 //! Joining through an alias: an address that reaches a member but is not its advertised address.
 
-use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -12,27 +11,6 @@ use crate::{NOTICE_INTERVAL, Node, Peer};
 /// How long a peer must keep sending join requests to an alias of this node before a warning is
 /// logged.
 const REDIRECT_GRACE: Duration = Duration::from_secs(2);
-
-pub(crate) struct Redirects<A> {
-    joins: VecDeque<A>,
-    watched: Option<(A, Instant)>,
-    quiet_until: Instant,
-}
-
-impl<A> Redirects<A> {
-    pub(crate) const fn new() -> Self {
-        Self {
-            joins: VecDeque::new(),
-            watched: None,
-            quiet_until: Instant::ZERO,
-        }
-    }
-
-    pub(crate) fn expect_from(&mut self, addr: A) {
-        self.joins.truncate(SEEDS_PER_ROUND_MAX - 1);
-        self.joins.push_front(addr);
-    }
-}
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     pub(crate) fn handle_join_signal(&mut self, now: Instant, signal: JoinSignal<I>) {

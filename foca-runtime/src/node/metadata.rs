@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Config, ConfigError, Foca, Instant};
+use foca_core::{Broadcasts, Codec, Foca, Instant};
 use foca_meta::{
     AskError, EventError, FALLBACK_DATAGRAM_BYTES, FlushError, Meta, MetaError, MetaStats,
     UserEvent, UserQuestion,
@@ -13,6 +13,7 @@ use serde::Serialize;
 
 use crate::metadata::codec::Encoded;
 use crate::metadata::tags::Own;
+use crate::node::with_extensions;
 use crate::{Node, Peer};
 
 /// The metadata extension and the membership protocol that carries it, borrowed together.
@@ -254,8 +255,4 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .map(|meta| meta.stats())
             .unwrap_or_default()
     }
-}
-
-pub(crate) fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
-    config.with(|settings| settings.extensions = true)
 }

@@ -19,13 +19,12 @@ use foca_meta::{Meta, MetaSettings};
 use crate::crypto::envelope::{Sealing, SharedEnvelope};
 use crate::election::isolation::Contact;
 use crate::join::progress::Joining;
+use crate::join::redirects::Redirects;
 use crate::join::schedule::Seeds;
-use crate::join::seed_aliases::Redirects;
 use crate::log_throttle::Outage;
 use crate::metadata::codec::Types;
 use crate::metadata::tags::Own;
-use crate::node::metadata::with_extensions;
-use crate::node::name_conflict::Namesake;
+use crate::node::name_conflict::NameConflict;
 use crate::node::probe_failures::Silence;
 use crate::node::reject_log::Notice;
 use crate::view::departed::Retention;
@@ -56,7 +55,7 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) joining: Joining,
     /// Whether a verified peer has sent us anything since we started or rejoined.
     was_reached: bool,
-    pub(crate) namesake: Namesake<I>,
+    name_conflict: NameConflict<I>,
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     notice: Notice,
     /// Throttles the warning that peers suspected this node.
@@ -125,7 +124,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             redirects: Redirects::new(),
             joining,
             was_reached: false,
-            namesake: Namesake::new(now),
+            name_conflict: NameConflict::new(now),
             addr_of: config.addr_of,
             notice: Notice::default(),
             suspicion_notice: Outage::default(),
@@ -217,7 +216,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.serve_seeds(now);
         self.follow_status(now);
         self.serve_joining(now, equal);
-        self.look_for_namesake(now);
+        if let Some(name) = self.own.name() {
+            self.name_conflict
+                .check(now, name, &self.foca, self.meta.as_deref());
+        }
     }
 
     /// Reports that the last datagram from [`poll_transmit`](Self::poll_transmit) was not sent.
@@ -370,7 +372,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.seeds.poll_timeout(),
             self.joining.poll_timeout(),
             self.notice.poll_timeout(),
-            self.namesake_due(),
+            self.own.name().map(|_| self.name_conflict.next_check()),
             meta,
         ];
         self.foca
@@ -460,4 +462,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
         self.foca.set_newcomer(self.joining.is_newcomer());
     }
+}
+
+fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
+    config.with(|settings| settings.extensions = true)
 }

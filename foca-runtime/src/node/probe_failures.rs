@@ -2,10 +2,6 @@
 
 use std::time::SystemTime;
 
-use foca_core::{Broadcasts, Codec};
-
-use crate::{Handle, Peer};
-
 /// Maximum number of peers whose failed probes are tracked. The least recently failed is evicted
 /// first.
 pub const SILENT_MAX: usize = 256;
@@ -39,6 +35,11 @@ impl<I: PartialEq> Silence<I> {
         }
     }
 
+    /// Returns the tracked peers, most recent failure first.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Silent<I>> {
+        self.members.iter().rev()
+    }
+
     pub(crate) fn note(&mut self, id: I) {
         self.total += 1;
         let known = self.members.iter().position(|member| member.id == id);
@@ -52,18 +53,6 @@ impl<I: PartialEq> Silence<I> {
             times: times + 1,
             last: SystemTime::now(),
         });
-    }
-}
-
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
-    /// Returns the peers that did not acknowledge probes from this node, most recent failure first.
-    ///
-    /// A listed peer is not necessarily down, because others may reach it. Compare the lists of
-    /// several nodes to locate broken network paths.
-    #[must_use]
-    pub fn silent(&self) -> Vec<Silent<I>> {
-        let state = self.shared().lock();
-        state.node.silence.members.iter().rev().cloned().collect()
     }
 }
 

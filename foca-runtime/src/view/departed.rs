@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use foca_core::{Identity, Instant, State};
 
-use crate::node::name_conflict::TOGETHER_MAX;
+use crate::node::name_conflict::NAME_OVERLAP_MAX;
 use crate::view::treap::{self, Tree};
 use crate::{MemberView, View, Why};
 
@@ -109,7 +109,7 @@ impl<I: Identity> Gone<I> {
         let has_moved = self
             .named
             .iter()
-            .filter(|(at, id)| now < *at + TOGETHER_MAX && is_later(id, &member.id))
+            .filter(|(at, id)| now < *at + NAME_OVERLAP_MAX && is_later(id, &member.id))
             .filter_map(|(_, id)| view.get(id.addr()).filter(|other| other.id == *id))
             .any(|other| other.name() == member.name());
         if is_forgotten || has_moved {
@@ -141,8 +141,13 @@ impl<I: Identity> Gone<I> {
         if had_name || member.name().is_empty() {
             return;
         }
-        self.names_forgotten +=
-            push_recent(&mut self.named, now, &member.id, TOGETHER_MAX, NAMED_MAX);
+        self.names_forgotten += push_recent(
+            &mut self.named,
+            now,
+            &member.id,
+            NAME_OVERLAP_MAX,
+            NAMED_MAX,
+        );
         for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
             moved.ends(Why::Replaced);
         }

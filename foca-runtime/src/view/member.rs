@@ -8,15 +8,29 @@ use std::time::SystemTime;
 use foca_core::{Identity, State};
 use serde::de::DeserializeOwned;
 
+use crate::NodeId;
 use crate::metadata::codec::Types;
 use crate::metadata::tags;
 use crate::metadata::value::Metadata;
 use crate::notify::lock;
 use crate::text::sanitize;
-use crate::{NodeId, Why};
 
 /// Maximum length of a member name in logs and metrics, in characters. Names are untrusted input.
 const NAME_CHARS_MAX: usize = 64;
+
+/// The reason that a member is no longer active, as far as this node knows.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum Why {
+    /// The member was declared down. It may still be running, and return with the same or a later
+    /// generation.
+    Down,
+    /// The member left gracefully. On `Wire::Foca2` this is reported as `Down`.
+    Left,
+    /// A later generation is active at its address, after a restart or a rejoin, or a newer member
+    /// has taken its name.
+    Replaced,
+}
 
 /// A member in a [`View`](crate::View).
 #[derive(Clone)]

@@ -10,21 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::{Encoded, decode_whole};
 use crate::view::treap::{self, Tree};
-use crate::{MemberView, NodeId};
-
-/// The reason that a member is no longer active, as far as this node knows.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-#[non_exhaustive]
-pub enum Why {
-    /// The member was declared down. It may still be running, and return with the same or a later
-    /// generation.
-    Down,
-    /// The member left gracefully. On `Wire::Foca2` this is reported as `Down`.
-    Left,
-    /// A later generation is active at its address, after a restart or a rejoin, or a newer member
-    /// has taken its name.
-    Replaced,
-}
+use crate::{MemberView, NodeId, Why};
 
 /// One difference between two views.
 #[derive(Clone, Debug, Eq, PartialEq)]

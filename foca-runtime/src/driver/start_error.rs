@@ -1,0 +1,86 @@
+//! The error type of node startup.
+
+use std::fmt;
+use std::net::SocketAddr;
+
+use foca_core::ConfigError;
+use foca_meta::MetaError;
+
+use crate::SecretError;
+use crate::macros::plain_error;
+
+/// An error that prevents a node from starting.
+#[derive(Clone, Copy, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The protocol configuration is invalid.
+    Config(ConfigError),
+    /// `events_max` is zero.
+    EventsMax,
+    /// `seed_period` is zero.
+    SeedPeriod,
+    /// The identity and the socket have addresses of different IP families.
+    Family {
+        /// The address of the identity.
+        addr: SocketAddr,
+        /// The bound address of the socket.
+        bound: SocketAddr,
+    },
+    /// Peers cannot send to the identity's address, because it is a wildcard or has port 0.
+    Unreachable(SocketAddr),
+    /// The system's random source failed, and no `random_seed` is set.
+    Randomness,
+    /// The secret is invalid, or conflicts with another setting.
+    Secret(SecretError),
+    /// The metadata is too large or cannot be encoded.
+    Meta(MetaError),
+}
+
+impl fmt::Display for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Config(error) => error.fmt(f),
+            Self::Secret(error) => error.fmt(f),
+            Self::Meta(error) => error.fmt(f),
+            Self::Randomness => {
+                f.write_str("the system has no randomness, which address tokens need")
+            }
+            Self::EventsMax => f.write_str("events_max must be at least 1"),
+            Self::SeedPeriod => f.write_str("seed_period must not be zero"),
+            Self::Family { addr, bound } => {
+                write!(
+                    f,
+                    "a socket bound to {bound} does not receive what is sent to {addr}: bind it to an address of the same \
+                     family, or give the identity another"
+                )
+            }
+            Self::Unreachable(addr) => {
+                write!(
+                    f,
+                    "other members cannot send to {addr}: give the identity an address at which they reach this host, and \
+                     the port that `local_addr` tells"
+                )
+            }
+        }
+    }
+}
+
+impl From<ConfigError> for StartError {
+    fn from(error: ConfigError) -> Self {
+        Self::Config(error)
+    }
+}
+
+impl From<MetaError> for StartError {
+    fn from(error: MetaError) -> Self {
+        Self::Meta(error)
+    }
+}
+
+impl From<SecretError> for StartError {
+    fn from(error: SecretError) -> Self {
+        Self::Secret(error)
+    }
+}
+
+plain_error!(StartError, InvalidInput);
