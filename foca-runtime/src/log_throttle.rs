@@ -1,95 +1,102 @@
-//! One log line for many troubles of one kind.
+//! Rate limiting of repeated log lines.
 
-use std::io;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::Instant;
 
-use crate::node::reject_log::NOTICE_INTERVAL;
+/// Minimum interval between repeated warnings of one kind.
+pub const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Decides when to log errors of a socket, and why others miss this member: the first time at once, and then at most one
-/// line per [`NOTICE_INTERVAL`].
-#[derive(Default)]
-pub(crate) struct Outage {
-    unreported: u64,
-    quiet_until: Instant,
+/// Admits a fixed number of log lines per [`NOTICE_INTERVAL`], and counts the rest.
+///
+/// A window opens with the first line after the previous window has ended, so an isolated event is
+/// logged immediately. The default admits one line per window.
+#[derive(Clone, Debug)]
+pub struct LogThrottle {
+    lines_max: u32,
+    lines: u32,
+    suppressed: u64,
+    window_end: Instant,
 }
 
-impl Outage {
-    /// Records that a datagram could not be sent.
-    pub(crate) fn of_sending(&mut self, now: Instant, to: SocketAddr, error: &io::Error) {
-        if let Some(datagrams) = self.take_due(now) {
-            tracing::warn!(datagrams, %to, %error, "datagrams could not be sent; this is the last error");
+impl LogThrottle {
+    /// Creates a throttle that admits `lines_max` lines per window.
+    #[must_use]
+    pub const fn new(lines_max: u32) -> Self {
+        Self {
+            lines_max,
+            lines: 0,
+            suppressed: 0,
+            window_end: Instant::ZERO,
         }
     }
 
-    /// Records an error of unknown meaning on receiving.
-    pub(crate) fn of_receiving(&mut self, now: Instant, error: &io::Error) {
-        if let Some(errors) = self.take_due(now) {
-            tracing::warn!(errors, %error, "receiving failed; this is the last error");
+    /// Returns whether a line may be logged at `now`. If not, counts it as suppressed.
+    pub fn admit(&mut self, now: Instant) -> bool {
+        if now >= self.window_end {
+            self.window_end = now + NOTICE_INTERVAL;
+            self.lines = 0;
         }
+        if self.lines == self.lines_max {
+            self.suppressed += 1;
+            return false;
+        }
+        self.lines += 1;
+        true
     }
 
-    /// Records that this process did not run for a while.
-    pub(crate) fn of_process(&mut self, now: Instant, time: Duration) {
-        if self.take_due(now).is_some() {
-            tracing::warn!(
-                "this process stood still for at least {:.1} s, so others may have declared it down: it was stopped or suspended, or \
-                 a task blocked its executor",
-                time.as_secs_f32()
-            );
-        }
+    /// Returns the number of suppressed lines, and resets it.
+    pub fn take_suppressed(&mut self) -> u64 {
+        std::mem::take(&mut self.suppressed)
     }
 
-    /// Records that other members suspected this one.
-    pub(crate) fn of_suspicion(&mut self, now: Instant) {
-        if self.take_due(now).is_some() {
-            tracing::warn!(
-                "other members suspected this one, because its answers came late or not at all"
-            );
-        }
+    /// Returns the end of the latest window.
+    #[must_use]
+    pub const fn window_end(&self) -> Instant {
+        self.window_end
     }
 
-    /// Counts one error. Returns the number to report, if a line is due.
-    fn take_due(&mut self, now: Instant) -> Option<u64> {
-        self.unreported += 1;
-        if now < self.quiet_until {
-            return None;
-        }
-        self.quiet_until = now + NOTICE_INTERVAL;
-        Some(std::mem::take(&mut self.unreported))
+    /// Returns when to log a summary of the suppressed lines, if there are any.
+    #[must_use]
+    pub fn summary_due(&self) -> Option<Instant> {
+        (self.suppressed > 0).then_some(self.window_end)
     }
 }
 
-/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing` feature the core does that.
-#[cfg(not(feature = "tracing"))]
-pub(crate) fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
-    if let foca_core::Event::Conflict(theirs) = event {
-        tracing::warn!(
-            generation = theirs.generation(),
-            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
-             gives up after {} renewals, so a custom identity may need to implement it",
-            foca_core::RENEWALS_MAX
-        );
+impl Default for LogThrottle {
+    fn default() -> Self {
+        Self::new(1)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
+
+    fn second(seconds: u64) -> Instant {
+        Instant::ZERO + Duration::from_secs(seconds)
+    }
 
     #[test]
-    fn errors_are_logged_at_once_and_then_every_minute() {
-        let mut outage = Outage::default();
-        let second = |seconds| Instant::ZERO + Duration::from_secs(seconds);
-        assert_eq!(outage.take_due(second(1)), Some(1));
+    fn first_line_is_admitted_and_then_one_per_minute() {
+        let mut throttle = LogThrottle::default();
+        assert!(throttle.admit(second(1)));
         for tenth in 10..610 {
-            let now = Instant::ZERO + Duration::from_millis(tenth * 100);
-            assert_eq!(outage.take_due(now), None);
+            assert!(!throttle.admit(Instant::ZERO + Duration::from_millis(tenth * 100)));
         }
-        assert_eq!(outage.take_due(second(61)), Some(601));
-        assert_eq!(outage.take_due(second(62)), None);
+        assert!(throttle.admit(second(61)));
+        assert_eq!(throttle.take_suppressed(), 600);
+        assert!(!throttle.admit(second(62)));
+    }
+
+    #[test]
+    fn summary_is_due_at_the_end_of_an_overfull_window() {
+        let mut throttle = LogThrottle::new(2);
+        assert!(throttle.admit(second(5)) && throttle.admit(second(6)));
+        assert_eq!(throttle.summary_due(), None);
+        assert!(!throttle.admit(second(7)));
+        assert_eq!(throttle.summary_due(), Some(second(65)));
+        assert_eq!(throttle.take_suppressed(), 1);
+        assert_eq!(throttle.summary_due(), None);
     }
 }

@@ -11,6 +11,7 @@ use foca_core::{Broadcasts, Codec, Instant, Unsent};
 use crate::driver::shared::Shared;
 use crate::io::send_grace::SendGrace;
 use crate::join::resolver::{Lookup, Resolver};
+use crate::log_throttle::LogThrottle;
 use crate::{Io, Peer, SocketError};
 
 /// Maximum number of datagrams received before timers are handled, across polls. It exceeds a
@@ -142,7 +143,13 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         if stood_still >= 2 * state.node.config().probe_period {
             state.stats.stalls += 1;
             state.stats.stalled_seconds += stood_still.as_secs();
-            state.running.of_process(now, stood_still);
+            if state.stall_log.admit(now) {
+                tracing::warn!(
+                    "this process stood still for at least {:.1} s, so others may have declared it \
+                     down: it was stopped or suspended, or a task blocked its executor",
+                    stood_still.as_secs_f32()
+                );
+            }
         }
     }
 
@@ -216,8 +223,9 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         let kind = SocketError::of(&error);
         let (mut state, now) = self.shared.lock_at(self.io.now());
         state.stats.receive_errors.count(kind);
-        if !kind.is_transient() {
-            state.receiving.of_receiving(now, &error);
+        if !kind.is_transient() && state.receive_error_log.admit(now) {
+            let errors = 1 + state.receive_error_log.take_suppressed();
+            tracing::warn!(errors, %error, "receiving failed; this is the last error");
         }
         Ok(())
     }
@@ -310,7 +318,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
                 Poll::Ready(Err(error)) => {
                     let kind = SocketError::of(&error);
                     state.stats.send_errors.count(kind);
-                    state.sending.of_sending(now, to, &error);
+                    log_send_error(&mut state.send_error_log, now, to, &error);
                     let probe_period = state.node.config().probe_period;
                     if kind.is_our_own() && self.send_grace.on_error(now, probe_period) {
                         state.node.handle_unsent(now, Unsent::Failed);
@@ -344,5 +352,12 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         if self.unsent.is_none() {
             self.shared.conclude_goodbye();
         }
+    }
+}
+
+fn log_send_error(throttle: &mut LogThrottle, now: Instant, to: SocketAddr, error: &io::Error) {
+    if throttle.admit(now) {
+        let datagrams = 1 + throttle.take_suppressed();
+        tracing::warn!(datagrams, %to, %error, "datagrams could not be sent; this is the last error");
     }
 }

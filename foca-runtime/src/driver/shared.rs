@@ -14,7 +14,7 @@ use crate::driver::leave::flush_deadline;
 use crate::driver::pending_queries::Asking;
 use crate::driver::watchdog::Watchdog;
 use crate::election::stability::Stability;
-use crate::log_throttle::Outage;
+use crate::log_throttle::LogThrottle;
 use crate::metadata::user_events::EventLog;
 use crate::notify::{Waiting, Watched, lock};
 use crate::view::departed::Gone;
@@ -37,9 +37,9 @@ pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
 pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) node: Node<I, C, B>,
     pub(crate) stats: DriverStats,
-    pub(crate) sending: Outage,
-    pub(crate) receiving: Outage,
-    pub(crate) running: Outage,
+    pub(crate) send_error_log: LogThrottle,
+    pub(crate) receive_error_log: LogThrottle,
+    pub(crate) stall_log: LogThrottle,
     /// Whether the current outgoing datagram is a leave notice, as all are after leaving.
     says_goodbye: bool,
     /// The addresses that a leave notice was sent to.
@@ -94,9 +94,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             stability: Stability::new(now, node.identity().generation()),
             node,
             stats: DriverStats::default(),
-            sending: Outage::default(),
-            receiving: Outage::default(),
-            running: Outage::default(),
+            send_error_log: LogThrottle::default(),
+            receive_error_log: LogThrottle::default(),
+            stall_log: LogThrottle::default(),
             says_goodbye: false,
             told_goodbye: BTreeSet::new(),
             phase: Phase::Running,
@@ -421,7 +421,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             }
             self.has_left |= event == Event::Left;
             #[cfg(not(feature = "tracing"))]
-            crate::log_throttle::log_conflict(&event);
+            log_conflict(&event);
             self.happened.push(event);
         }
         // Until all events are polled, a new generation can appear to have the metadata of the old one.
@@ -464,6 +464,19 @@ impl Drop for WakeOnDrop {
         if let Some(waker) = self.0.take() {
             waker.wake();
         }
+    }
+}
+
+/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing` feature the core does that.
+#[cfg(not(feature = "tracing"))]
+fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
+    if let foca_core::Event::Conflict(theirs) = event {
+        tracing::warn!(
+            generation = theirs.generation(),
+            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
+             gives up after {} renewals, so a custom identity may need to implement it",
+            foca_core::RENEWALS_MAX
+        );
     }
 }
 

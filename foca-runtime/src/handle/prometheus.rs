@@ -1,12 +1,12 @@
 //! The node's metrics in the Prometheus text format.
 
 use std::cmp::Reverse;
-use std::fmt::{Display, Write as _};
 use std::hash::Hasher as _;
 
 use foca_core::{Broadcasts, Codec, Metric, Reading, State};
 use siphasher::sip::SipHasher13;
 
+use crate::metrics::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
 use crate::{Handle, MemberView, Peer, View};
 
@@ -37,12 +37,12 @@ where
     #[must_use]
     pub fn prometheus(&self) -> String {
         let view = self.view();
-        let mut page = Page::default();
-        page.members(&view);
+        let mut writer = PrometheusWriter::new();
+        write_members(&mut writer, &view);
         let cluster = self.cluster();
         let help = "A hash of all active members. Who has the same one sees the same cluster.";
-        page.describe("foca_view_hash", "gauge", help);
-        page.sample(
+        writer.describe("foca_view_hash", MetricKind::Gauge, help);
+        writer.sample(
             "foca_view_hash",
             &[("cluster", &cluster)],
             view.fingerprint(),
@@ -50,91 +50,87 @@ where
         if let Some(agreed) = self.agreed() {
             let name = "foca_agreed_timestamp_seconds";
             let help = "When another member last had the same list of members.";
-            page.describe(name, "gauge", help);
-            page.sample(name, &[], unix_seconds(agreed));
+            writer.describe(name, MetricKind::Gauge, help);
+            writer.sample(name, &[], unix_seconds(agreed));
         }
-        page.counters("foca", self.stats().iter());
-        page.counters("foca_driver", self.driver_stats().iter());
-        page.counters("foca_meta", self.meta_stats().iter());
-        page.0
+        write_counters(&mut writer, "foca", self.stats().iter());
+        write_counters(&mut writer, "foca_driver", self.driver_stats().iter());
+        write_counters(&mut writer, "foca_meta", self.meta_stats().iter());
+        writer.finish()
     }
 }
 
-#[derive(Default)]
-struct Page(String);
-
-impl Page {
-    fn describe(&mut self, name: &str, kind: &str, help: &str) {
-        let help = help.replace('\\', r"\\").replace('\n', r"\n");
-        let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
+fn write_members<I: Peer>(writer: &mut PrometheusWriter, view: &View<I>) {
+    writer.describe("foca_members", MetricKind::Gauge, "Members, by state.");
+    for state in [State::Alive, State::Suspect, State::Down, State::Left] {
+        let count = view.roster().filter(|member| member.state == state).count();
+        writer.sample("foca_members", &[("state", state_name(state))], count);
     }
+    let name = "foca_member_down_timestamp_seconds";
+    write_departed(
+        writer,
+        view,
+        State::Down,
+        name,
+        "When a member was declared down.",
+    );
+    let name = "foca_member_left_timestamp_seconds";
+    write_departed(
+        writer,
+        view,
+        State::Left,
+        name,
+        "When a member said goodbye.",
+    );
+}
 
-    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
-        let escape = |text: &str| {
-            let text = text.replace('\\', r"\\").replace('"', r#"\""#);
-            text.replace('\n', r"\n")
+fn write_departed<I: Peer>(
+    writer: &mut PrometheusWriter,
+    view: &View<I>,
+    state: State,
+    name: &str,
+    help: &str,
+) {
+    let mut departed: Vec<_> = view
+        .roster()
+        .filter(|member| member.state == state)
+        .collect();
+    if state == State::Left {
+        departed.sort_by_key(|member| Reverse(member.since()));
+        departed.truncate(LEFT_LISTED_MAX);
+    }
+    if !departed.is_empty() {
+        writer.describe(name, MetricKind::Gauge, help);
+    }
+    for member in departed {
+        let addr = member.id.peer_addr().to_string();
+        let labels = [("addr", &*addr), ("name", &member.short_name())];
+        writer.sample(name, &labels, unix_seconds(member.since()));
+    }
+}
+
+fn write_counters(
+    writer: &mut PrometheusWriter,
+    prefix: &str,
+    metrics: impl Iterator<Item = Metric>,
+) {
+    let mut described = String::new();
+    for metric in metrics {
+        let (kind, unit) = match (metric.value, metric.name) {
+            (Reading::Gauge(_), "smoothed_rtt") => (MetricKind::Gauge, "_seconds"),
+            (Reading::Gauge(_), _) => (MetricKind::Gauge, ""),
+            _ => (MetricKind::Counter, "_total"),
         };
-        let labels: Vec<String> = labels
-            .iter()
-            .map(|(label, text)| format!("{label}=\"{}\"", escape(text)))
-            .collect();
-        let labels = match labels.is_empty() {
-            true => String::new(),
-            false => format!("{{{}}}", labels.join(",")),
-        };
-        let _ = writeln!(self.0, "{name}{labels} {value}");
-    }
-
-    fn members<I: Peer>(&mut self, view: &View<I>) {
-        self.describe("foca_members", "gauge", "Members, by state.");
-        for state in [State::Alive, State::Suspect, State::Down, State::Left] {
-            let count = view.roster().filter(|member| member.state == state).count();
-            self.sample("foca_members", &[("state", state_name(state))], count);
+        let name = format!("{prefix}_{}{unit}", metric.name);
+        if name != described {
+            writer.describe(&name, kind, metric.help);
+            described.clone_from(&name);
         }
-        let name = "foca_member_down_timestamp_seconds";
-        self.gone(view, State::Down, name, "When a member was declared down.");
-        let name = "foca_member_left_timestamp_seconds";
-        self.gone(view, State::Left, name, "When a member said goodbye.");
-    }
-
-    fn gone<I: Peer>(&mut self, view: &View<I>, state: State, name: &str, help: &str) {
-        let mut gone: Vec<_> = view
-            .roster()
-            .filter(|member| member.state == state)
-            .collect();
-        if state == State::Left {
-            gone.sort_by_key(|member| Reverse(member.since()));
-            gone.truncate(LEFT_LISTED_MAX);
-        }
-        if !gone.is_empty() {
-            self.describe(name, "gauge", help);
-        }
-        for member in gone {
-            let addr = member.id.peer_addr().to_string();
-            let labels = [("addr", &*addr), ("name", &member.short_name())];
-            self.sample(name, &labels, unix_seconds(member.since()));
-        }
-    }
-
-    fn counters(&mut self, prefix: &str, metrics: impl Iterator<Item = Metric>) {
-        let mut described = String::new();
-        for metric in metrics {
-            let (kind, unit) = match (metric.value, metric.name) {
-                (Reading::Gauge(_), "smoothed_rtt") => ("gauge", "_seconds"),
-                (Reading::Gauge(_), _) => ("gauge", ""),
-                _ => ("counter", "_total"),
-            };
-            let name = format!("{prefix}_{}{unit}", metric.name);
-            if name != described {
-                self.describe(&name, kind, metric.help);
-                described.clone_from(&name);
-            }
-            let label = metric.kind.map(|kind| ("kind", kind));
-            match metric.value {
-                Reading::Count(count) => self.sample(&name, label.as_slice(), count),
-                Reading::Gauge(value) => self.sample(&name, label.as_slice(), value),
-                _ => {}
-            }
+        let label = metric.kind.map(|kind| ("kind", kind));
+        match metric.value {
+            Reading::Count(count) => writer.sample(&name, label.as_slice(), count),
+            Reading::Gauge(value) => writer.sample(&name, label.as_slice(), value),
+            _ => {}
         }
     }
 }
@@ -180,12 +176,12 @@ mod tests {
     fn names_of_members_add_no_lines() {
         let name = format!("a\"\\\n\u{1b}[31m{}", "x".repeat(100));
         let view: View = View::from_meta([(id(1), BTreeMap::from([("name".to_owned(), name)]))]);
-        let mut page = Page::default();
+        let mut writer = PrometheusWriter::new();
         let member = view.iter().next().expect("a member");
-        page.sample("foca", &[("name", &member.short_name())], 1);
+        writer.sample("foca", &[("name", &member.short_name())], 1);
         let replaced = char::REPLACEMENT_CHARACTER;
         let rest = "x".repeat(64 - 9);
         let expected = format!("foca{{name=\"a\\\"\\\\{replaced}{replaced}[31m{rest}\"}} 1\n");
-        assert_eq!(page.0, expected);
+        assert_eq!(writer.finish(), expected);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use foca_core::Instant;
 
 use crate::join::schedule::SEEDS_PER_ROUND_MAX;
+use crate::log_throttle::LogThrottle;
 
 /// The state for following redirects, and for noticing peers that do not follow ours.
 pub(crate) struct Redirects<A> {
@@ -12,7 +13,7 @@ pub(crate) struct Redirects<A> {
     pub(super) joins: VecDeque<A>,
     /// A peer that announces to an alias of this node, and when it first did.
     pub(super) watched: Option<(A, Instant)>,
-    pub(super) quiet_until: Instant,
+    pub(super) throttle: LogThrottle,
 }
 
 impl<A> Redirects<A> {
@@ -20,7 +21,7 @@ impl<A> Redirects<A> {
         Self {
             joins: VecDeque::new(),
             watched: None,
-            quiet_until: Instant::ZERO,
+            throttle: LogThrottle::new(1),
         }
     }
 

@@ -101,10 +101,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.redirects.watched = Some((joiner.clone(), now));
             return;
         };
-        if addr != joiner || now < *since + REDIRECT_GRACE || now < self.redirects.quiet_until {
+        if addr != joiner || now < *since + REDIRECT_GRACE || !self.redirects.throttle.admit(now) {
             return;
         }
-        self.redirects.quiet_until = now + NOTICE_INTERVAL;
         let joiner: SocketAddr = joiner.clone().into();
         let alias: SocketAddr = alias.into();
         let own = self.foca.identity().peer_addr();

@@ -21,7 +21,7 @@ use crate::election::isolation::Contact;
 use crate::join::progress::Joining;
 use crate::join::redirects::Redirects;
 use crate::join::schedule::Seeds;
-use crate::log_throttle::Outage;
+use crate::log_throttle::LogThrottle;
 use crate::metadata::codec::Types;
 use crate::metadata::tags::Own;
 use crate::node::name_conflict::NameConflict;
@@ -59,7 +59,7 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     notice: Notice,
     /// Throttles the warning that peers suspected this node.
-    suspicion_notice: Outage,
+    suspicion_notice: LogThrottle,
     /// The last seen value of `Stats::refutations`.
     refutations: u64,
     pub(crate) sealing: Sealing,
@@ -127,7 +127,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             name_conflict: NameConflict::new(now),
             addr_of: config.addr_of,
             notice: Notice::default(),
-            suspicion_notice: Outage::default(),
+            suspicion_notice: LogThrottle::default(),
             refutations: 0,
             sealing,
         };
@@ -210,8 +210,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.notice.handle_timeout(now);
         let stats = self.foca.stats();
         let (refutations, equal) = (stats.refutations, stats.comparisons_equal);
-        if refutations > std::mem::replace(&mut self.refutations, refutations) {
-            self.suspicion_notice.of_suspicion(now);
+        if refutations > std::mem::replace(&mut self.refutations, refutations)
+            && self.suspicion_notice.admit(now)
+        {
+            tracing::warn!(
+                "other members suspected this one, because its answers came late or not at all"
+            );
         }
         self.serve_seeds(now);
         self.follow_status(now);

@@ -6,8 +6,8 @@ use foca_core::{Broadcasts, Codec, Foca, Instant, Member, Status};
 use foca_meta::Meta;
 
 use crate::Peer;
+use crate::log_throttle::NOTICE_INTERVAL;
 use crate::metadata::tags::{NAME, tags};
-use crate::node::reject_log::NOTICE_INTERVAL;
 use crate::text::sanitize;
 
 /// How long two members may share a name without a conflict. A member that restarts at another

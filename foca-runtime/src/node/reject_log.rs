@@ -3,12 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use foca_codec::KeyId;
 use foca_core::{Instant, Reject};
 
-pub const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
+use crate::log_throttle::LogThrottle;
 
 /// Logs the first rejected datagram immediately, then one summary per
 /// [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL). Rejections that occur in normal operation are not
@@ -17,7 +16,7 @@ pub const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct Notice {
     /// Rejections not logged yet, by the index of their reason in [`Reject::all`].
     waiting: BTreeMap<usize, Rejected>,
-    quiet_until: Instant,
+    throttle: LogThrottle,
 }
 
 /// The number of datagrams rejected for one reason, with the sender and key of the latest.
@@ -71,7 +70,7 @@ impl Notice {
     }
 
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
-        if self.waiting.is_empty() || now < self.quiet_until {
+        if self.waiting.is_empty() || !self.throttle.admit(now) {
             return;
         }
         let mut rejected: Vec<_> = self.waiting.iter().collect();
@@ -81,14 +80,11 @@ impl Notice {
             .map(|(reason, it)| it.describe(Reject::all()[**reason]));
         let reasons: Vec<String> = reasons.collect();
         tracing::warn!("datagrams were rejected; {}", reasons.join("; "));
-        *self = Self {
-            quiet_until: now + NOTICE_INTERVAL,
-            ..Self::default()
-        };
+        self.waiting.clear();
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        (!self.waiting.is_empty()).then_some(self.quiet_until)
+        (!self.waiting.is_empty()).then_some(self.throttle.window_end())
     }
 }
 
