@@ -9,7 +9,7 @@ pub use foca_runtime::*;
 pub use socket::TokioIo;
 pub use spawn::{bind, spawn};
 
-/// Compiles the examples of the page on metadata.
+/// Compiles the examples in `docs/METADATA.md`.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/METADATA.md")]
 struct MetadataPage;

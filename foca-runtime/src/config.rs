@@ -1,5 +1,6 @@
 //! Node configuration.
 
+use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,11 +11,12 @@ use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
 use crate::crypto::config::Wrapping;
+use crate::driver::start_error::StartError;
 use crate::join::resolver::Resolver;
 use crate::metadata::codec::Encoded;
 use crate::metadata::value::MetaConfig;
 use crate::view::departed::Retention;
-use crate::{Peer, Secret, Seed, StartError};
+use crate::{Peer, Secret, Seed};
 
 /// Default capacity of the membership event queue. See [`NodeConfig::events_max`].
 pub const EVENTS_MAX_DEFAULT: usize = 16_384;
@@ -22,7 +24,7 @@ pub const EVENTS_MAX_DEFAULT: usize = 16_384;
 /// Default interval between attempts to reach an inactive seed. See [`NodeConfig::seed_period`].
 pub const SEED_PERIOD_DEFAULT: Duration = Duration::from_secs(60);
 
-const PATIENCE_DEFAULT: Duration = Duration::from_secs(10);
+const JOIN_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 
 /// Builder for the configuration of a node, which is passed to [`start`](crate::start).
 ///
@@ -47,7 +49,7 @@ pub(crate) struct Common<I: Identity, C> {
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     pub(crate) resolver: Resolver,
     pub(crate) seed_period: Duration,
-    pub(crate) patience: Duration,
+    pub(crate) join_timeout: Duration,
     pub(crate) retention: Retention,
     pub(crate) saved: Vec<Member<I>>,
     pub(crate) events_max: usize,
@@ -69,7 +71,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
             addr_of: None,
             resolver: Resolver::default(),
             seed_period: SEED_PERIOD_DEFAULT,
-            patience: PATIENCE_DEFAULT,
+            join_timeout: JOIN_TIMEOUT_DEFAULT,
             retention: Retention::default(),
             saved: Vec::new(),
             events_max: EVENTS_MAX_DEFAULT,
@@ -243,9 +245,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     ///
     /// Meeting an established member ends the wait early. See
     /// [`Handle::ready`](crate::Handle::ready).
-    #[doc(alias = "join_timeout")]
-    pub fn patience(mut self, patience: Duration) -> Self {
-        self.common.patience = patience;
+    pub fn join_timeout(mut self, join_timeout: Duration) -> Self {
+        self.common.join_timeout = join_timeout;
         self
     }
 
@@ -254,7 +255,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     ///
     /// Only departures after the first call to [`Handle::view`](crate::Handle::view),
     /// [`watch`](crate::Handle::watch) or [`ready`](crate::Handle::ready) are retained.
-    pub fn keep_gone(self, time: Duration) -> Self {
+    pub fn retain_departed(self, time: Duration) -> Self {
         self.retain_failed(time).retain_left(time)
     }
 
@@ -332,6 +333,16 @@ impl<I: Peer, C> Common<I, C> {
     }
 }
 
+impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for NodeConfig<I, C, B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NodeConfig")
+            .field("identity", &self.common.identity)
+            .field("config", &self.common.config)
+            .field("seeds", &self.common.seeds)
+            .field("seed_names", &self.common.seed_names)
+            .finish_non_exhaustive()
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use foca_core::Instant;
 
 /// Minimum interval between repeated warnings of one kind.
-pub const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
+pub const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Admits a fixed number of log lines per [`NOTICE_INTERVAL`], and counts the rest.
+/// Admits a fixed number of log lines per [`LOG_INTERVAL`], and counts the rest.
 ///
 /// A window opens with the first line after the previous window has ended, so an isolated event is
 /// logged immediately. The default admits one line per window.
@@ -34,7 +34,7 @@ impl LogThrottle {
     /// Returns whether a line may be logged at `now`. If not, counts it as suppressed.
     pub fn admit(&mut self, now: Instant) -> bool {
         if now >= self.window_end {
-            self.window_end = now + NOTICE_INTERVAL;
+            self.window_end = now + LOG_INTERVAL;
             self.lines = 0;
         }
         if self.lines == self.lines_max {

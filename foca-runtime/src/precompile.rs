@@ -8,7 +8,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
 
-use crate::{Instant, Io, NodeConfig, NodeId, PostcardCodec, start};
+use crate::io::Instant;
+use crate::io::socket::Io;
+use crate::{NodeConfig, NodeId, PostcardCodec, start};
 
 /// Forces the instantiation: the function is never called, but a `#[used]` static keeps it alive.
 #[used]

@@ -3,8 +3,9 @@
 use foca_codec::{CheckedEnvelope, ClusterTag, Plaintext};
 use foca_core::{Accept, Config, Envelope, Instant, Wire};
 
+use crate::Secret;
 use crate::crypto::envelope::{Sealing, SharedEnvelope};
-use crate::{Secret, SecretError};
+use crate::crypto::error::SecretError;
 
 #[derive(Default)]
 pub(crate) struct Wrapping {

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use foca_codec::{ClusterTag, KeyUse, Plaintext, SealedEnvelope, SealingKey};
 use foca_core::{Envelope, Instant, Opened, Reject};
 
-use crate::SecretError;
+use crate::crypto::error::SecretError;
 use crate::notify::lock;
 
 /// The state needed to replace the keys of a running node.

@@ -10,3 +10,8 @@ pub(crate) mod error;
 mod proptests;
 pub(crate) mod secret;
 pub(crate) mod validate;
+
+pub use foca_codec::{
+    CheckedEnvelope, ClusterTag, KeyId, KeyUse, Plaintext, SealedEnvelope, SealingKey,
+};
+pub use foca_core::Envelope;

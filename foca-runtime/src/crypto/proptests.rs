@@ -4,7 +4,8 @@ use std::{env, fs, process};
 
 use foca_codec::ClusterTag;
 
-use crate::{SealingKey, Secret};
+use crate::Secret;
+use crate::crypto::SealingKey;
 
 /// Xorshift (Marsaglia 2003).
 struct Rng(u64);
@@ -26,7 +27,7 @@ impl Rng {
     }
 }
 
-fn key_ids(secret: &Secret) -> Vec<crate::KeyId> {
+fn key_ids(secret: &Secret) -> Vec<crate::crypto::KeyId> {
     let keys = secret.keys(ClusterTag::DEFAULT).expect("valid keys");
     keys.iter().map(SealingKey::id).collect()
 }

@@ -4,7 +4,7 @@
 //! Such a line would work as a passphrase, but would be guessable or lock the node out of its
 //! cluster.
 
-use crate::SecretError;
+use crate::crypto::error::SecretError;
 
 /// Number of hexadecimal digits in a key.
 const KEY_DIGITS: usize = 64;

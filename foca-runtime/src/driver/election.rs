@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
+use crate::Peer;
 use crate::driver::shared::{Locked, Phase, Shared};
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
 use crate::election::state::Electorate;
-use crate::{Node, Peer};
+use crate::node::Node;
 
 /// Minimum delay at which elections treat the driver as stalled, however short the probe period.
 const STALL_MIN: Duration = Duration::from_secs(1);
@@ -32,7 +33,7 @@ where
             }
             if state.electorate().is_none() {
                 // Starts the periodic readiness check.
-                state.node.not_ready(now);
+                state.node.readiness(now);
                 let follower = state.follower.as_mut()?;
                 follower.start_elections(&state.node, &state.stability);
             }

@@ -1,6 +1,7 @@
 //! The bounded queue of membership events from the driver to the application.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -110,6 +111,11 @@ impl<I> Stream for Events<I> {
     }
 }
 
+impl<I> fmt::Debug for Events<I> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Events").finish_non_exhaustive()
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -23,8 +23,9 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::driver::poll::{POLL_TIME_MAX, Rounds, Work};
 use crate::driver::shared::{Phase, Shared};
+use crate::io::socket::Io;
 use crate::join::resolver::Resolver;
-use crate::{Io, NodeId, Peer};
+use crate::{NodeId, Peer};
 
 /// Maximum number of I/O rounds that the driver runs before it yields to the executor. It also
 /// yields after any round that reaches

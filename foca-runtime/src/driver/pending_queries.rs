@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use foca_meta::AskError;
+use foca_meta::QueryError;
 
 use crate::notify::Watched;
 
-pub(crate) type Answer = Result<Vec<u8>, AskError>;
+pub(crate) type Answer = Result<Vec<u8>, QueryError>;
 
 /// A one-shot slot through which a task receives the response to its query.
 pub(crate) type Letterbox = Arc<Watched<Option<Answer>>>;
@@ -29,7 +29,7 @@ impl Asking {
     /// Fails all pending queries, because the driver has stopped.
     pub(crate) fn end_all(&mut self) {
         for task in std::mem::take(&mut self.waiting).into_values() {
-            self.answered.push((task, Err(AskError::Stopped)));
+            self.answered.push((task, Err(QueryError::Stopped)));
         }
     }
 

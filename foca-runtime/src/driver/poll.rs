@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Unsent};
 
+use crate::Peer;
 use crate::driver::shared::Shared;
 use crate::io::send_grace::SendGrace;
+use crate::io::socket::Io;
+use crate::io::socket_error::SocketError;
 use crate::join::resolver::{Lookup, Resolver};
 use crate::log_throttle::LogThrottle;
-use crate::{Io, Peer, SocketError};
 
 /// Maximum number of datagrams received before timers are handled, across polls. It exceeds a
 /// typical socket buffer, so that an ack that has arrived is handled before its timeout.
@@ -320,10 +322,10 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
                     state.stats.send_errors.count(kind);
                     log_send_error(&mut state.send_error_log, now, to, &error);
                     let probe_period = state.node.config().probe_period;
-                    if kind.is_our_own() && self.send_grace.on_error(now, probe_period) {
+                    if kind.is_local() && self.send_grace.on_error(now, probe_period) {
                         state.node.handle_unsent(now, Unsent::Failed);
                     } else {
-                        state.stats.send_errors_as_loss += u64::from(kind.is_our_own());
+                        state.stats.send_errors_as_loss += u64::from(kind.is_local());
                         // The datagram counts as sent and lost, so that its probe can fail.
                         if waited.is_some() {
                             state.node.handle_sent(now);

@@ -9,17 +9,20 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
 use foca_meta::{FlushError, UserEvent};
 
+use crate::Peer;
 use crate::driver::event_queue::EventQueue;
 use crate::driver::leave::flush_deadline;
 use crate::driver::pending_queries::Asking;
+use crate::driver::stats::DriverStats;
 use crate::driver::watchdog::Watchdog;
 use crate::election::stability::Stability;
+use crate::io::clock::Clock;
 use crate::log_throttle::LogThrottle;
 use crate::metadata::user_events::EventLog;
+use crate::node::Node;
 use crate::notify::{Waiting, Watched, lock};
 use crate::view::departed::Gone;
 use crate::view::publisher::{Follow, Follower, Newest};
-use crate::{Clock, DriverStats, Node, Peer};
 
 pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     state: Mutex<Locked<I, C, B>>,
@@ -28,7 +31,7 @@ pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) events: Arc<Watched<EventQueue<I>>>,
     pub(crate) user_events: Arc<Watched<EventLog<I>>>,
     /// Wakes query streams. The value is whether the driver has stopped.
-    pub(crate) questions: Arc<Watched<bool>>,
+    pub(crate) queries: Arc<Watched<bool>>,
     /// Whether the leave notice has been fully sent, or the driver has stopped.
     pub(crate) goodbye: Arc<Watched<bool>>,
 }
@@ -43,7 +46,7 @@ pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// Whether the current outgoing datagram is a leave notice, as all are after leaving.
     says_goodbye: bool,
     /// The addresses that a leave notice was sent to.
-    pub(crate) told_goodbye: BTreeSet<SocketAddr>,
+    pub(crate) leave_recipients: BTreeSet<SocketAddr>,
     pub(crate) phase: Phase,
     /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
     /// notice is unsent.
@@ -98,7 +101,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             receive_error_log: LogThrottle::default(),
             stall_log: LogThrottle::default(),
             says_goodbye: false,
-            told_goodbye: BTreeSet::new(),
+            leave_recipients: BTreeSet::new(),
             phase: Phase::Running,
             stop_by: None,
             follower: None,
@@ -121,7 +124,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             watchdog,
             events: EventQueue::new(events_max),
             user_events: EventLog::new(),
-            questions: Watched::new(false),
+            queries: Watched::new(false),
             goodbye: Watched::new(false),
         })
     }
@@ -187,13 +190,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             let waiting = state.show();
             let received = std::mem::take(&mut state.received);
             let happened = std::mem::take(&mut state.happened);
-            let is_asked = state.node.has_question();
+            let is_asked = state.node.has_query();
             (happened, received, waiting, state.asking.take(), is_asked)
         };
         waiting.wake();
         answered.deliver();
         if is_asked {
-            self.questions.change(|_| ());
+            self.queries.change(|_| ());
         }
         if !received.is_empty() {
             self.user_events
@@ -258,7 +261,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         };
         drop(driver);
         self.publish();
-        self.questions.change(|has_ended| *has_ended = true);
+        self.queries.change(|has_ended| *has_ended = true);
         self.events.change(EventQueue::end);
         self.user_events.change(EventLog::end);
         self.goodbye.change(|is_over| *is_over = true);
@@ -286,7 +289,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
     pub(crate) fn sent(&mut self, to: SocketAddr) {
         self.stats.datagrams_sent += 1;
         if self.says_goodbye {
-            self.told_goodbye.insert(to);
+            self.leave_recipients.insert(to);
         }
     }
 
@@ -371,7 +374,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         // A leave notice of the previous identity may still be blocked on the socket.
         self.says_goodbye = false;
         if self.phase == Phase::Running {
-            self.told_goodbye.clear();
+            self.leave_recipients.clear();
         }
         if let Some(by) = self.stop_by {
             self.leave(now, flush_deadline(now, by.duration_since(now)));
@@ -443,11 +446,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         let received = std::iter::from_fn(|| self.node.poll_user_event());
         self.received.extend(received);
         while self.readers == 0
-            && let Some(question) = self.node.poll_question()
+            && let Some(query) = self.node.poll_query()
         {
-            self.node.decline(&question);
+            self.node.decline(&query);
         }
-        while let Some((number, answer)) = self.node.poll_answer() {
+        while let Some((number, answer)) = self.node.poll_response() {
             if let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) {
                 electorate.on_response(self.now, &mut self.node, number, answer.as_ref().err());
             }

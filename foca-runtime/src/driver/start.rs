@@ -6,7 +6,10 @@ use foca_core::{Broadcasts, Codec};
 
 use crate::driver::shared::Shared;
 
-use crate::{Driver, Handle, Io, Node, NodeConfig, Peer, StartError};
+use crate::driver::start_error::StartError;
+use crate::io::socket::Io;
+use crate::node::Node;
+use crate::{Driver, Handle, NodeConfig, Peer};
 
 /// Creates a node on `io`, and returns its handle and driver. The node runs while the driver is
 /// polled, so spawn the driver on your executor.

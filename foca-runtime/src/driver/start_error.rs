@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use foca_core::ConfigError;
 use foca_meta::MetaError;
 
-use crate::SecretError;
+use crate::crypto::error::SecretError;
 use crate::macros::plain_error;
 
 /// An error that prevents a node from starting.

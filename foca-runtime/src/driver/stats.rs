@@ -1,6 +1,6 @@
 //! Driver counters.
 
-use crate::SocketErrors;
+use crate::io::socket_error::SocketErrors;
 
 foca_core::counters! {
     /// Counters of a driver since its start. They are never reset.
@@ -63,7 +63,8 @@ foca_core::counters! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Reading, SocketError};
+    use crate::io::socket_error::SocketError;
+    use crate::metrics::Reading;
 
     #[test]
     fn all_counters_are_listed() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use crate::Clock;
+use crate::io::clock::Clock;
 use crate::notify::lock;
 
 /// Number of probe periods by which a driver must be late to count as stalled. Peers have started

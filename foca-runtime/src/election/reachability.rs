@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec, Instant};
-use foca_meta::{AskError, PING_QUERY};
+use foca_meta::{PING_QUERY, QueryError};
 
-use crate::{Node, Peer};
+use crate::Peer;
+use crate::node::Node;
 
 pub(crate) struct RollCall<I> {
     /// Pings in flight, by query ID.
@@ -56,13 +57,13 @@ impl<I: Peer> RollCall<I> {
         now: Instant,
         node: &mut Node<I, C, B>,
         number: u32,
-        error: Option<&AskError>,
+        error: Option<&QueryError>,
     ) -> bool {
         let Some(peer) = self.pending.remove(&number) else {
             return false;
         };
         let addr = peer.peer_addr();
-        match error == Some(&AskError::NoAnswer) && self.ping(now, node, peer) {
+        match error == Some(&QueryError::NoAnswer) && self.ping(now, node, peer) {
             true => self.unreachable.insert(addr),
             false => self.unreachable.remove(&addr),
         }
@@ -77,7 +78,7 @@ impl<I: Peer> RollCall<I> {
     ) -> bool {
         // Long enough for two retransmissions.
         let timeout = node.config().probe_period * 3 / 2;
-        let Ok(number) = node.ask(now, &peer, (PING_QUERY, &[]), timeout) else {
+        let Ok(number) = node.query(now, &peer, (PING_QUERY, &[]), timeout) else {
             return false;
         };
         self.pending.insert(number, peer);

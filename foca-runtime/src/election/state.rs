@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant};
-use foca_meta::AskError;
+use foca_meta::QueryError;
 
 use crate::election::HANDOVER_DELAY;
 use crate::election::down_peers::{Absence, Absences};
@@ -15,7 +15,8 @@ use crate::election::reachability::RollCall;
 use crate::election::record::{DEMOTIONS_MAX, Record};
 use crate::election::stability::Stability;
 use crate::election::token::Token;
-use crate::{MemberView, Node, Peer, View, Why};
+use crate::node::Node;
+use crate::{GoneReason, MemberView, Peer, View};
 
 /// Maximum number of membership changes remembered during the handover delay.
 pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
@@ -162,7 +163,7 @@ impl<I: Peer> Electorate<I> {
         &mut self,
         now: Instant,
         member: &MemberView<I>,
-        why: Why,
+        why: GoneReason,
         members: usize,
         is_isolated: bool,
     ) {
@@ -177,12 +178,12 @@ impl<I: Peer> Electorate<I> {
         let token = known.as_ref().map_or(0, |peer| peer.record.token);
         self.departed_token = self.departed_token.max(token);
         match why {
-            Why::Down => {
+            GoneReason::Down => {
                 let rank = known.map(|peer| peer.rank);
                 self.absences
                     .on_down(now, &member.id, rank, members, is_isolated);
             }
-            Why::Left | Why::Replaced => self.absences.on_left(),
+            GoneReason::Left | GoneReason::Replaced => self.absences.on_left(),
         }
     }
 
@@ -336,7 +337,7 @@ impl<I: Peer> Electorate<I> {
         now: Instant,
         node: &mut Node<I, C, B>,
         number: u32,
-        error: Option<&AskError>,
+        error: Option<&QueryError>,
     ) {
         let Some(roll_call) = &mut self.roll_call else {
             return;

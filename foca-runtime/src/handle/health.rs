@@ -2,7 +2,7 @@
 
 use foca_core::{Broadcasts, Codec};
 
-use crate::{Handle, Liveness, Peer, Silent};
+use crate::{Handle, Liveness, Peer, ProbeFailures};
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns whether the driver is running, for a health check such as `/livez`.
@@ -44,7 +44,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// A listed peer is not necessarily down, because others may reach it. Compare the lists of
     /// several nodes to locate broken network paths.
     #[must_use]
-    pub fn silent(&self) -> Vec<Silent<I>> {
+    pub fn probe_failures(&self) -> Vec<ProbeFailures<I>> {
         self.shared().lock().node.silence.iter().cloned().collect()
     }
 }

@@ -277,7 +277,8 @@ mod tests {
     use crate::driver::shared::Shared;
     use crate::election::HANDOVER_DELAY;
     use crate::election::state::RECENT_CHANGES_MAX;
-    use crate::{Node, NodeConfig, NodeId, PostcardCodec};
+    use crate::node::Node;
+    use crate::{NodeConfig, NodeId, PostcardCodec};
 
     #[test]
     fn too_many_changes_are_counted_and_delay_leading() {

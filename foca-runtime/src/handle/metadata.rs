@@ -9,7 +9,8 @@ use serde::de::DeserializeOwned;
 
 use crate::driver::shared::Phase;
 use crate::metadata::codec::Encoded;
-use crate::{Handle, Peer, UserEvents};
+use crate::metadata::user_events::UserEvents;
+use crate::{Handle, Peer};
 
 /// Metadata and user events.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {

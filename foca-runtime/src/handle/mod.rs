@@ -19,10 +19,12 @@ use foca_core::{
     IdentityError, Member, NoBroadcasts, Stats, Status,
 };
 
+use crate::crypto::error::SecretError;
 use crate::driver::event_queue::EventQueue;
 use crate::driver::leave::{FLUSH_PERIODS, LeaveError};
 use crate::driver::shared::{Phase, Shared};
-use crate::{DriverStats, Events, NodeId, Peer, Secret, SecretError};
+use crate::driver::stats::DriverStats;
+use crate::{Events, NodeId, Peer, Readiness, Secret};
 
 /// A cloneable handle to a running node.
 ///
@@ -102,8 +104,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the number of peers that the leave notice was sent to. If it is zero although there
     /// were peers, they will report this node as failed.
     #[must_use]
-    pub fn told_goodbye(&self) -> usize {
-        self.0.lock().told_goodbye.len()
+    pub fn leave_recipients(&self) -> usize {
+        self.0.lock().leave_recipients.len()
     }
 
     /// Gossips a custom broadcast to the cluster.
@@ -211,7 +213,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         });
         let events = self.0.events.watch();
         poll_fn(|cx| events.poll(cx, |queue| queue.poll_end())).await;
-        self.members_count() == 0 || self.told_goodbye() > 0
+        self.members_count() == 0 || self.leave_recipients() > 0
     }
 
     /// Waits for the next membership event. Returns `None` once the driver has stopped and the
@@ -327,7 +329,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         }
     }
 
-    /// Returns whether this node is [`ready`](Self::ready), or else what it is waiting for.
+    /// Returns whether this node is [`ready`](Self::ready), or what it is waiting for.
     ///
     /// ```
     /// use foca_runtime::Handle;
@@ -335,26 +337,28 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// /// Returns the status and body of `/readyz`.
     /// fn readyz(node: &Handle) -> (u16, String) {
     ///     let readiness = node.readiness();
-    ///     (if readiness.is_ready() { 200 } else { 503 }, readiness.to_string())
+    ///     let status = if readiness.is_ready() { 200 } else { 503 };
+    ///     (status, readiness.to_string())
     /// }
     /// ```
     #[must_use]
-    pub fn not_ready(&self) -> Option<String> {
+    pub fn readiness(&self) -> Readiness {
         self.0.command(|state, now| match state.phase {
-            Phase::Running if state.is_flushing => Some("this member is leaving".to_owned()),
-            Phase::Running => state.node.not_ready(now),
-            Phase::Stopping | Phase::Ended => Some("this member has ended".to_owned()),
+            Phase::Running if state.is_flushing => Readiness::Leaving,
+            Phase::Running => state.node.readiness(now),
+            Phase::Stopping | Phase::Ended => Readiness::Stopped,
         })
     }
 
-    /// Returns the configured seeds as long as no peer at all has responded, and an empty list
-    /// afterwards. A node without seeds lists the addresses of its saved members instead.
+    /// Returns the seeds as long as no peer has responded, and an empty list after that. A node
+    /// without seeds lists the addresses of its saved members.
     ///
-    /// If the list is not empty and the node is [`ready`](Self::ready), the node is either the
-    /// first member or cut off from the cluster.
+    /// If the list is not empty although the node is [`ready`](Self::ready), the node is the first
+    /// member or is cut off from the cluster.
     #[must_use]
-    pub fn unanswered(&self) -> Option<String> {
-        self.0.command(|state, now| state.node.unanswered(now))
+    pub fn unreachable_seeds(&self) -> Vec<String> {
+        self.0
+            .command(|state, now| state.node.unreachable_seeds(now))
     }
 
     /// Returns when an anti-entropy round last found a peer with the same member list. This is the

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
-use foca_meta::{ANSWER_BYTES_MAX, AskError};
+use foca_meta::{QueryError, RESPONSE_BYTES_MAX};
 use futures_core::Stream;
 
 use crate::driver::pending_queries::Answer;
@@ -44,22 +44,22 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// # Errors
     ///
     /// See [`QueryError`].
-    pub async fn ask(
+    pub async fn query(
         &self,
         member: &I,
         name: &str,
         payload: &[u8],
         within: Duration,
-    ) -> Result<Vec<u8>, AskError> {
+    ) -> Result<Vec<u8>, QueryError> {
         let (number, letterbox) = self.shared().command(|state, now| match state.phase {
             Phase::Running => {
-                let number = state.node.ask(now, member, (name, payload), within)?;
+                let number = state.node.query(now, member, (name, payload), within)?;
                 let letterbox = Watched::new(None);
                 let waiting = &mut state.asking.waiting;
                 waiting.insert(number, Arc::clone(&letterbox));
                 Ok((number, letterbox))
             }
-            Phase::Stopping | Phase::Ended => Err(AskError::Stopped),
+            Phase::Stopping | Phase::Ended => Err(QueryError::Stopped),
         })?;
         let _question = ForgetOnDrop { node: self, number };
         let letterbox = letterbox.watch();
@@ -84,14 +84,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// }
     /// ```
     #[must_use]
-    pub fn questions(&self) -> Questions<I, C, B> {
+    pub fn queries(&self) -> Queries<I, C, B> {
         self.shared().command(|state, now| {
             // The node receives queries only once the extension is enabled.
             let _ = state.node.begin_meta(now);
             state.readers += 1;
         });
-        Questions {
-            ended: self.shared().questions.watch(),
+        Queries {
+            ended: self.shared().queries.watch(),
             node: self.clone(),
         }
     }
@@ -107,7 +107,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for ForgetOnDrop<'_, I, C, B> 
     fn drop(&mut self) {
         let Locked { node, asking, .. } = &mut *self.node.shared().lock();
         if asking.waiting.remove(&self.number).is_some() {
-            node.forget_question(self.number);
+            node.cancel_query(self.number);
         }
     }
 }
@@ -117,33 +117,32 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for ForgetOnDrop<'_, I, C, B> 
 /// All streams of a node share one queue, and each query goes to one of them unless it has timed
 /// out. The queue holds 4,096 queries, at most 32 per sender. When it is full, senders retry until
 /// their timeout.
-pub struct Questions<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
-{
+pub struct Queries<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts> {
     node: Handle<I, C, B>,
     ended: Watch<bool>,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Questions<I, C, B> {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
     /// Waits for the next query. Returns `None` once the driver has stopped. Cancel safe.
-    pub async fn next(&mut self) -> Option<Question<I, C, B>> {
+    pub async fn next(&mut self) -> Option<Query<I, C, B>> {
         poll_fn(|cx| self.poll(cx)).await
     }
 
-    fn poll(&self, cx: &mut Context<'_>) -> Poll<Option<Question<I, C, B>>> {
+    fn poll(&self, cx: &mut Context<'_>) -> Poll<Option<Query<I, C, B>>> {
         // Register the waker first, so that a query that arrives meanwhile is not missed.
         let ended = self.ended.poll(cx, |ended| match ended {
             true => Poll::Ready(()),
             false => Poll::Pending,
         });
-        let question = self.node.shared().lock().node.poll_question();
-        match question {
-            Some(question) => Poll::Ready(Some(Question::new(question, self.node.clone()))),
+        let query = self.node.shared().lock().node.poll_query();
+        match query {
+            Some(query) => Poll::Ready(Some(Query::new(query, self.node.clone()))),
             None => ended.map(|()| None),
         }
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Questions<I, C, B> {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Queries<I, C, B> {
     fn drop(&mut self) {
         self.node.shared().command(|state, _| {
             state.readers -= 1;
@@ -153,25 +152,24 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Questions<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Stream for Questions<I, C, B> {
-    type Item = Question<I, C, B>;
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Stream for Queries<I, C, B> {
+    type Item = Query<I, C, B>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.poll(cx)
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Questions<I, C, B> {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Queries<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Questions").finish_non_exhaustive()
+        f.debug_struct("Queries").finish_non_exhaustive()
     }
 }
 
 /// An incoming query, sent with [`Handle::query`]. Dropping it without a response tells the sender
 /// that this node has no handler for it.
 #[non_exhaustive]
-pub struct Question<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
-{
+pub struct Query<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts> {
     /// The sender.
     pub from: I,
     /// The query name, which selects the handler.
@@ -183,16 +181,16 @@ pub struct Question<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts
     reply: Reply<I, C, B>,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
-    fn new(mut question: foca_meta::UserQuestion<I>, node: Handle<I, C, B>) -> Self {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
+    fn new(mut query: foca_meta::UserQuery<I>, node: Handle<I, C, B>) -> Self {
         Self {
-            from: question.from.clone(),
-            name: take(&mut question.name),
-            payload: take(&mut question.payload),
-            within: question.within,
+            from: query.from.clone(),
+            name: take(&mut query.name),
+            payload: take(&mut query.payload),
+            within: query.within,
             reply: Reply {
                 node,
-                question: Some(question),
+                query: Some(query),
             },
         }
     }
@@ -203,7 +201,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
     ///
     /// Fails with [`QueryError::TooLong`] if the response is too large, and reports that failure to
     /// the sender.
-    pub fn answer(self, bytes: impl AsRef<[u8]>) -> Result<(), AskError> {
+    pub fn respond(self, bytes: impl AsRef<[u8]>) -> Result<(), QueryError> {
         let Self { mut reply, .. } = self;
         let answered = reply.send(0, bytes.as_ref());
         if let Err(why) = &answered {
@@ -217,14 +215,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Question<I, C, B> {
     pub fn fail(self, code: u8, text: impl AsRef<[u8]>) {
         let Self { mut reply, .. } = self;
         let text = text.as_ref();
-        let text = &text[..text.len().min(ANSWER_BYTES_MAX)];
+        let text = &text[..text.len().min(RESPONSE_BYTES_MAX)];
         let _ = reply.send(code.max(1), text);
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Question<I, C, B> {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Query<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Question")
+        f.debug_struct("Query")
             .field("from", &self.from)
             .field("name", &self.name)
             .field("payload", &self.payload)
@@ -236,25 +234,25 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Question<I, C, B> {
 struct Reply<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
     /// `None` once a response has been sent.
-    question: Option<foca_meta::UserQuestion<I>>,
+    query: Option<foca_meta::UserQuery<I>>,
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Reply<I, C, B> {
-    fn send(&mut self, code: u8, bytes: &[u8]) -> Result<(), AskError> {
-        if let Some(question) = &self.question {
+    fn send(&mut self, code: u8, bytes: &[u8]) -> Result<(), QueryError> {
+        if let Some(query) = &self.query {
             let shared = self.node.shared();
-            shared.command(|state, _| state.node.answer(question, code, bytes))?;
+            shared.command(|state, _| state.node.respond(query, code, bytes))?;
         }
-        self.question = None;
+        self.query = None;
         Ok(())
     }
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Reply<I, C, B> {
     fn drop(&mut self) {
-        if let Some(question) = self.question.take() {
+        if let Some(query) = self.query.take() {
             let shared = self.node.shared();
-            shared.command(|state, _| state.node.decline(&question));
+            shared.command(|state, _| state.node.decline(&query));
         }
     }
 }

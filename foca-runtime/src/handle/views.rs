@@ -161,7 +161,7 @@ where
     pub async fn ready(&self) -> Result<View<I>, Ended> {
         let newest = self.shared().newest().watch();
         self.shared()
-            .command(|state, now| state.node.not_ready(now));
+            .command(|state, now| state.node.readiness(now));
         poll_fn(|cx| {
             newest.poll(cx, |newest| match newest {
                 Newest { is_last: true, .. } => Poll::Ready(Err(Ended)),

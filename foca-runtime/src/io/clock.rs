@@ -10,7 +10,7 @@ use foca_core::Instant;
 pub struct Clock(Arc<dyn Fn() -> Instant + Send + Sync>);
 
 impl Clock {
-    /// Creates a clock that calls `now`, which must agree with [`Io::now`](crate::Io::now).
+    /// Creates a clock that calls `now`, which must agree with [`Io::now`](crate::io::Io::now).
     pub fn new(now: impl Fn() -> Instant + Send + Sync + 'static) -> Self {
         Self(Arc::new(now))
     }

@@ -7,7 +7,7 @@ use std::net::{SocketAddr, UdpSocket};
 /// Linux.
 ///
 /// Every later operation on the socket must be wrapped in [`retry_on_icmp_error`].
-pub fn hear_refusals(socket: &UdpSocket) {
+pub fn enable_icmp_errors(socket: &UdpSocket) {
     system::hear(socket);
 }
 
@@ -19,14 +19,14 @@ pub fn hear_refusals(socket: &UdpSocket) {
 /// # Errors
 ///
 /// Returns the error of the last attempt.
-pub fn despite_reports<T>(operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+pub fn retry_on_icmp_error<T>(operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     system::repeat(operation)
 }
 
 /// Reads the next ICMP port unreachable error without blocking. Writes the start of the datagram
 /// that caused it to `quoted`, and returns the length written and the datagram's destination.
 #[must_use]
-pub fn take_refusal(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, SocketAddr)> {
+pub fn recv_icmp_error(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, SocketAddr)> {
     system::take(socket, quoted)
 }
 

@@ -10,3 +10,13 @@ pub(crate) mod send_grace;
 pub(crate) mod socket;
 pub(crate) mod socket_error;
 pub(crate) mod system_suspend;
+
+pub use foca_core::Instant;
+
+pub use crate::io::advertised_addr::advertised;
+pub use crate::io::bind::bind_udp;
+pub use crate::io::clock::Clock;
+pub use crate::io::icmp::{enable_icmp_errors, recv_icmp_error, retry_on_icmp_error};
+pub use crate::io::socket::{Io, poll_nonblocking};
+pub use crate::io::socket_error::{SocketError, SocketErrors};
+pub use crate::io::system_suspend::suspended;

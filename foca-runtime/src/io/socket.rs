@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-use crate::Clock;
+use crate::io::clock::Clock;
 
 /// A UDP socket, a timer and a clock, as provided by an executor.
 ///

@@ -77,7 +77,7 @@ impl SocketError {
     /// Returns whether the cause is local (the socket or the datagram's size), and so says nothing
     /// about the destination.
     #[must_use]
-    pub const fn is_our_own(self) -> bool {
+    pub const fn is_local(self) -> bool {
         matches!(
             self,
             Self::Interrupted | Self::NoBuffers | Self::TooLong | Self::WouldBlock

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
+use crate::Peer;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
-use crate::{Node, Peer};
+use crate::node::Node;
 
 /// Number of peers that a joining node asks per round whether they have found the cluster. More
 /// than one, because saved members may no longer exist.

@@ -20,9 +20,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The progress of a node from startup to readiness.
 pub(crate) struct Joining {
     /// The configured seeds other than this node.
-    pub(super) seeds: String,
+    pub(crate) seeds: Vec<String>,
+    /// The addresses of the active saved members, if there are no seeds.
+    pub(super) saved: Vec<String>,
     /// The join timeout. It is also the delay of the first warning, which then doubles.
-    pub(super) patience: Duration,
+    pub(super) join_timeout: Duration,
     pub(super) status: Status,
     /// Time of the last status change.
     pub(super) since: Instant,
@@ -56,9 +58,11 @@ pub(crate) struct Joining {
     pub(super) check_at: Option<Instant>,
 }
 
-/// Formats seeds for a message, abbreviating a long list.
-pub(super) fn list_seeds(seeds: &[String]) -> String {
+/// Formats seeds for a message, abbreviating a long list. A node without seeds joins through its
+/// saved members.
+pub(crate) fn list_seeds(seeds: &[String]) -> String {
     match seeds.len().checked_sub(SEEDS_SHOWN_MAX) {
+        None if seeds.is_empty() => "the saved members".to_owned(),
         None | Some(0) => seeds.join(", "),
         Some(others) => {
             let shown = seeds[..SEEDS_SHOWN_MAX].join(", ");
@@ -69,24 +73,30 @@ pub(super) fn list_seeds(seeds: &[String]) -> String {
 
 impl Joining {
     pub(crate) fn new<I: Peer, C>(now: Instant, config: &Common<I, C>) -> Self {
-        let (mut seeds, patience) = (config.others_to_join(), config.patience);
+        let join_timeout = config.join_timeout;
+        let mut seeds = config.others_to_join();
         // An agent also passes its saved members as seeds, which can duplicate them.
         let mut seen = BTreeSet::new();
         seeds.retain(|seed| seen.insert(seed.clone()));
-        if seeds.is_empty() && config.saved.iter().any(|member| member.state.is_active()) {
-            seeds.push("the saved members".to_owned());
-        }
+        let saved: Vec<String> = config
+            .saved
+            .iter()
+            .filter(|member| seeds.is_empty() && member.state.is_active())
+            .map(|member| member.id.peer_addr().to_string())
+            .collect();
+        let has_others = !seeds.is_empty() || !saved.is_empty();
         Self {
-            seeds: list_seeds(&seeds),
-            patience,
+            seeds,
+            saved,
+            join_timeout,
             status: Status::Alone,
             since: now,
-            due: (!seeds.is_empty()).then(|| now + patience),
+            due: has_others.then(|| now + join_timeout),
             is_news: true,
-            newcomer_until: (!seeds.is_empty()).then(|| now + patience),
+            newcomer_until: has_others.then(|| now + join_timeout),
             has_timed_out: false,
             handshakes_until: None,
-            is_ready: seeds.is_empty(),
+            is_ready: !has_others,
             answered: None,
             equal: 0,
             agreed: None,
@@ -104,11 +114,11 @@ impl Joining {
             return;
         }
         if !self.takes_part() && self.has_others() {
-            self.newcomer_until = Some(now + self.patience);
+            self.newcomer_until = Some(now + self.join_timeout);
         }
         self.status = status;
         self.since = now;
-        self.due = (status == Status::Alone && self.has_others()).then(|| now + self.patience);
+        self.due = (status == Status::Alone && self.has_others()).then(|| now + self.join_timeout);
         if !self.is_ready {
             self.check_at = Some(now);
         }
@@ -154,7 +164,7 @@ impl Joining {
              and advertises another address, or it cannot send to our address {addr}; if this is the first member, all is \
              well",
             waited.as_secs(),
-            self.seeds
+            list_seeds(&self.seeds)
         );
         self.due = Some(now + waited.clamp(PAUSE_MIN, PAUSE_MAX));
         self.is_news = true;
@@ -164,6 +174,7 @@ impl Joining {
     /// Stops waiting for the seeds, because all of them turned out to be this node.
     pub(super) fn forget_seeds(&mut self, now: Instant) {
         self.seeds.clear();
+        self.saved.clear();
         self.due = None;
         self.newcomer_until = None;
         self.check_at = Some(now);
@@ -175,7 +186,7 @@ impl Joining {
 
     /// Returns whether there are seeds or saved members to wait for.
     pub(crate) const fn has_others(&self) -> bool {
-        !self.seeds.is_empty()
+        !self.seeds.is_empty() || !self.saved.is_empty()
     }
 
     pub(super) const fn takes_part(&self) -> bool {

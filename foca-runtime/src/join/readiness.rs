@@ -1,19 +1,87 @@
 //! Readiness: the node has found the cluster, has the same member list as a peer, and has the
 //! metadata of those members.
 
+use std::fmt;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Status, Wire};
 
+use crate::Peer;
 use crate::join::metadata_wait::{META_WAIT, MetadataWait};
 use crate::join::progress::{Joining, list_seeds};
-use crate::{Node, Peer};
+use crate::node::Node;
 
 /// Maximum time that readiness waits for a peer with the same member list.
 const AGREEMENT_WAIT: Duration = Duration::from_secs(60);
 
 /// Interval of the readiness check, which runs once the node has a peer or a caller is waiting.
 const CHECK_PERIOD: Duration = Duration::from_millis(50);
+
+/// Whether a node is ready, or what it is waiting for. Returned by
+/// [`Handle::readiness`](crate::Handle::readiness).
+///
+/// `Display` gives a one-line explanation, suitable for the body of a readiness probe.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Readiness {
+    /// The node has caught up with the cluster, or appears to be its first member.
+    Ready,
+    /// No peer has responded yet.
+    AwaitingPeer {
+        /// The configured seeds. Empty if the node has only saved members to join through.
+        seeds: Vec<String>,
+    },
+    /// Only peers that are themselves still joining have responded.
+    AwaitingSeeds {
+        /// The seeds that have not responded. Empty if only a seed's member list is outstanding.
+        seeds: Vec<String>,
+    },
+    /// No anti-entropy round has found a peer with the same member list yet.
+    AwaitingMembers,
+    /// The metadata of some members may still be in flight.
+    AwaitingMetadata,
+    /// A graceful leave is flushing user events and metadata.
+    Leaving,
+    /// The node has left the cluster.
+    Left,
+    /// Peers have permanently declared the node down.
+    Defunct,
+    /// The driver has stopped, or is about to.
+    Stopped,
+}
+
+impl Readiness {
+    /// Returns whether this is [`Ready`](Self::Ready).
+    #[must_use]
+    pub const fn is_ready(&self) -> bool {
+        matches!(self, Self::Ready)
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ready => f.write_str("ready"),
+            Self::AwaitingPeer { seeds } => write!(f, "no answer yet from {}", list_seeds(seeds)),
+            Self::AwaitingSeeds { seeds } if seeds.is_empty() => {
+                f.write_str("a seed has not sent its members yet")
+            }
+            Self::AwaitingSeeds { seeds } => write!(
+                f,
+                "only other newcomers have answered; waiting for {}",
+                list_seeds(seeds)
+            ),
+            Self::AwaitingMembers => {
+                f.write_str("no other member has the same list of members yet")
+            }
+            Self::AwaitingMetadata => f.write_str("the metadata of some members may still arrive"),
+            Self::Leaving => f.write_str("this member is leaving"),
+            Self::Left => f.write_str("this member has left the cluster"),
+            Self::Defunct => f.write_str("the others have declared this member down for good"),
+            Self::Stopped => f.write_str("this member has ended"),
+        }
+    }
+}
 
 /// The condition that keeps a node from being ready.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -35,7 +103,7 @@ impl Joining {
             Status::Defunct => Some(Missing::Defunct),
             _ if self.is_ready => None,
             Status::Alone => {
-                let is_first = !self.has_others() || now >= self.since + self.patience;
+                let is_first = !self.has_others() || now >= self.since + self.join_timeout;
                 (!is_first).then_some(Missing::Answer)
             }
             Status::Joined if self.is_newcomer() => Some(Missing::Seeds),
@@ -47,34 +115,37 @@ impl Joining {
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
-    pub(crate) fn not_ready(&mut self, now: Instant) -> Option<String> {
+    pub(crate) fn readiness(&mut self, now: Instant) -> Readiness {
         self.follow_status(now);
         self.joining.check_at = Some(now);
-        let reason = match self.update_readiness(now)? {
-            Missing::Left => "this member has left the cluster",
-            Missing::Defunct => "the others have declared this member down for good",
-            Missing::Answer => return Some(format!("no answer yet from {}", self.joining.seeds)),
-            Missing::Seeds if self.seeds.have_all_answered() => {
-                "a seed has not sent its members yet"
-            }
-            Missing::Seeds => {
-                let seeds = list_seeds(&self.silent_seeds());
-                return Some(format!(
-                    "only other newcomers have answered; waiting for {seeds}"
-                ));
-            }
-            Missing::Agreement => "no other member has the same list of members yet",
-            Missing::Meta => "the metadata of some members may still arrive",
-        };
-        Some(reason.to_owned())
+        match self.update_readiness(now) {
+            None => Readiness::Ready,
+            Some(Missing::Left) => Readiness::Left,
+            Some(Missing::Defunct) => Readiness::Defunct,
+            Some(Missing::Answer) => Readiness::AwaitingPeer {
+                seeds: self.joining.seeds.clone(),
+            },
+            Some(Missing::Seeds) => Readiness::AwaitingSeeds {
+                seeds: self.silent_seeds(),
+            },
+            Some(Missing::Agreement) => Readiness::AwaitingMembers,
+            Some(Missing::Meta) => Readiness::AwaitingMetadata,
+        }
     }
 
-    /// Returns whether there are seeds or saved members and no peer has responded yet.
-    pub(crate) fn unanswered(&mut self, now: Instant) -> Option<String> {
+    /// Returns the seeds, or else the saved members, as long as no peer has responded.
+    pub(crate) fn unreachable_seeds(&mut self, now: Instant) -> Vec<String> {
         self.follow_status(now);
         let joining = &self.joining;
-        let waits = joining.takes_part() && joining.answered.is_none() && joining.has_others();
-        waits.then(|| joining.seeds.clone())
+        if !joining.takes_part() || joining.answered.is_some() {
+            return Vec::new();
+        }
+        joining
+            .seeds
+            .iter()
+            .chain(&joining.saved)
+            .cloned()
+            .collect()
     }
 
     /// Returns when a peer last had the same member list.

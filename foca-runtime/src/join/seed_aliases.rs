@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, JoinSignal, Status};
 
+use crate::Peer;
 use crate::join::schedule::SEEDS_PER_ROUND_MAX;
-use crate::{NOTICE_INTERVAL, Node, Peer};
+use crate::log_throttle::LOG_INTERVAL;
+use crate::node::Node;
 
 /// How long a peer must keep sending join requests to an alias of this node before a warning is
 /// logged.
@@ -96,7 +98,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
         let watched = self.redirects.watched.as_ref();
         let watched =
-            watched.filter(|(addr, since)| now < *since + NOTICE_INTERVAL && !self.is_active(addr));
+            watched.filter(|(addr, since)| now < *since + LOG_INTERVAL && !self.is_active(addr));
         let Some((addr, since)) = watched else {
             self.redirects.watched = Some((joiner.clone(), now));
             return;

@@ -8,3 +8,8 @@ pub(crate) mod named_event;
 pub(crate) mod tags;
 pub(crate) mod user_events;
 pub(crate) mod value;
+
+pub use foca_meta::{MetaSettings, UserEvent, UserQuery};
+
+pub use crate::metadata::named_event::{AnyEvent, NamedEvent};
+pub use crate::metadata::user_events::{Received, UserEvents};

@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Instant};
 use foca_meta::{
-    AskError, EventError, FALLBACK_DATAGRAM_BYTES, FlushError, Meta, MetaError, MetaStats,
-    UserEvent, UserQuestion,
+    EventError, FALLBACK_DATAGRAM_BYTES, FlushError, Meta, MetaError, MetaStats, QueryError,
+    UserEvent, UserQuery,
 };
 use serde::Serialize;
 
+use crate::Peer;
 use crate::metadata::codec::Encoded;
 use crate::metadata::tags::Own;
+use crate::node::Node;
 use crate::node::with_extensions;
-use crate::{Node, Peer};
 
 /// The metadata extension and the membership protocol that carries it, borrowed together.
 type Parts<'a, I, C, B> = (&'a mut Meta<I>, &'a mut Foca<I, C, B>);
@@ -187,39 +188,39 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// # Errors
     ///
     /// See [`QueryError`]. On error nothing is sent.
-    pub fn ask(
+    pub fn query(
         &mut self,
         now: Instant,
         member: &I,
-        question: (&str, &[u8]),
+        query: (&str, &[u8]),
         within: Duration,
-    ) -> Result<u32, AskError> {
-        let (meta, foca) = self.begin_meta(now).ok_or(AskError::NeedsNative)?;
-        meta.ask(now, member, question, within, foca)
+    ) -> Result<u32, QueryError> {
+        let (meta, foca) = self.begin_meta(now).ok_or(QueryError::NeedsNative)?;
+        meta.query(now, member, query, within, foca)
     }
 
     /// Cancels an outgoing query, discarding its response.
-    pub fn forget_question(&mut self, number: u32) {
+    pub fn cancel_query(&mut self, number: u32) {
         if let Some(meta) = &mut self.meta {
-            meta.forget_question(number);
+            meta.cancel_query(number);
         }
     }
 
     /// Returns the ID and result of the next completed outgoing query.
     #[must_use]
-    pub fn poll_answer(&mut self) -> Option<(u32, Result<Vec<u8>, AskError>)> {
-        self.meta.as_mut()?.poll_answer()
+    pub fn poll_response(&mut self) -> Option<(u32, Result<Vec<u8>, QueryError>)> {
+        self.meta.as_mut()?.poll_response()
     }
 
     /// Returns whether an incoming query is queued.
-    pub(crate) fn has_question(&self) -> bool {
-        self.meta.as_ref().is_some_and(|meta| meta.has_question())
+    pub(crate) fn has_query(&self) -> bool {
+        self.meta.as_ref().is_some_and(|meta| meta.has_query())
     }
 
     /// Returns the next incoming query that has not timed out.
     #[must_use]
-    pub fn poll_question(&mut self) -> Option<UserQuestion<I>> {
-        self.meta.as_mut()?.poll_question(self.now)
+    pub fn poll_query(&mut self) -> Option<UserQuery<I>> {
+        self.meta.as_mut()?.poll_query(self.now)
     }
 
     /// Sends the response to a query. A non-zero `code` reports a failure, which the sender sees as
@@ -228,22 +229,22 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// # Errors
     ///
     /// Fails with [`QueryError::TooLong`] if the response is too large. The query then stays open.
-    pub fn answer(
+    pub fn respond(
         &mut self,
-        question: &UserQuestion<I>,
+        query: &UserQuery<I>,
         code: u8,
         bytes: &[u8],
-    ) -> Result<(), AskError> {
+    ) -> Result<(), QueryError> {
         match &mut self.meta {
-            Some(meta) => meta.answer(question, code, bytes, &self.foca),
-            None => Err(AskError::Stopped),
+            Some(meta) => meta.respond(query, code, bytes, &self.foca),
+            None => Err(QueryError::Stopped),
         }
     }
 
     /// Tells the sender of a query that this node has no handler for it.
-    pub fn decline(&mut self, question: &UserQuestion<I>) {
+    pub fn decline(&mut self, query: &UserQuery<I>) {
         if let Some(meta) = &mut self.meta {
-            meta.decline(question);
+            meta.decline(query);
         }
     }
 

@@ -5,6 +5,7 @@ pub(crate) mod name_conflict;
 pub(crate) mod probe_failures;
 pub(crate) mod reject_log;
 
+use std::fmt;
 use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,6 +18,8 @@ use foca_core::{
 use foca_meta::{Meta, MetaSettings};
 
 use crate::crypto::envelope::{Sealing, SharedEnvelope};
+use crate::crypto::error::SecretError;
+use crate::driver::start_error::StartError;
 use crate::election::isolation::Contact;
 use crate::join::progress::Joining;
 use crate::join::redirects::Redirects;
@@ -28,7 +31,7 @@ use crate::node::name_conflict::NameConflict;
 use crate::node::probe_failures::Silence;
 use crate::node::reject_log::Notice;
 use crate::view::departed::Retention;
-use crate::{NodeConfig, Peer, Secret, SecretError, StartError};
+use crate::{NodeConfig, Peer, Secret};
 
 /// A cluster node as a sans-I/O state machine, for event loops in which [`Driver`](crate::Driver)
 /// does not fit.
@@ -234,18 +237,18 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Enables the handling of ICMP errors. Until then, [`handle_refused`](Self::handle_refused)
     /// has no effect.
     pub fn expect_refusals(&mut self) {
-        self.foca.expect_refusals();
+        self.foca.enable_port_unreachable();
     }
 
     /// Reports an ICMP port unreachable error. `quoted` is the start of the datagram that caused
     /// it.
     pub fn handle_refused(&mut self, now: Instant, quoted: &[u8]) {
-        self.foca.handle_refused(now, quoted);
+        self.foca.handle_port_unreachable(now, quoted);
         self.note_silent();
     }
 
     fn note_silent(&mut self) {
-        if let Some(id) = self.foca.take_silent() {
+        if let Some(id) = self.foca.take_probe_failure() {
             self.silence.note(id);
         }
     }
@@ -470,4 +473,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
 fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
     config.with(|settings| settings.extensions = true)
+}
+
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Node<I, C, B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node")
+            .field("identity", self.identity())
+            .field("status", &self.status())
+            .finish_non_exhaustive()
+    }
 }

@@ -6,7 +6,7 @@ use foca_core::{Broadcasts, Codec, Foca, Instant, Member, Status};
 use foca_meta::Meta;
 
 use crate::Peer;
-use crate::log_throttle::NOTICE_INTERVAL;
+use crate::log_throttle::LOG_INTERVAL;
 use crate::metadata::tags::{NAME, tags};
 use crate::text::sanitize;
 
@@ -76,7 +76,7 @@ impl<I: Peer> NameConflict<I> {
                 id.peer_addr(),
                 sanitize(name)
             );
-            self.check_at = now + NOTICE_INTERVAL;
+            self.check_at = now + LOG_INTERVAL;
         }
     }
 }

@@ -4,12 +4,12 @@ use std::time::SystemTime;
 
 /// Maximum number of peers whose failed probes are tracked. The least recently failed is evicted
 /// first.
-pub const SILENT_MAX: usize = 256;
+pub const PROBE_FAILURES_MAX: usize = 256;
 
 /// The probes from this node that one peer did not acknowledge.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
-pub struct Silent<I> {
+pub struct ProbeFailures<I> {
     /// The peer.
     pub id: I,
     /// The number of failed probes.
@@ -20,7 +20,7 @@ pub struct Silent<I> {
 
 /// Failed probes by peer, with the most recent failure last.
 pub(crate) struct Silence<I> {
-    members: Vec<Silent<I>>,
+    members: Vec<ProbeFailures<I>>,
     pub(crate) forgotten: u64,
     /// Total number of failed probes, across all peers.
     pub(crate) total: u64,
@@ -36,7 +36,7 @@ impl<I: PartialEq> Silence<I> {
     }
 
     /// Returns the tracked peers, most recent failure first.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Silent<I>> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &ProbeFailures<I>> {
         self.members.iter().rev()
     }
 
@@ -44,11 +44,11 @@ impl<I: PartialEq> Silence<I> {
         self.total += 1;
         let known = self.members.iter().position(|member| member.id == id);
         let times = known.map_or(0, |known| self.members.remove(known).times);
-        if self.members.len() == SILENT_MAX {
+        if self.members.len() == PROBE_FAILURES_MAX {
             self.members.remove(0);
             self.forgotten += 1;
         }
-        self.members.push(Silent {
+        self.members.push(ProbeFailures {
             id,
             times: times + 1,
             last: SystemTime::now(),
@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn those_that_were_silent_lately_are_remembered() {
         let mut silence = Silence::new();
-        for id in (0..SILENT_MAX).chain([0, 1_000]) {
+        for id in (0..PROBE_FAILURES_MAX).chain([0, 1_000]) {
             silence.note(id);
         }
         let times = |id| {
@@ -71,6 +71,9 @@ mod tests {
             members.find(|it| it.id == id).map(|it| it.times)
         };
         assert_eq!([times(0), times(1), times(2)], [Some(2), None, Some(1)]);
-        assert_eq!((silence.members.len(), silence.forgotten), (SILENT_MAX, 1));
+        assert_eq!(
+            (silence.members.len(), silence.forgotten),
+            (PROBE_FAILURES_MAX, 1)
+        );
     }
 }

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use crate::Io;
+use crate::io::socket::Io;
 use crate::testing::shell::{PATIENCE, Shell, in_time};
 
 /// Number of datagrams sent to each port.
@@ -69,8 +69,9 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
 
 fn socket(ip: IpAddr) -> UdpSocket {
     let socket = UdpSocket::bind(SocketAddr::new(ip, 0)).expect("a free port");
-    let patience = socket.set_read_timeout(Some(PATIENCE));
-    patience.expect("a time that can be waited for");
+    socket
+        .set_read_timeout(Some(PATIENCE))
+        .expect("a non-zero timeout");
     socket
 }
 

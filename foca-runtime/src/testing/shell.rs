@@ -1,5 +1,6 @@
 //! The executor interface of the conformance suite, and helpers that wait with a timeout.
 
+use std::fmt;
 use std::future::{Future, poll_fn};
 use std::io;
 use std::net::SocketAddr;
@@ -10,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use foca_core::{Config, Event};
 
+use crate::io::socket::Io;
 use crate::notify::Watched;
 use crate::testing::broadcast_log::Heard;
-use crate::{Handle, Io, NodeConfig, NodeId, PostcardCodec, start};
+use crate::{Handle, NodeConfig, NodeId, PostcardCodec, start};
 
 /// Timeout for each condition in a scenario.
 pub const PATIENCE: Duration = Duration::from_secs(20);
@@ -178,4 +180,12 @@ pub(super) async fn in_time<T>(
         Poll::Pending
     })
     .await
+}
+
+impl fmt::Debug for Running {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Running")
+            .field("handle", &self.handle)
+            .finish_non_exhaustive()
+    }
 }

@@ -8,7 +8,7 @@ use foca_core::{Identity, Instant, State};
 
 use crate::node::name_conflict::NAME_OVERLAP_MAX;
 use crate::view::treap::{self, Tree};
-use crate::{MemberView, View, Why};
+use crate::{GoneReason, MemberView, View};
 
 /// Maximum number of departed members in [`View::gone`](crate::View::gone). Members that left are
 /// evicted before failed ones, oldest first.
@@ -149,7 +149,7 @@ impl<I: Identity> Gone<I> {
             NAMED_MAX,
         );
         for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
-            moved.ends(Why::Replaced);
+            moved.ends(GoneReason::Replaced);
         }
     }
 

@@ -21,7 +21,7 @@ const NAME_CHARS_MAX: usize = 64;
 /// The reason that a member is no longer active, as far as this node knows.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
-pub enum Why {
+pub enum GoneReason {
     /// The member was declared down. It may still be running, and return with the same or a later
     /// generation.
     Down,
@@ -45,7 +45,7 @@ pub struct MemberView<I = NodeId> {
     pub is_me: bool,
     /// The reason for the member's departure. It is shared by all views and by successive
     /// generations of an address, so that a subscriber with an old view still learns it.
-    end: Arc<Mutex<Why>>,
+    end: Arc<Mutex<GoneReason>>,
     since: SystemTime,
     meta: MetaState<I>,
     /// Marks the departed entry of a process whose successor's metadata is pending. The roster
@@ -68,7 +68,7 @@ impl<I> MemberView<I> {
             id,
             state,
             is_me,
-            end: Arc::new(Mutex::new(Why::Down)),
+            end: Arc::new(Mutex::new(GoneReason::Down)),
             since: SystemTime::now(),
             meta: MetaState::Absent,
             is_provisional: false,
@@ -213,19 +213,19 @@ impl<I> MemberView<I> {
         self.metadata().map(|meta| &*meta.bytes)
     }
 
-    pub(crate) fn why(&self) -> Why {
+    pub(crate) fn why(&self) -> GoneReason {
         *lock(&self.end)
     }
 
     /// Returns the state in which the member departed.
     pub(crate) fn final_state(&self) -> State {
         match self.why() {
-            Why::Left => State::Left,
-            Why::Down | Why::Replaced => State::Down,
+            GoneReason::Left => State::Left,
+            GoneReason::Down | GoneReason::Replaced => State::Down,
         }
     }
 
-    pub(crate) fn ends(&self, why: Why) {
+    pub(crate) fn ends(&self, why: GoneReason) {
         *lock(&self.end) = why;
     }
 }

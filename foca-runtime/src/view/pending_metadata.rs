@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant};
 
-use crate::{Node, Peer};
+use crate::Peer;
+use crate::node::Node;
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 

@@ -9,11 +9,12 @@ use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::election::state::Electorate;
 use crate::metadata::tags::split_election;
+use crate::node::Node;
 use crate::notify::{Waiting, Watched};
 use crate::view::departed::Gone;
 use crate::view::pending_metadata::Pending;
 use crate::view::treap;
-use crate::{MemberView, Node, Peer, View, Why};
+use crate::{GoneReason, MemberView, Peer, View};
 
 /// The latest published view, with whether the node is ready and whether the driver has stopped.
 pub(crate) struct Newest<I: Peer> {
@@ -126,8 +127,8 @@ impl<I: Peer> Follower<I> {
         else {
             let has_left = member.is_some_and(|member| member.state == State::Left);
             let end = match has_left {
-                true => (State::Left, Why::Left),
-                false => (State::Down, Why::Down),
+                true => (State::Left, GoneReason::Left),
+                false => (State::Down, GoneReason::Down),
             };
             let is_isolated = node
                 .contact
@@ -179,7 +180,7 @@ impl<I: Peer> Follower<I> {
     fn insert(&mut self, now: Instant, next: MemberView<I>, shown: Option<&Arc<MemberView<I>>>) {
         let is_pending = self.pending.contains(next.id.addr());
         if let Some(former) = shown.filter(|shown| shown.id != next.id) {
-            former.ends(Why::Replaced);
+            former.ends(GoneReason::Replaced);
             if is_pending && !former.is_pending() && !former.is_me {
                 let mut provisional = former.gone(State::Down);
                 provisional.is_provisional = true;
@@ -206,7 +207,7 @@ impl<I: Peer> Follower<I> {
         &mut self,
         now: Instant,
         addr: &I::Addr,
-        (state, why): (State, Why),
+        (state, why): (State, GoneReason),
         is_isolated: bool,
     ) {
         let Some(shown) = treap::get(&self.view.tree, addr) else {
@@ -529,7 +530,12 @@ mod tests {
         // of its next generation.
         watched.merge([record(1, 9, State::Alive), record(4, 2, State::Left)]);
         watched.merge([record(1, 9, State::Left)]);
-        let reasons = [Why::Down, Why::Left, Why::Replaced, Why::Left];
+        let reasons = [
+            GoneReason::Down,
+            GoneReason::Left,
+            GoneReason::Replaced,
+            GoneReason::Left,
+        ];
         assert_eq!(reported(&mut listener), reasons);
     }
 }

@@ -1,6 +1,6 @@
 //! Consistent hashing of keys to the members of a view.
 
-use foca_ring::Place;
+use foca_ring::RingNode;
 
 use crate::{MemberView, NodeId, Peer, View};
 
@@ -29,19 +29,19 @@ impl<I: Peer> View<I> {
         let present = self
             .iter()
             .filter(|member| !member.is_pending())
-            .map(|member| (place(member), member));
-        let gone = self.gone().map(|member| (place(member).gone(), member));
+            .map(|member| (ring_node(member), member));
+        let gone = self.gone().map(|member| (ring_node(member).gone(), member));
         let all = present.chain(gone).filter(|(_, member)| belongs(member));
-        Ring::new(all.map(|(place, member)| (place, member.clone())))
+        Ring::new(all.map(|(node, member)| (node, member.clone())))
     }
 }
 
-fn place<I: Peer>(member: &MemberView<I>) -> Place {
+fn ring_node<I: Peer>(member: &MemberView<I>) -> RingNode {
     let name = match member.name() {
         "" => member.id.peer_addr().to_string(),
         name => name.to_owned(),
     };
-    Place::new(name)
+    RingNode::new(name)
         .zone(member.tag("zone"))
         // The tag is untrusted and may not be a number.
         .weight(member.tag("weight").parse().unwrap_or(1.0))

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::{Encoded, decode_whole};
 use crate::view::treap::{self, Tree};
-use crate::{MemberView, NodeId, Why};
+use crate::{GoneReason, MemberView, NodeId};
 
 /// One difference between two views.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -22,7 +22,7 @@ pub enum Change<I = NodeId> {
     /// restart, an `Up` for the new generation follows.
     ///
     /// If the member departed more than once between the views, the first reason is reported.
-    Gone(Arc<MemberView<I>>, Why),
+    Gone(Arc<MemberView<I>>, GoneReason),
     /// A member became suspected or was cleared, its metadata changed, or both.
     Changed {
         /// The earlier entry.
@@ -41,9 +41,9 @@ impl<I: fmt::Display> fmt::Display for Change<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (member, what) = match self {
             Self::Up(member) => (member, "takes part"),
-            Self::Gone(member, Why::Down) => (member, "is down"),
-            Self::Gone(member, Why::Left) => (member, "left"),
-            Self::Gone(member, Why::Replaced) => (member, "was replaced"),
+            Self::Gone(member, GoneReason::Down) => (member, "is down"),
+            Self::Gone(member, GoneReason::Left) => (member, "left"),
+            Self::Gone(member, GoneReason::Replaced) => (member, "was replaced"),
             Self::Changed { from, to } if from.state == to.state => match from.value() {
                 Some(_) => (to, "has other metadata"),
                 None => (to, "has metadata"),

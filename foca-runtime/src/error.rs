@@ -1,0 +1,13 @@
+//! Error types.
+//!
+//! [`QueryError`](crate::QueryError) and [`Ended`](crate::Ended) are at the crate root.
+
+pub use foca_codec::KeysError;
+pub use foca_core::{AnnounceError, BroadcastError, ConfigError, IdentityError};
+pub use foca_meta::{EventError, FlushError, MetaError};
+
+pub use crate::crypto::error::SecretError;
+pub use crate::driver::leave::LeaveError;
+pub use crate::driver::start_error::StartError;
+pub use crate::io::advertised_addr::AdvertisedError;
+pub use crate::join::seed::SeedError;

@@ -1,0 +1,11 @@
+//! The sans-I/O [`Node`], and the protocol types and settings of `foca-core`.
+//!
+//! Most applications need only a [`Config`](crate::Config) preset.
+
+pub use foca_core::{
+    Accept, Accepted, Broadcasts, Check, Codec, Damping, Decay, Detector, LocalHealth, Member,
+    MissedNacks, NoBroadcasts, Pace, Periodic, Reject, Rules, Scaled, Settings, Timer, Unsent,
+    Verdict, Wire,
+};
+
+pub use crate::node::Node;
