@@ -10,7 +10,7 @@ use foca_core::{Broadcasts, Codec, Config, Envelope, Identity, Member, NoBroadca
 use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
-use crate::crypto::config::Wrapping;
+use crate::crypto::config::EnvelopeConfig;
 use crate::driver::start_error::StartError;
 use crate::join::resolver::Resolver;
 use crate::metadata::codec::Encoded;
@@ -32,15 +32,15 @@ const JOIN_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 #[must_use]
 pub struct NodeConfig<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) broadcasts: B,
-    pub(crate) common: Common<I, C>,
+    pub(crate) common: CommonConfig<I, C>,
 }
 
 /// The settings that do not depend on the type of the broadcast handler.
-pub(crate) struct Common<I: Identity, C> {
+pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) identity: I,
     pub(crate) config: Config,
     pub(crate) codec: C,
-    pub(crate) wrapping: Wrapping,
+    pub(crate) envelope_config: EnvelopeConfig,
     /// `None` draws a seed from the operating system at startup.
     pub(crate) random_seed: Option<u64>,
     pub(crate) seeds: Vec<I::Addr>,
@@ -60,11 +60,11 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
     /// Creates a configuration with no seeds, the default cluster tag and the [`Config::lan`]
     /// preset.
     pub fn new(identity: I, codec: C) -> Self {
-        let common = Common {
+        let common = CommonConfig {
             identity,
             config: Config::lan(),
             codec,
-            wrapping: Wrapping::default(),
+            envelope_config: EnvelopeConfig::default(),
             random_seed: None,
             seeds: Vec::new(),
             seed_names: Vec::new(),
@@ -96,7 +96,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// The name keeps clusters on a shared network apart, but is no defence against an attacker. It
     /// replaces an [`envelope`](Self::envelope) set earlier, in which case `start` logs a warning.
     pub fn cluster(mut self, name: &str) -> Self {
-        self.common.wrapping.set_cluster(name);
+        self.common.envelope_config.set_cluster(name);
         self
     }
 
@@ -109,7 +109,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// `start` fails if a secret is combined with a custom [`envelope`](Self::envelope), or with
     /// `Wire::Foca2`, which does not support encryption.
     pub fn secret(mut self, secret: impl Into<Secret>) -> Self {
-        self.common.wrapping.secret = Some(secret.into());
+        self.common.envelope_config.secret = Some(secret.into());
         self
     }
 
@@ -119,7 +119,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// Without a secret, [`Plaintext::Send`] silences the warning about unencrypted traffic.
     /// [`Plaintext::Accept`] and [`Plaintext::Refuse`] require a secret.
     pub fn plaintext(mut self, plaintext: Plaintext) -> Self {
-        self.common.wrapping.plaintext = Some(plaintext);
+        self.common.envelope_config.plaintext = Some(plaintext);
         self
     }
 
@@ -129,7 +129,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// It replaces a [`cluster`](Self::cluster) name set earlier, in which case `start` logs a
     /// warning. The envelope itself must keep clusters apart.
     pub fn envelope(mut self, envelope: impl Envelope + 'static) -> Self {
-        self.common.wrapping.set_envelope(Box::new(envelope));
+        self.common.envelope_config.set_envelope(Box::new(envelope));
         self
     }
 
@@ -151,7 +151,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// All members must use the same type. To evolve it, append fields: older members ignore them,
     /// and newer members read missing fields as zero, empty or `None`.
     pub fn meta(mut self, value: &(impl Serialize + ?Sized)) -> Self {
-        self.common.meta.value = Some(Encoded::of(value).ok_or(MetaError::Encoding));
+        self.common.meta.value = Some(Encoded::new(value).ok_or(MetaError::Encoding));
         self
     }
 
@@ -294,9 +294,9 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     }
 }
 
-impl<I: Peer, C> Common<I, C> {
+impl<I: Peer, C> CommonConfig<I, C> {
     /// Returns the configured seeds as strings, excluding the node's own address.
-    pub(crate) fn others_to_join(&self) -> Vec<String> {
+    pub(crate) fn remote_seeds(&self) -> Vec<String> {
         let own = self.identity.peer_addr();
         let seeds = self.seeds.iter().map(|addr| addr.clone().into());
         let others = seeds.filter(|seed: &SocketAddr| *seed != own);
@@ -306,11 +306,11 @@ impl<I: Peer, C> Common<I, C> {
 
     /// Warns about settings that are valid but probably unintended.
     pub(crate) fn warn(&self) {
-        if let Some(unused) = self.wrapping.unused(&self.config) {
+        if let Some(unused) = self.envelope_config.unused(&self.config) {
             tracing::warn!("{unused}");
         }
         let addr = self.identity.peer_addr();
-        if self.wrapping.is_open(&self.config) && !addr.ip().to_canonical().is_loopback() {
+        if self.envelope_config.is_open(&self.config) && !addr.ip().to_canonical().is_loopback() {
             tracing::warn!(
                 "nothing is encrypted or authenticated: any host that can send to {addr} can join and mislead this cluster; \
                  give all members one `secret`"
@@ -377,7 +377,8 @@ mod tests {
     #[test]
     fn seeds_are_split_into_addresses_and_names() {
         let id = NodeId::new(SocketAddr::from(([127, 0, 0, 1], 7000)), 1);
-        let seeds = ["10.0.0.5:7000", "cache.default.svc:7000"].map(|it| it.parse().expect(it));
+        let seeds =
+            ["10.0.0.5:7000", "cache.default.svc:7000"].map(|seed| seed.parse().expect(seed));
         let config = NodeConfig::new(id, PostcardCodec).join_through(seeds);
         assert_eq!(
             config.common.seeds,

@@ -3,7 +3,7 @@
 /// Implements `Error` for a type that has `Display`, and a conversion to an
 /// [`io::Error`](std::io::Error) of the given kind. `Debug` prints the message, so that returning
 /// the error from `main` is readable.
-macro_rules! plain_error {
+macro_rules! impl_error {
     ($error:ty, $kind:ident) => {
         impl std::fmt::Debug for $error {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -21,4 +21,4 @@ macro_rules! plain_error {
     };
 }
 
-pub(crate) use plain_error;
+pub(crate) use impl_error;

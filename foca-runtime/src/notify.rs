@@ -20,12 +20,12 @@ struct Inner<T> {
     value: T,
     /// One entry per waiting [`Watch`].
     waiting: BTreeMap<u64, Waker>,
-    watches_made: u64,
+    last_id: u64,
 }
 
 impl<T> Inner<T> {
     /// Registers a waker. Returns the one that it replaces, to be dropped outside the lock.
-    fn enlist(&mut self, id: u64, waker: &Waker) -> Option<Waker> {
+    fn register(&mut self, id: u64, waker: &Waker) -> Option<Waker> {
         match self.waiting.get(&id) {
             Some(known) if known.will_wake(waker) => None,
             _ => self.waiting.insert(id, waker.clone()),
@@ -38,7 +38,7 @@ impl<T> Watched<T> {
         Arc::new(Self(Mutex::new(Inner {
             value,
             waiting: BTreeMap::new(),
-            watches_made: 0,
+            last_id: 0,
         })))
     }
 
@@ -49,22 +49,22 @@ impl<T> Watched<T> {
 
     /// Changes the value, then wakes all waiting tasks.
     pub(crate) fn change(&self, change: impl FnOnce(&mut T)) {
-        self.change_silently(change).wake();
+        self.change_deferred(change).wake();
     }
 
     /// Changes the value, and returns the waiting tasks for the caller to wake.
-    pub(crate) fn change_silently(&self, change: impl FnOnce(&mut T)) -> Waiting {
+    pub(crate) fn change_deferred(&self, change: impl FnOnce(&mut T)) -> Wakers {
         let mut inner = lock(&self.0);
         change(&mut inner.value);
-        Waiting(std::mem::take(&mut inner.waiting))
+        Wakers(std::mem::take(&mut inner.waiting))
     }
 
     pub(crate) fn watch(self: &Arc<Self>) -> Watch<T> {
         let mut inner = lock(&self.0);
-        inner.watches_made += 1;
+        inner.last_id += 1;
         Watch {
             watched: Arc::clone(self),
-            id: inner.watches_made,
+            id: inner.last_id,
         }
     }
 }
@@ -72,9 +72,9 @@ impl<T> Watched<T> {
 /// The wakers of tasks that waited for a change. Wake them without holding a lock.
 #[derive(Default)]
 #[must_use]
-pub(crate) struct Waiting(BTreeMap<u64, Waker>);
+pub(crate) struct Wakers(BTreeMap<u64, Waker>);
 
-impl Waiting {
+impl Wakers {
     pub(crate) fn wake(self) {
         for waker in self.0.into_values() {
             waker.wake();
@@ -98,7 +98,7 @@ impl<T> Watch<T> {
         let mut inner = lock(&self.watched.0);
         let outcome = check(&mut inner.value);
         let replaced = if outcome.is_pending() {
-            inner.enlist(self.id, cx.waker())
+            inner.register(self.id, cx.waker())
         } else {
             None
         };
@@ -115,7 +115,7 @@ impl<T> Watch<T> {
         self.watched.change(change);
     }
 
-    pub(crate) fn another(&self) -> Self {
+    pub(crate) fn resubscribe(&self) -> Self {
         self.watched.watch()
     }
 }

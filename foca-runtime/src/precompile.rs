@@ -14,9 +14,9 @@ use crate::{NodeConfig, NodeId, PostcardCodec, start};
 
 /// Forces the instantiation: the function is never called, but a `#[used]` static keeps it alive.
 #[used]
-static MEMBER: fn(NodeConfig<NodeId, PostcardCodec>, Nowhere) = member;
+static MEMBER: fn(NodeConfig<NodeId, PostcardCodec>, NeverIo) = member;
 
-fn member(config: NodeConfig<NodeId, PostcardCodec>, io: Nowhere) {
+fn member(config: NodeConfig<NodeId, PostcardCodec>, io: NeverIo) {
     if let Ok((handle, driver)) = start(config, io) {
         let futures: [Box<dyn Future<Output = _>>; 1] = [Box::new(driver)];
         drop((handle.clone(), handle.watch(), handle.view(), futures));
@@ -24,9 +24,9 @@ fn member(config: NodeConfig<NodeId, PostcardCodec>, io: Nowhere) {
 }
 
 /// An uninhabited `Io`, so that no executor-specific code is instantiated.
-enum Nowhere {}
+enum NeverIo {}
 
-impl Io for Nowhere {
+impl Io for NeverIo {
     fn now(&self) -> Instant {
         match *self {}
     }

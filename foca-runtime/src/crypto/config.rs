@@ -4,11 +4,11 @@ use foca_codec::{CheckedEnvelope, ClusterTag, Plaintext};
 use foca_core::{Accept, Config, Envelope, Instant, Wire};
 
 use crate::Secret;
-use crate::crypto::envelope::{Sealing, SharedEnvelope};
+use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
 
 #[derive(Default)]
-pub(crate) struct Wrapping {
+pub(crate) struct EnvelopeConfig {
     /// The cluster name, unless a later `envelope` call replaced it.
     cluster: Option<String>,
     /// The custom envelope, unless a later `cluster` call replaced it.
@@ -26,7 +26,7 @@ enum Call {
     Envelope,
 }
 
-impl Wrapping {
+impl EnvelopeConfig {
     pub(crate) fn set_cluster(&mut self, name: &str) {
         if self.envelope.take().is_some() {
             self.unused = Some(Call::Envelope);
@@ -69,11 +69,14 @@ impl Wrapping {
     }
 
     /// Builds the envelope, and the state for replacing its keys later.
-    pub(crate) fn build(self, now: Instant) -> Result<(Box<dyn Envelope>, Sealing), SecretError> {
+    pub(crate) fn build(
+        self,
+        now: Instant,
+    ) -> Result<(Box<dyn Envelope>, Encryption), SecretError> {
         let is_custom = self.envelope.is_some() || self.unused == Some(Call::Envelope);
         let name = self.cluster.as_deref();
         let cluster = name.map(ClusterTag::from_name).unwrap_or_default();
-        let mut sealing = Sealing {
+        let mut sealing = Encryption {
             cluster,
             cluster_name: self.cluster.unwrap_or_default(),
             // Without a secret, the setting only silences the warning.
@@ -104,7 +107,7 @@ mod tests {
     use std::net::SocketAddr;
 
     fn unused(node: &NodeConfig<NodeId, PostcardCodec>) -> Option<&'static str> {
-        node.common.wrapping.unused(&node.common.config)
+        node.common.envelope_config.unused(&node.common.config)
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::crypto::error::SecretError;
 use crate::notify::lock;
 
 /// The state needed to replace the keys of a running node.
-pub(crate) struct Sealing {
+pub(crate) struct Encryption {
     /// The cluster tag that keys are derived for.
     pub(crate) cluster: ClusterTag,
     /// Empty if the cluster is unnamed.
@@ -21,7 +21,7 @@ pub(crate) struct Sealing {
     pub(crate) sealed: Option<Arc<Mutex<SealedEnvelope>>>,
 }
 
-impl Sealing {
+impl Encryption {
     /// Creates an encrypting envelope with the given keys.
     pub(crate) fn seal_with(
         &self,
@@ -32,7 +32,7 @@ impl Sealing {
             return Err(SecretError::Envelope);
         }
         let random = random().ok_or(SecretError::Randomness)?;
-        let sealed = SealedEnvelope::new(keys, now, minutes_since_1970(), random)?;
+        let sealed = SealedEnvelope::new(keys, now, unix_minutes(), random)?;
         let sealed = sealed.with_plaintext(self.plaintext, self.cluster);
         Ok(Arc::new(Mutex::new(sealed)))
     }
@@ -47,7 +47,9 @@ impl Sealing {
 
     /// Returns the number of entries evicted early from the replay filter.
     pub(crate) fn forgotten(&self) -> u64 {
-        self.sealed.as_ref().map_or(0, |it| lock(it).forgotten())
+        self.sealed
+            .as_ref()
+            .map_or(0, |sealed| lock(sealed).forgotten())
     }
 
     pub(crate) fn keys(&self, now: Instant) -> Vec<KeyUse> {
@@ -128,7 +130,7 @@ fn random() -> Option<[u8; 12]> {
     Some(random)
 }
 
-fn minutes_since_1970() -> u32 {
+fn unix_minutes() -> u32 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     since.map_or(0, |since| {
         u32::try_from(since.as_secs() / 60).unwrap_or(u32::MAX)

@@ -5,7 +5,7 @@ use std::fmt;
 use foca_codec::KeysError;
 use foca_core::ConfigError;
 
-use crate::macros::plain_error;
+use crate::macros::impl_error;
 
 /// Minimum length of a passphrase, in characters.
 pub const PASSPHRASE_CHARS_MIN: usize = 12;
@@ -106,4 +106,4 @@ impl From<ConfigError> for SecretError {
     }
 }
 
-plain_error!(SecretError, InvalidInput);
+impl_error!(SecretError, InvalidInput);

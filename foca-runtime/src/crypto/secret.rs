@@ -12,7 +12,7 @@ use tracing::warn;
 use zeroize::Zeroizing;
 
 use crate::crypto::error::{PASSPHRASE_CHARS_MIN, SecretError};
-use crate::crypto::validate::{has_wrapped_key, mistake};
+use crate::crypto::validate::{detect_mistake, has_wrapped_key};
 
 /// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
@@ -80,8 +80,8 @@ impl Secret {
             > SECRET_FILE_BYTES_MAX;
         let secret = match (longer, &bytes[..]) {
             (true, _) => Err("it has more than 64 KiB"),
-            (false, [0xFF, 0xFE, utf16 @ ..]) => Self::of_utf16(utf16, u16::from_le_bytes),
-            (false, [0xFE, 0xFF, utf16 @ ..]) => Self::of_utf16(utf16, u16::from_be_bytes),
+            (false, [0xFF, 0xFE, utf16 @ ..]) => Self::from_utf16(utf16, u16::from_le_bytes),
+            (false, [0xFE, 0xFF, utf16 @ ..]) => Self::from_utf16(utf16, u16::from_be_bytes),
             (false, bytes) if bytes.contains(&0) => Err("it has zero bytes: save it as UTF-8"),
             (false, utf8) => str::from_utf8(utf8)
                 .map(Self::from)
@@ -90,7 +90,7 @@ impl Secret {
         secret.map_err(|problem| io::Error::new(io::ErrorKind::InvalidData, problem))
     }
 
-    fn of_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Self, &'static str> {
+    fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Self, &'static str> {
         let units = bytes.chunks(2).map(|pair| match *pair {
             [a, b] => unit([a, b]),
             // An odd trailing byte becomes a lone surrogate, which fails to decode.
@@ -143,9 +143,9 @@ impl Secret {
         }
         let keys = self
             .entries()
-            .map(|(_, line)| match key_of_hex(line) {
+            .map(|(_, line)| match parse_hex_key(line) {
                 Some(key) => Ok(key),
-                None => mistake(line).map_or_else(|| key_of_passphrase(line, cluster), Err),
+                None => detect_mistake(line).map_or_else(|| derive_key(line, cluster), Err),
             })
             .collect::<Result<_, _>>()?;
         for warning in self.title_warnings() {
@@ -176,7 +176,7 @@ impl Secret {
     /// Returns a warning for each passphrase next to a key, which may be an uncommented title. It
     /// is not an error, because a rotation from a passphrase to a key looks the same.
     fn title_warnings(&self) -> Vec<String> {
-        let is_key = |line| key_of_hex(line).is_some();
+        let is_key = |line| parse_hex_key(line).is_some();
         if !self.entries().any(|(_, line)| is_key(line)) {
             return Vec::new();
         }
@@ -244,7 +244,7 @@ fn hex(key: &[u8; 32]) -> String {
 }
 
 /// Parses a key of 64 hexadecimal digits.
-fn key_of_hex(text: &str) -> Option<MasterKey> {
+fn parse_hex_key(text: &str) -> Option<MasterKey> {
     let digits = text.as_bytes().as_chunks::<2>().0;
     if text.len() != 64 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
@@ -256,7 +256,7 @@ fn key_of_hex(text: &str) -> Option<MasterKey> {
     Some(key)
 }
 
-fn key_of_passphrase(text: &str, ClusterTag(tag): ClusterTag) -> Result<MasterKey, SecretError> {
+fn derive_key(text: &str, ClusterTag(tag): ClusterTag) -> Result<MasterKey, SecretError> {
     if text.chars().count() < PASSPHRASE_CHARS_MIN {
         return Err(SecretError::TooShort);
     }
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_read_as_people_save_it() {
+    fn whitespace_case_and_comments_are_ignored() {
         let upper = KEY.to_uppercase();
         for text in [
             format!("{KEY}\n"),
@@ -388,7 +388,12 @@ mod tests {
     fn prepared_secret_has_the_same_keys() {
         let secret = Secret::from(format!("{PASSPHRASE}\n{KEY}"));
         let prepared = secret.prepare(ClusterTag::DEFAULT).expect("two secrets");
-        assert!(prepared.text.lines().all(|line| key_of_hex(line).is_some()));
+        assert!(
+            prepared
+                .text
+                .lines()
+                .all(|line| parse_hex_key(line).is_some())
+        );
         assert_eq!(ids(prepared, ""), ids(secret, ""));
     }
 
@@ -396,7 +401,7 @@ mod tests {
     fn new_secrets_are_keys_and_are_not_printed() {
         let (one, other) = (Secret::generate(), Secret::generate());
         let one = one.expect("randomness");
-        assert!(key_of_hex(&one).is_some());
+        assert!(parse_hex_key(&one).is_some());
         assert_ne!(one, other.expect("randomness"));
         assert_eq!(format!("{:?}", Secret::from(one)), "Secret(..)");
     }

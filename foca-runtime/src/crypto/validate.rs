@@ -10,12 +10,12 @@ use crate::crypto::error::SecretError;
 const KEY_DIGITS: usize = 64;
 
 /// Returns an error if `line` looks like a mistake rather than a passphrase.
-pub(crate) fn mistake(line: &str) -> Option<SecretError> {
+pub(crate) fn detect_mistake(line: &str) -> Option<SecretError> {
     if let Some(error) = decorated_key(line) {
         return Some(error);
     }
     let bare = line.trim_matches(['"', '\'']);
-    if is_variable(bare) || is_setting(bare) || is_place(bare) {
+    if is_variable(bare) || is_setting(bare) || is_path_or_url(bare) {
         return Some(SecretError::Reference);
     }
     if !is_damaged_key(line) {
@@ -110,7 +110,7 @@ fn is_setting(text: &str) -> bool {
 }
 
 /// Returns whether `text` looks like a file path or URL.
-fn is_place(text: &str) -> bool {
+fn is_path_or_url(text: &str) -> bool {
     let is_scheme =
         |name: &str| name.len() == 1 || name.bytes().all(|byte| byte.is_ascii_lowercase());
     let is_address = text
@@ -146,7 +146,7 @@ mod tests {
     const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
     #[test]
-    fn references_to_a_secret_are_no_passphrases() {
+    fn references_to_a_secret_are_rejected() {
         for text in [
             "/run/secrets/foca-secret",
             "/etc/foca/secret",
@@ -170,10 +170,14 @@ mod tests {
             "foca-secret: correct horse battery staple",
             "\"/run/secrets/foca-secret\"",
         ] {
-            assert_eq!(mistake(text), Some(SecretError::Reference), "{text}");
+            assert_eq!(detect_mistake(text), Some(SecretError::Reference), "{text}");
         }
         for setting in [format!("FOCA_SECRET=\"{KEY}\""), format!("secret = {KEY}")] {
-            assert_eq!(mistake(&setting), Some(SecretError::Reference), "{setting}");
+            assert_eq!(
+                detect_mistake(&setting),
+                Some(SecretError::Reference),
+                "{setting}"
+            );
         }
     }
 
@@ -190,12 +194,12 @@ mod tests {
             "550e8400-e29b-41d4-a716-446655440000",
             &KEY[..32],
         ] {
-            assert_eq!(mistake(text), None, "{text}");
+            assert_eq!(detect_mistake(text), None, "{text}");
         }
     }
 
     #[test]
-    fn damaged_keys_are_no_passphrases() {
+    fn damaged_keys_are_rejected() {
         let grouped: Vec<&str> = (0..32).map(|place| &KEY[place * 2..][..2]).collect();
         for damaged in [
             format!("{KEY}{KEY}"),
@@ -206,13 +210,13 @@ mod tests {
             grouped.join(":"),
         ] {
             let expected = Some(SecretError::Damaged(damaged.len()));
-            assert_eq!(mistake(&damaged), expected, "{damaged}");
+            assert_eq!(detect_mistake(&damaged), expected, "{damaged}");
         }
         let expected = SecretError::NoDigit {
             char: 'O',
             place: 3,
         };
-        assert_eq!(mistake(&KEY.replacen("01", "O1", 1)), Some(expected));
+        assert_eq!(detect_mistake(&KEY.replacen("01", "O1", 1)), Some(expected));
     }
 
     #[test]
@@ -242,7 +246,7 @@ mod tests {
             (format!("{KEY}#prod.key"), SecretError::TrailingComment),
             (format!("{KEY}\t; prod"), SecretError::TrailingComment),
         ] {
-            assert_eq!(mistake(&line), Some(expected), "{line}");
+            assert_eq!(detect_mistake(&line), Some(expected), "{line}");
         }
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
 use crate::Peer;
-use crate::driver::shared::{Locked, Phase, Shared};
+use crate::driver::shared::{LockedState, Phase, Shared};
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
-use crate::election::state::Electorate;
+use crate::election::state::ElectionState;
 use crate::node::Node;
 
 /// Minimum delay at which elections treat the driver as stalled, however short the probe period.
@@ -24,50 +24,52 @@ where
     /// Returns `None` if this node is no longer a member.
     pub(crate) fn elect<R>(
         &self,
-        command: impl FnOnce(&mut Electorate<I>, Instant, &Node<I, C, B>, &Stability) -> R,
+        command: impl FnOnce(&mut ElectionState<I>, Instant, &Node<I, C, B>, &Stability) -> R,
     ) -> Option<R> {
-        self.newest();
+        self.latest();
         self.command(|state, now| {
             if !state.is_member() {
                 return None;
             }
-            if state.electorate().is_none() {
+            if state.election_state().is_none() {
                 // Starts the periodic readiness check.
                 state.node.readiness(now);
-                let follower = state.follower.as_mut()?;
-                follower.start_elections(&state.node, &state.stability);
+                let publisher = state.publisher.as_mut()?;
+                publisher.start_elections(&state.node, &state.stability);
             }
-            state.collect();
-            let electorate = state.follower.as_mut()?.electorate()?;
-            let output = command(electorate, now, &state.node, &state.stability);
-            state.collect();
+            state.drain_node();
+            let election_state = state.publisher.as_mut()?.election_state()?;
+            let output = command(election_state, now, &state.node, &state.stability);
+            state.drain_node();
             Some(output)
         })
     }
 
     /// Returns a snapshot of the election state, or `None` while this node cannot tell who leads.
     pub(crate) fn standings(&self) -> Option<Standings<I>> {
-        self.elect(|electorate, now, node, _| {
+        self.elect(|election_state, now, node, _| {
             // After a stall, the application may run before the driver has detected it.
             let tolerance = (2 * node.config().probe_period).max(STALL_MIN);
             if node
                 .poll_timeout()
                 .is_some_and(|due| now >= due + tolerance)
             {
-                electorate.on_stall(now);
+                election_state.on_stall(now);
             }
         })?;
         let mut state = self.lock();
-        let follower = state.follower.as_mut()?;
-        let view = follower.view().clone();
-        let electorate = follower.electorate()?;
-        electorate.is_settled().then(|| electorate.standings(view))
+        let publisher = state.publisher.as_mut()?;
+        let view = publisher.view().clone();
+        let election_state = publisher.election_state()?;
+        election_state
+            .is_settled()
+            .then(|| election_state.standings(view))
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
-    pub(crate) fn electorate(&mut self) -> Option<&mut Electorate<I>> {
-        self.follower.as_mut()?.electorate()
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
+    pub(crate) fn election_state(&mut self) -> Option<&mut ElectionState<I>> {
+        self.publisher.as_mut()?.election_state()
     }
 
     /// Advances the election state after the node has reported changes.
@@ -75,10 +77,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         let is_member = self.is_member();
         let is_ready = is_member && self.node.is_ready();
         self.stability.update(now, is_ready, self.stats.stalls);
-        let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) else {
+        let Some(election_state) = self
+            .publisher
+            .as_mut()
+            .and_then(|views| views.election_state())
+        else {
             return;
         };
-        if let Some(next) = electorate.run(now, &mut self.node, &self.stability)
+        if let Some(next) = election_state.run(now, &mut self.node, &self.stability)
             && is_member
         {
             let _ = self.set_identity(now, next);

@@ -99,7 +99,7 @@ impl<I> Events<I> {
 
 impl<I> Clone for Events<I> {
     fn clone(&self) -> Self {
-        Self(self.0.another())
+        Self(self.0.resubscribe())
     }
 }
 
@@ -116,6 +116,21 @@ impl<I> fmt::Debug for Events<I> {
         f.debug_struct("Events").finish_non_exhaustive()
     }
 }
+
+/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing`
+/// feature the core does that.
+#[cfg(not(feature = "tracing"))]
+pub(crate) fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
+    if let foca_core::Event::Conflict(theirs) = event {
+        tracing::warn!(
+            generation = theirs.generation(),
+            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
+             gives up after {} renewals, so a custom identity may need to implement it",
+            foca_core::RENEWALS_MAX
+        );
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use foca_core::Instant;
 use foca_meta::FlushError;
 
-use crate::macros::plain_error;
+use crate::macros::impl_error;
 
 /// Flush timeout of [`Handle::leave`](crate::Handle::leave), in probe periods.
 pub(crate) const FLUSH_PERIODS: u32 = 2;
@@ -36,4 +36,4 @@ impl fmt::Display for LeaveError {
     }
 }
 
-plain_error!(LeaveError, TimedOut);
+impl_error!(LeaveError, TimedOut);

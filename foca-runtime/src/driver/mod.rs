@@ -21,7 +21,7 @@ use std::task::{Context, Poll};
 use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
-use crate::driver::poll::{POLL_TIME_MAX, Rounds, Work};
+use crate::driver::poll::{IoLoop, POLL_TIME_MAX, Work};
 use crate::driver::shared::{Phase, Shared};
 use crate::io::socket::Io;
 use crate::join::resolver::Resolver;
@@ -71,13 +71,13 @@ pub struct Driver<T, I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcast
 {
     shared: Arc<Shared<I, C, B>>,
     /// Owns the socket. `None` once the driver has finished, which frees the port.
-    rounds: Option<Rounds<T, I, C, B>>,
+    io_loop: Option<IoLoop<T, I, C, B>>,
 }
 
 impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
         Self {
-            rounds: Some(Rounds::new(Arc::clone(&shared), io, resolver)),
+            io_loop: Some(IoLoop::new(Arc::clone(&shared), io, resolver)),
             shared,
         }
     }
@@ -93,7 +93,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
 impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     /// Closes the socket, then notifies waiting tasks that the driver has finished.
     fn end(&mut self) {
-        if self.rounds.take().is_some() {
+        if self.io_loop.take().is_some() {
             self.shared.watchdog.on_end();
             self.shared.end();
         }
@@ -105,20 +105,20 @@ impl<T: Io + Unpin, I: Peer, C: Codec<I>, B: Broadcasts<I>> Future for Driver<T,
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let driver = self.get_mut();
-        let Some(rounds) = &mut driver.rounds else {
+        let Some(io_loop) = &mut driver.io_loop else {
             return Poll::Ready(Ok(()));
         };
-        driver.shared.watchdog.on_poll(rounds.io.now());
-        rounds.notice_standstill();
-        let time_is_up = rounds.io.now() + POLL_TIME_MAX;
+        driver.shared.watchdog.on_poll(io_loop.io.now());
+        io_loop.detect_stall();
+        let yield_at = io_loop.io.now() + POLL_TIME_MAX;
         for _ in 0..ROUNDS_PER_POLL_MAX {
-            if driver.shared.begin_round() != Phase::Running {
+            if driver.shared.start_round() != Phase::Running {
                 driver.end();
                 return Poll::Ready(Ok(()));
             }
-            match rounds.round(cx, time_is_up) {
-                Ok(Work::Nothing) if rounds.park(cx.waker()) => return Poll::Pending,
-                Ok(Work::Nothing | Work::Done) if rounds.io.now() < time_is_up => {}
+            match io_loop.round(cx, yield_at) {
+                Ok(Work::Nothing) if io_loop.park(cx.waker()) => return Poll::Pending,
+                Ok(Work::Nothing | Work::Done) if io_loop.io.now() < yield_at => {}
                 Ok(_) => break,
                 Err(error) => {
                     tracing::debug!(%error, "the socket failed");
@@ -128,14 +128,14 @@ impl<T: Io + Unpin, I: Peer, C: Codec<I>, B: Broadcasts<I>> Future for Driver<T,
             }
         }
         driver.shared.lock().stats.yields += 1;
-        rounds.io.give_way(cx);
+        io_loop.io.give_way(cx);
         Poll::Pending
     }
 }
 
 impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Driver<T, I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let unsent = self.rounds.as_ref().and_then(|rounds| rounds.unsent);
+        let unsent = self.io_loop.as_ref().and_then(|io_loop| io_loop.unsent);
         f.debug_struct("Driver")
             .field("unsent", &unsent)
             .finish_non_exhaustive()

@@ -34,13 +34,13 @@ pub const RECEIVE_ERRORS_MAX: usize = 64;
 pub const RECEIVE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Minimum delay of the driver that is checked for a stall or system suspend.
-const STANDSTILL_MIN: Duration = Duration::from_secs(1);
+const STALL_MIN: Duration = Duration::from_secs(1);
 
 /// Receive buffer size that fits any UDP datagram.
 const RECEIVED_BYTES_MAX: usize = 65_536;
 
 /// The socket, buffers and timer state of a [`Driver`](crate::Driver).
-pub(crate) struct Rounds<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+pub(crate) struct IoLoop<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     shared: Arc<Shared<I, C, B>>,
     pub(crate) io: T,
     received: Vec<u8>,
@@ -49,7 +49,7 @@ pub(crate) struct Rounds<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// Destination and length of the datagram in `outgoing`, while the socket is blocked.
     pub(crate) unsent: Option<(SocketAddr, usize)>,
     send_grace: SendGrace,
-    receive_again: Option<Instant>,
+    receive_resume_at: Option<Instant>,
     /// Datagrams received since timers were last handled, if the time budget ran out before the
     /// socket was empty.
     read_before: usize,
@@ -75,7 +75,7 @@ pub(crate) enum Work {
     TimeUp,
 }
 
-impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
+impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
     pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
         let received_bytes = {
             let mut state = shared.lock();
@@ -97,22 +97,22 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
             outgoing: Vec::new(),
             unsent: None,
             send_grace: SendGrace::default(),
-            receive_again: None,
+            receive_resume_at: None,
             read_before: 0,
             lookup: Lookup::new(resolver),
         }
     }
 
     /// Runs each step of the I/O loop once. Receiving stops at `yield_at`.
-    pub(crate) fn round(&mut self, cx: &mut Context<'_>, time_is_up: Instant) -> io::Result<Work> {
-        let work = match self.receive(cx, time_is_up)? {
+    pub(crate) fn round(&mut self, cx: &mut Context<'_>, yield_at: Instant) -> io::Result<Work> {
+        let work = match self.receive(cx, yield_at)? {
             Work::TimeUp => Work::TimeUp,
             work @ (Work::Nothing | Work::Done | Work::LimitReached) => {
-                work.max(self.serve_timers(cx))
+                work.max(self.handle_timers(cx))
             }
         };
-        let work = work.max(self.look_up(cx)).max(self.send(cx));
-        let work = work.max(self.take_refusals(cx));
+        let work = work.max(self.resolve_seeds(cx)).max(self.send(cx));
+        let work = work.max(self.receive_icmp_errors(cx));
         self.publish();
         Ok(work)
     }
@@ -130,37 +130,37 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
     }
 
     /// Detects a process stall or system suspend since the last poll.
-    pub(crate) fn notice_standstill(&mut self) {
+    pub(crate) fn detect_stall(&mut self) {
         let now = self.io.now();
         let wakes_at = self.wakes_at.take().unwrap_or(now);
         let suspended = self.io.suspended();
-        let longer = suspended.saturating_sub(self.suspended);
-        let stood_still = now.duration_since(wakes_at) + longer;
-        if stood_still < STANDSTILL_MIN {
+        let newly_suspended = suspended.saturating_sub(self.suspended);
+        let stalled_for = now.duration_since(wakes_at) + newly_suspended;
+        if stalled_for < STALL_MIN {
             return;
         }
         self.suspended = suspended;
         let (mut state, now) = self.shared.lock_at(now);
-        state.node.handle_suspension(longer);
-        if stood_still >= 2 * state.node.config().probe_period {
+        state.node.handle_suspension(newly_suspended);
+        if stalled_for >= 2 * state.node.config().probe_period {
             state.stats.stalls += 1;
-            state.stats.stalled_seconds += stood_still.as_secs();
+            state.stats.stalled_seconds += stalled_for.as_secs();
             if state.stall_log.admit(now) {
                 tracing::warn!(
                     "this process stood still for at least {:.1} s, so others may have declared it \
                      down: it was stopped or suspended, or a task blocked its executor",
-                    stood_still.as_secs_f32()
+                    stalled_for.as_secs_f32()
                 );
             }
         }
     }
 
-    fn receive(&mut self, cx: &mut Context<'_>, time_is_up: Instant) -> io::Result<Work> {
+    fn receive(&mut self, cx: &mut Context<'_>, yield_at: Instant) -> io::Result<Work> {
         let read_before = std::mem::take(&mut self.read_before);
-        if self.is_receiving_suspended() {
+        if self.is_receive_paused() {
             return Ok(Work::Nothing);
         }
-        self.receive_again = None;
+        self.receive_resume_at = None;
         let mut work = Work::Nothing;
         let mut errors = 0;
         for read in read_before + 1..=RECEIVES_PER_ROUND_MAX {
@@ -171,18 +171,18 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
             match outcome {
                 Ok((len, from)) => {
                     errors = 0;
-                    self.take_in(len, from);
+                    self.handle_datagram(len, from);
                 }
                 Err(error) => {
                     self.count_or_fail(error)?;
                     errors += 1;
                     if errors == RECEIVE_ERRORS_MAX {
-                        self.suspend_receiving();
+                        self.pause_receive();
                         return Ok(work);
                     }
                 }
             }
-            if read < RECEIVES_PER_ROUND_MAX && self.io.now() >= time_is_up {
+            if read < RECEIVES_PER_ROUND_MAX && self.io.now() >= yield_at {
                 self.read_before = read;
                 return Ok(Work::TimeUp);
             }
@@ -190,7 +190,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         Ok(Work::LimitReached)
     }
 
-    fn take_in(&mut self, len: usize, from: SocketAddr) {
+    fn handle_datagram(&mut self, len: usize, from: SocketAddr) {
         let datagram = self.received.get(..len).unwrap_or_default();
         let (mut state, now) = self.shared.lock_at(self.io.now());
         state.stats.datagrams_received += 1;
@@ -199,7 +199,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
     }
 
     /// Drains ICMP errors. Runs after sending, because a nearby host replies almost immediately.
-    fn take_refusals(&mut self, cx: &mut Context<'_>) -> Work {
+    fn receive_icmp_errors(&mut self, cx: &mut Context<'_>) -> Work {
         let mut work = Work::Nothing;
         for _ in 0..SENDS_PER_ROUND_MAX {
             let refused = self.io.poll_refused(cx, &mut self.received);
@@ -232,22 +232,22 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
         Ok(())
     }
 
-    fn suspend_receiving(&mut self) {
-        self.receive_again = Some(self.io.now() + RECEIVE_PAUSE);
+    fn pause_receive(&mut self) {
+        self.receive_resume_at = Some(self.io.now() + RECEIVE_PAUSE);
         self.shared.lock().stats.receive_pauses += 1;
     }
 
     /// Returns whether receiving is paused. A due timer ends the pause early, because the socket
     /// must be read before a timeout is handled.
-    fn is_receiving_suspended(&self) -> bool {
-        let Some(again) = self.receive_again else {
+    fn is_receive_paused(&self) -> bool {
+        let Some(again) = self.receive_resume_at else {
             return false;
         };
         let due = self.shared.lock().node.poll_timeout();
         self.io.now() < due.map_or(again, |due| due.min(again))
     }
 
-    fn serve_timers(&mut self, cx: &mut Context<'_>) -> Work {
+    fn handle_timers(&mut self, cx: &mut Context<'_>) -> Work {
         let due = {
             let (mut state, now) = self.shared.lock_at(self.io.now());
             let due = state.node.poll_timeout();
@@ -267,7 +267,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
             self.probe_period = state.node.config().probe_period;
             due.into_iter().chain(state.stop_by).chain(view).min()
         };
-        self.wakes_at = due.into_iter().chain(self.receive_again).min();
+        self.wakes_at = due.into_iter().chain(self.receive_resume_at).min();
         match self.wakes_at {
             Some(deadline) if self.io.poll_sleep(cx, deadline).is_ready() => Work::Done,
             Some(_) | None => Work::Nothing,
@@ -275,10 +275,10 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
     }
 
     /// Starts the seed lookups that are due, and passes one completed result to the node.
-    fn look_up(&mut self, cx: &mut Context<'_>) -> Work {
+    fn resolve_seeds(&mut self, cx: &mut Context<'_>) -> Work {
         let names = self.shared.lock().node.poll_lookup();
         if let Some(names) = names {
-            let delayed = self.lookup.begin(names);
+            let delayed = self.lookup.start(names);
             self.shared.lock().stats.lookups_delayed += delayed as u64;
         }
         let Some((name, found)) = self.lookup.poll(cx) else {
@@ -352,7 +352,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Rounds<T, I, C, B> {
     fn publish(&mut self) {
         self.shared.publish();
         if self.unsent.is_none() {
-            self.shared.conclude_goodbye();
+            self.shared.finish_leave();
         }
     }
 }

@@ -12,7 +12,7 @@ use foca_meta::{FlushError, UserEvent};
 use crate::Peer;
 use crate::driver::event_queue::EventQueue;
 use crate::driver::leave::flush_deadline;
-use crate::driver::pending_queries::Asking;
+use crate::driver::pending_queries::PendingQueries;
 use crate::driver::stats::DriverStats;
 use crate::driver::watchdog::Watchdog;
 use crate::election::stability::Stability;
@@ -20,12 +20,12 @@ use crate::io::clock::Clock;
 use crate::log_throttle::LogThrottle;
 use crate::metadata::user_events::EventLog;
 use crate::node::Node;
-use crate::notify::{Waiting, Watched, lock};
-use crate::view::departed::Gone;
-use crate::view::publisher::{Follow, Follower, Newest};
+use crate::notify::{Wakers, Watched, lock};
+use crate::view::departed::Departed;
+use crate::view::publisher::{Latest, Publish, Publisher};
 
 pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
-    state: Mutex<Locked<I, C, B>>,
+    state: Mutex<LockedState<I, C, B>>,
     clock: Option<Clock>,
     pub(crate) watchdog: Watchdog,
     pub(crate) events: Arc<Watched<EventQueue<I>>>,
@@ -33,18 +33,18 @@ pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// Wakes query streams. The value is whether the driver has stopped.
     pub(crate) queries: Arc<Watched<bool>>,
     /// Whether the leave notice has been fully sent, or the driver has stopped.
-    pub(crate) goodbye: Arc<Watched<bool>>,
+    pub(crate) leave_done: Arc<Watched<bool>>,
 }
 
 /// The node and the driver state that the node lock protects.
-pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+pub(crate) struct LockedState<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) node: Node<I, C, B>,
     pub(crate) stats: DriverStats,
     pub(crate) send_error_log: LogThrottle,
     pub(crate) receive_error_log: LogThrottle,
     pub(crate) stall_log: LogThrottle,
     /// Whether the current outgoing datagram is a leave notice, as all are after leaving.
-    says_goodbye: bool,
+    is_leave_notice: bool,
     /// The addresses that a leave notice was sent to.
     pub(crate) leave_recipients: BTreeSet<SocketAddr>,
     pub(crate) phase: Phase,
@@ -52,10 +52,10 @@ pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// notice is unsent.
     pub(crate) stop_by: Option<Instant>,
     /// Created on the first request for a view.
-    pub(crate) follower: Option<Box<dyn Follow<I, C, B>>>,
+    pub(crate) publisher: Option<Box<dyn Publish<I, C, B>>>,
     pub(crate) stability: Stability,
     /// Whether the view may need publishing. Most rounds change nothing.
-    has_news: bool,
+    is_view_dirty: bool,
     was_ready: bool,
     /// The latest known time.
     now: Instant,
@@ -63,12 +63,12 @@ pub(crate) struct Locked<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     touched: bool,
     driver: Option<Waker>,
     /// Membership events taken from the node and not yet published.
-    happened: Vec<Event<I>>,
+    member_events: Vec<Event<I>>,
     /// User events taken from the node and not yet published.
     received: Vec<UserEvent<I>>,
-    pub(crate) asking: Asking,
+    pub(crate) pending_queries: PendingQueries,
     /// Number of live streams of incoming queries.
-    pub(crate) readers: usize,
+    pub(crate) query_streams: usize,
     /// Whether the node has finished the leave of its current identity.
     has_left: bool,
     /// Whether a graceful leave is waiting for its flush.
@@ -93,27 +93,27 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         clock: Option<Clock>,
     ) -> Arc<Self> {
         let watchdog = Watchdog::new(now, clock.clone(), node.config().probe_period);
-        let state = Locked {
+        let state = LockedState {
             stability: Stability::new(now, node.identity().generation()),
             node,
             stats: DriverStats::default(),
             send_error_log: LogThrottle::default(),
             receive_error_log: LogThrottle::default(),
             stall_log: LogThrottle::default(),
-            says_goodbye: false,
+            is_leave_notice: false,
             leave_recipients: BTreeSet::new(),
             phase: Phase::Running,
             stop_by: None,
-            follower: None,
-            has_news: true,
+            publisher: None,
+            is_view_dirty: true,
             was_ready: false,
             now,
             touched: false,
             driver: None,
-            happened: Vec::new(),
+            member_events: Vec::new(),
             received: Vec::new(),
-            asking: Asking::default(),
-            readers: 0,
+            pending_queries: PendingQueries::default(),
+            query_streams: 0,
             has_left: false,
             is_flushing: false,
             flush_error: None,
@@ -125,11 +125,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             events: EventQueue::new(events_max),
             user_events: EventLog::new(),
             queries: Watched::new(false),
-            goodbye: Watched::new(false),
+            leave_done: Watched::new(false),
         })
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Locked<I, C, B>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, LockedState<I, C, B>> {
         lock(&self.state)
     }
 
@@ -139,26 +139,30 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
 
     /// Locks the node and advances its clock to `now`. Returns the resulting time, which never goes
     /// backwards.
-    pub(crate) fn lock_at(&self, now: Instant) -> (MutexGuard<'_, Locked<I, C, B>>, Instant) {
+    pub(crate) fn lock_at(&self, now: Instant) -> (MutexGuard<'_, LockedState<I, C, B>>, Instant) {
         let mut state = self.lock();
         let now = state.advance(now);
         (state, now)
     }
 
     /// Runs `command` under the node lock, then wakes the driver to act on the result.
-    pub(crate) fn command<R>(&self, command: impl FnOnce(&mut Locked<I, C, B>, Instant) -> R) -> R {
+    pub(crate) fn command<R>(
+        &self,
+        command: impl FnOnce(&mut LockedState<I, C, B>, Instant) -> R,
+    ) -> R {
         // Wakes the driver after the lock is released, even if application code panics.
         let mut driver = WakeOnDrop(None);
         let mut state = self.lock();
         driver.0 = state.driver.take();
-        (state.touched, state.has_news) = (true, true);
+        state.touched = true;
+        state.is_view_dirty = true;
         let now = self.clock.as_ref().map_or(state.now, Clock::now);
         let now = state.advance(now);
         command(&mut state, now)
     }
 
     /// Marks the start of a driver round, and returns the current phase.
-    pub(crate) fn begin_round(&self) -> Phase {
+    pub(crate) fn start_round(&self) -> Phase {
         let mut state = self.lock();
         state.touched = false;
         state.phase
@@ -183,57 +187,63 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     /// Publishes the node's output to subscribers. The view is updated before events are queued, so
     /// that the reader of an event finds its effect in the view.
     pub(crate) fn publish(&self) {
-        let (happened, received, waiting, answered, is_asked) = {
+        let (member_events, received, waiting, completed, has_query) = {
             let mut state = self.lock();
             state.leave_if_flushed();
-            state.collect();
-            let waiting = state.show();
+            state.drain_node();
+            let waiting = state.publish_view();
             let received = std::mem::take(&mut state.received);
-            let happened = std::mem::take(&mut state.happened);
-            let is_asked = state.node.has_query();
-            (happened, received, waiting, state.asking.take(), is_asked)
+            let member_events = std::mem::take(&mut state.member_events);
+            let has_query = state.node.has_query();
+            (
+                member_events,
+                received,
+                waiting,
+                state.pending_queries.take(),
+                has_query,
+            )
         };
         waiting.wake();
-        answered.deliver();
-        if is_asked {
+        completed.deliver();
+        if has_query {
             self.queries.change(|_| ());
         }
         if !received.is_empty() {
             self.user_events
                 .change(|log| received.into_iter().for_each(|event| log.push(event)));
         }
-        if happened.is_empty() {
+        if member_events.is_empty() {
             return;
         }
         self.events.change(|queue| {
-            for event in happened {
+            for event in member_events {
                 queue.push(event);
             }
         });
     }
 
     /// Returns the cell that holds the latest view. The first call starts maintaining it.
-    pub(crate) fn newest(&self) -> Arc<Watched<Newest<I>>>
+    pub(crate) fn latest(&self) -> Arc<Watched<Latest<I>>>
     where
         I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
     {
         let mut guard = self.lock();
         let state = &mut *guard;
-        state.collect();
-        let follower = state
-            .follower
-            .get_or_insert_with(|| Box::new(Follower::new(&state.node)));
-        let newest = follower.newest();
-        state.has_news = true;
-        let waiting = state.show();
+        state.drain_node();
+        let publisher = state
+            .publisher
+            .get_or_insert_with(|| Box::new(Publisher::new(&state.node)));
+        let latest = publisher.latest();
+        state.is_view_dirty = true;
+        let waiting = state.publish_view();
         drop(guard);
         waiting.wake();
-        newest
+        latest
     }
 
     /// Wakes the tasks waiting for a leave, if the node has finished it. Must not be called while a
     /// datagram is blocked on the socket.
-    pub(crate) fn conclude_goodbye(&self) {
+    pub(crate) fn finish_leave(&self) {
         let waiting = {
             let mut state = self.lock();
             if !std::mem::take(&mut state.has_left) {
@@ -243,7 +253,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
                 state.stop();
             }
             // Set under the node lock, so that it cannot be attributed to a later identity's leave.
-            self.goodbye.change_silently(|is_over| *is_over = true)
+            self.leave_done.change_deferred(|is_over| *is_over = true)
         };
         waiting.wake();
     }
@@ -255,8 +265,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             state.phase = Phase::Ended;
             state.finish_flush();
             // Deliver the responses that have already arrived before failing the rest.
-            state.collect();
-            state.asking.end_all();
+            state.drain_node();
+            state.pending_queries.end_all();
             state.driver.take()
         };
         drop(driver);
@@ -264,11 +274,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         self.queries.change(|has_ended| *has_ended = true);
         self.events.change(EventQueue::end);
         self.user_events.change(EventLog::end);
-        self.goodbye.change(|is_over| *is_over = true);
+        self.leave_done.change(|is_over| *is_over = true);
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
     /// Advances the known time, which never goes backwards.
     pub(crate) fn advance(&mut self, now: Instant) -> Instant {
         self.now = self.now.max(now);
@@ -281,14 +291,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         now: Instant,
         out: &mut [u8],
     ) -> Option<(SocketAddr, usize)> {
-        self.says_goodbye = self.node.status() == Status::Left;
+        self.is_leave_notice = self.node.status() == Status::Left;
         self.node.poll_transmit(now, out)
     }
 
     /// Records that the last datagram was sent to `to`.
     pub(crate) fn sent(&mut self, to: SocketAddr) {
         self.stats.datagrams_sent += 1;
-        if self.says_goodbye {
+        if self.is_leave_notice {
             self.leave_recipients.insert(to);
         }
     }
@@ -304,7 +314,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
             Phase::Stopping | Phase::Ended => now,
         };
         // The flush must not wait for members that have already departed.
-        self.collect();
+        self.drain_node();
         self.node.start_flush(now, deadline);
         self.is_flushing = true;
         self.leave_if_flushed();
@@ -319,7 +329,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
         // Peers ignore a leave notice from a node that is permanently down.
         self.has_left |= self.node.status() == Status::Defunct;
         // The driver may be past the send step of its round.
-        (self.touched, self.has_news) = (true, true);
+        self.touched = true;
+        self.is_view_dirty = true;
     }
 
     fn finish_flush(&mut self) {
@@ -368,11 +379,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
 
     /// Switches to a new identity and resets the leave state.
     pub(crate) fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
-        self.collect();
+        self.drain_node();
         self.node.set_identity(now, next)?;
         self.has_left = false;
         // A leave notice of the previous identity may still be blocked on the socket.
-        self.says_goodbye = false;
+        self.is_leave_notice = false;
         if self.phase == Phase::Running {
             self.leave_recipients.clear();
         }
@@ -383,78 +394,91 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Locked<I, C, B> {
     }
 
     /// Returns the retained departed members, if a view is being maintained.
-    pub(crate) fn gone(&mut self) -> Option<&mut Gone<I>> {
-        self.follower.as_mut().map(|follower| follower.gone())
+    pub(crate) fn departed(&mut self) -> Option<&mut Departed<I>> {
+        self.publisher
+            .as_mut()
+            .map(|publisher| publisher.departed())
     }
 
     /// Returns the next deadline of the view publisher or the leader election.
     pub(crate) fn view_timeout(&mut self) -> Option<Instant> {
         let expiry = self
-            .follower
+            .publisher
             .as_ref()
             .and_then(|views| views.poll_timeout());
-        let handover = self.electorate().and_then(|state| state.poll_timeout());
+        let handover = self.election_state().and_then(|state| state.poll_timeout());
         expiry.into_iter().chain(handover).min()
     }
 
     /// Publishes the view if it may have changed. Returns the tasks to wake.
-    fn show(&mut self) -> Waiting {
-        let (is_last, is_ready) = (self.phase == Phase::Ended, self.node.is_ready());
-        let Some(follower) = &mut self.follower else {
-            return Waiting::default();
+    fn publish_view(&mut self) -> Wakers {
+        let is_last = self.phase == Phase::Ended;
+        let is_ready = self.node.is_ready();
+        let Some(publisher) = &mut self.publisher else {
+            return Wakers::default();
         };
-        let due = follower.poll_timeout();
+        let due = publisher.poll_timeout();
         let is_due =
-            is_last || follower.has_election_news() || due.is_some_and(|due| due <= self.now);
+            is_last || publisher.has_election_changes() || due.is_some_and(|due| due <= self.now);
         let readiness_changed = is_ready != std::mem::replace(&mut self.was_ready, is_ready);
-        if std::mem::take(&mut self.has_news) || readiness_changed || is_due {
-            return follower.show(self.now, &self.node, is_last);
+        if std::mem::take(&mut self.is_view_dirty) || readiness_changed || is_due {
+            return publisher.publish(self.now, &self.node, is_last);
         }
-        Waiting::default()
+        Wakers::default()
     }
 
     /// Drains the node's events, metadata changes and query results, and applies them to the view
     /// and the election state.
-    pub(crate) fn collect(&mut self) {
-        let first = self.happened.len();
+    pub(crate) fn drain_node(&mut self) {
+        let first = self.member_events.len();
         while let Some(event) = self.node.poll_event() {
-            self.has_news = true;
+            self.is_view_dirty = true;
             if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
                 self.stability.on_change(self.now);
             }
             self.has_left |= event == Event::Left;
             #[cfg(not(feature = "tracing"))]
-            log_conflict(&event);
-            self.happened.push(event);
+            crate::driver::event_queue::log_conflict(&event);
+            self.member_events.push(event);
         }
-        // Until all events are polled, a new generation can appear to have the metadata of the old one.
-        if let Some(follower) = &mut self.follower {
-            for event in &self.happened[first..] {
-                follower.refresh(&self.node, event);
+        // Until all events are polled, a new generation can appear to have the metadata of the old
+        // one.
+        if let Some(publisher) = &mut self.publisher {
+            for event in &self.member_events[first..] {
+                publisher.refresh(&self.node, event);
             }
         }
         while let Some(addr) = self.node.poll_meta_change() {
-            self.has_news = true;
+            self.is_view_dirty = true;
             if addr == *self.node.identity().addr() {
                 self.stability.on_change(self.now);
             }
-            if let Some(follower) = &mut self.follower {
-                follower.note_meta(&self.node, &addr);
+            if let Some(publisher) = &mut self.publisher {
+                publisher.refresh_meta(&self.node, &addr);
             }
         }
         self.node.log_mtu_black_hole();
         let received = std::iter::from_fn(|| self.node.poll_user_event());
         self.received.extend(received);
-        while self.readers == 0
+        while self.query_streams == 0
             && let Some(query) = self.node.poll_query()
         {
             self.node.decline(&query);
         }
-        while let Some((number, answer)) = self.node.poll_response() {
-            if let Some(electorate) = self.follower.as_mut().and_then(|views| views.electorate()) {
-                electorate.on_response(self.now, &mut self.node, number, answer.as_ref().err());
+        while let Some((query_id, response)) = self.node.poll_response() {
+            if let Some(election_state) = self
+                .publisher
+                .as_mut()
+                .and_then(|views| views.election_state())
+            {
+                election_state.on_response(
+                    self.now,
+                    &mut self.node,
+                    query_id,
+                    response.as_ref().err(),
+                );
             }
-            self.asking.end(number, answer);
+            self.pending_queries.end(query_id, response);
         }
         self.run_elections(self.now);
     }
@@ -467,19 +491,6 @@ impl Drop for WakeOnDrop {
         if let Some(waker) = self.0.take() {
             waker.wake();
         }
-    }
-}
-
-/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing` feature the core does that.
-#[cfg(not(feature = "tracing"))]
-fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
-    if let foca_core::Event::Conflict(theirs) = event {
-        tracing::warn!(
-            generation = theirs.generation(),
-            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
-             gives up after {} renewals, so a custom identity may need to implement it",
-            foca_core::RENEWALS_MAX
-        );
     }
 }
 
@@ -518,10 +529,10 @@ mod tests {
     #[test]
     fn command_during_a_round_prevents_parking() {
         let shared = shared(None);
-        assert_eq!(shared.begin_round(), Phase::Running);
+        assert_eq!(shared.start_round(), Phase::Running);
         shared.command(|_, _| ());
         assert!(!shared.park(Waker::noop()));
-        assert_eq!(shared.begin_round(), Phase::Running);
+        assert_eq!(shared.start_round(), Phase::Running);
         assert!(shared.park(Waker::noop()));
     }
 }

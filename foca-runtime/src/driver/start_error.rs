@@ -7,7 +7,7 @@ use foca_core::ConfigError;
 use foca_meta::MetaError;
 
 use crate::crypto::error::SecretError;
-use crate::macros::plain_error;
+use crate::macros::impl_error;
 
 /// An error that prevents a node from starting.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -83,4 +83,4 @@ impl From<SecretError> for StartError {
     }
 }
 
-plain_error!(StartError, InvalidInput);
+impl_error!(StartError, InvalidInput);

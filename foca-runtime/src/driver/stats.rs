@@ -76,8 +76,8 @@ mod tests {
         let value = |name, kind| {
             let mut metrics = stats.iter();
             metrics
-                .find(|it| it.name == name && it.kind == kind)
-                .map(|it| it.value)
+                .find(|metric| metric.name == name && metric.kind == kind)
+                .map(|metric| metric.value)
         };
         assert_eq!(value("yields", None), Some(Reading::Count(5)));
         let refused = Some("refused");

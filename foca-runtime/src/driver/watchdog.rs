@@ -13,7 +13,8 @@ use crate::notify::lock;
 /// to suspect the node by then.
 const STALL_PERIODS: u32 = 5;
 
-/// Lower limit of the stall timeout, so that a scheduling delay does not fail a health check if probes are frequent.
+/// Lower limit of the stall timeout, so that a scheduling delay does not fail a health check if
+/// probes are frequent.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
 /// The result of the driver health check, [`Handle::liveness`](crate::Handle::liveness).
@@ -30,8 +31,8 @@ pub enum Liveness {
 
 /// Tracks when the driver is next due to run.
 ///
-/// It has a lock of its own because a driver can get stuck while it holds the node lock, for example in a `tracing`
-/// subscriber that writes to a full pipe.
+/// It has a lock of its own because a driver can get stuck while it holds the node lock, for
+/// example in a `tracing` subscriber that writes to a full pipe.
 pub(crate) struct Watchdog {
     clock: Option<Clock>,
     state: Mutex<State>,

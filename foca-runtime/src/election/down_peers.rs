@@ -10,7 +10,7 @@ use foca_core::{Identity, Instant};
 const OUTAGE_GAP: Duration = Duration::from_secs(60);
 
 /// The election's record of a peer that was declared down.
-pub(crate) struct Absence {
+pub(crate) struct DownPeer {
     generation: u64,
     /// The peer's rank, if it uses leader election.
     pub(crate) rank: Option<u64>,
@@ -24,7 +24,7 @@ pub(crate) struct Absence {
     pub(crate) was_isolated: bool,
 }
 
-impl Absence {
+impl DownPeer {
     /// Returns whether this node lost more than half of the cluster while the peer was down, which
     /// suggests that it was on the minority side of a partition.
     pub(crate) const fn was_in_minority(&self) -> bool {
@@ -33,13 +33,13 @@ impl Absence {
 }
 
 /// Peers that are currently down. Bounded by the size of the member table.
-pub(crate) struct Absences<I: Identity> {
-    absent: BTreeMap<I::Addr, Absence>,
+pub(crate) struct DownPeers<I: Identity> {
+    absent: BTreeMap<I::Addr, DownPeer>,
     /// The time of the latest failure, and the number of active members before its outage began.
     outage: Option<(Instant, usize)>,
 }
 
-impl<I: Identity> Absences<I> {
+impl<I: Identity> DownPeers<I> {
     pub(crate) const fn new() -> Self {
         Self {
             absent: BTreeMap::new(),
@@ -60,17 +60,17 @@ impl<I: Identity> Absences<I> {
         let ongoing = self.outage.filter(|(last, _)| now < *last + OUTAGE_GAP);
         let members_before = ongoing.map_or(0, |(_, before)| before).max(members + 1);
         self.outage = Some((now, members_before));
-        for absence in self.absent.values_mut() {
-            absence.members_during = absence.members_during.min(members);
+        for down_peer in self.absent.values_mut() {
+            down_peer.members_during = down_peer.members_during.min(members);
         }
-        let absence = Absence {
+        let down_peer = DownPeer {
             generation: peer.generation(),
             rank,
             members_before,
             members_during: members,
             was_isolated: is_isolated && members_before > 2,
         };
-        self.absent.insert(peer.addr().clone(), absence);
+        self.absent.insert(peer.addr().clone(), down_peer);
     }
 
     /// Lowers the expected cluster size after a graceful leave, which is no evidence of a
@@ -79,15 +79,15 @@ impl<I: Identity> Absences<I> {
         if let Some((_, members_before)) = &mut self.outage {
             *members_before = members_before.saturating_sub(1);
         }
-        for absence in self.absent.values_mut() {
-            absence.members_before = absence.members_before.saturating_sub(1);
+        for down_peer in self.absent.values_mut() {
+            down_peer.members_before = down_peer.members_before.saturating_sub(1);
         }
     }
 
     /// Removes the entry at the address of `peer`, and returns it unless the peer has restarted.
-    pub(crate) fn on_up(&mut self, peer: &I) -> Option<Absence> {
-        let absence = self.absent.remove(peer.addr())?;
-        (absence.generation == peer.generation()).then_some(absence)
+    pub(crate) fn on_up(&mut self, peer: &I) -> Option<DownPeer> {
+        let down_peer = self.absent.remove(peer.addr())?;
+        (down_peer.generation == peer.generation()).then_some(down_peer)
     }
 
     /// Drops the entries of peers that are no longer in the member table.
@@ -96,6 +96,6 @@ impl<I: Identity> Absences<I> {
     }
 
     pub(crate) fn ranks(&self) -> impl Iterator<Item = u64> {
-        self.absent.values().filter_map(|absence| absence.rank)
+        self.absent.values().filter_map(|down_peer| down_peer.rank)
     }
 }

@@ -11,12 +11,12 @@ const SILENT_PERIODS: u32 = 2;
 /// because suspicions raised during the isolation may expire just then.
 const RECOVERY_PERIODS: u32 = 2;
 
-pub(crate) struct Contact {
+pub(crate) struct IsolationDetector {
     received_at: Instant,
     recovered_at: Instant,
 }
 
-impl Contact {
+impl IsolationDetector {
     pub(crate) const fn new(now: Instant) -> Self {
         Self {
             received_at: now,

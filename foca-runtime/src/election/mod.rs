@@ -22,4 +22,4 @@ pub(crate) mod token;
 
 /// How long a candidate must be first in line before it leads, so that the previous leader has time
 /// to learn of the change.
-const HANDOVER_DELAY: Duration = Duration::from_secs(2);
+pub(crate) const HANDOVER_DELAY: Duration = Duration::from_secs(2);

@@ -77,9 +77,9 @@ impl<I: Peer> Records<I> {
         let Some(record) = record else {
             return false;
         };
-        self.iter().any(|(witness, testimony)| {
+        self.iter().any(|(witness, witness_record)| {
             let is_overruled = witness < position && record.demotes(witness.1, witness.0);
-            testimony.demotes(addr, rank) && !is_overruled
+            witness_record.demotes(addr, rank) && !is_overruled
         })
     }
 }

@@ -14,7 +14,7 @@ use foca_meta::{PING_QUERY, QueryError};
 use crate::Peer;
 use crate::node::Node;
 
-pub(crate) struct RollCall<I> {
+pub(crate) struct ReachabilityCheck<I> {
     /// Pings in flight, by query ID.
     pending: BTreeMap<u32, I>,
     /// Active participants that did not respond to their last ping.
@@ -23,7 +23,7 @@ pub(crate) struct RollCall<I> {
     probe_failures: u64,
 }
 
-impl<I: Peer> RollCall<I> {
+impl<I: Peer> ReachabilityCheck<I> {
     pub(crate) const fn new() -> Self {
         Self {
             pending: BTreeMap::new(),
@@ -41,7 +41,7 @@ impl<I: Peer> RollCall<I> {
     ) where
         I: 'a,
     {
-        let failures = node.silence.total;
+        let failures = node.probe_failures.total;
         if std::mem::replace(&mut self.probe_failures, failures) == failures {
             return;
         }
@@ -56,10 +56,10 @@ impl<I: Peer> RollCall<I> {
         &mut self,
         now: Instant,
         node: &mut Node<I, C, B>,
-        number: u32,
+        query_id: u32,
         error: Option<&QueryError>,
     ) -> bool {
-        let Some(peer) = self.pending.remove(&number) else {
+        let Some(peer) = self.pending.remove(&query_id) else {
             return false;
         };
         let addr = peer.peer_addr();
@@ -78,10 +78,10 @@ impl<I: Peer> RollCall<I> {
     ) -> bool {
         // Long enough for two retransmissions.
         let timeout = node.config().probe_period * 3 / 2;
-        let Ok(number) = node.query(now, &peer, (PING_QUERY, &[]), timeout) else {
+        let Ok(query_id) = node.query(now, &peer, (PING_QUERY, &[]), timeout) else {
             return false;
         };
-        self.pending.insert(number, peer);
+        self.pending.insert(query_id, peer);
         true
     }
 }

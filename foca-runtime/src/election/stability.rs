@@ -7,8 +7,8 @@ use foca_core::Instant;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Stability {
-    /// The start time and initial generation of the node.
-    start: (Instant, u64),
+    started_at: Instant,
+    initial_generation: u64,
     /// Start of the current period in which the node has been ready without stalling.
     pub(crate) ready_since: Option<Instant>,
     /// Time of the last event that may have changed the leader without its knowledge: a peer was
@@ -20,7 +20,8 @@ pub(crate) struct Stability {
 impl Stability {
     pub(crate) const fn new(now: Instant, generation: u64) -> Self {
         Self {
-            start: (now, generation),
+            started_at: now,
+            initial_generation: generation,
             ready_since: None,
             changed_at: now,
             stalls: 0,
@@ -42,7 +43,7 @@ impl Stability {
     /// Estimates the wall clock in milliseconds from the initial generation and the elapsed time.
     /// Reading the real clock would make simulations irreproducible.
     pub(crate) fn clock_millis(&self, now: Instant) -> u64 {
-        let (started, generation) = self.start;
-        generation.saturating_add(now.duration_since(started).as_millis() as u64)
+        let elapsed = now.duration_since(self.started_at).as_millis() as u64;
+        self.initial_generation.saturating_add(elapsed)
     }
 }

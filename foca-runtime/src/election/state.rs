@@ -9,9 +9,9 @@ use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::QueryError;
 
 use crate::election::HANDOVER_DELAY;
-use crate::election::down_peers::{Absence, Absences};
+use crate::election::down_peers::{DownPeer, DownPeers};
 use crate::election::ranking::{Participant, Position, Records, Standings};
-use crate::election::reachability::RollCall;
+use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::{DEMOTIONS_MAX, Record};
 use crate::election::stability::Stability;
 use crate::election::token::Token;
@@ -33,7 +33,7 @@ const ANTI_ENTROPY_PERIODS: u32 = 2;
 /// majority. If no demotion arrives, the peers that it lost had crashed.
 const MINORITY_WAIT: Duration = Duration::from_secs(5);
 
-pub(crate) struct Electorate<I: Peer> {
+pub(crate) struct ElectionState<I: Peer> {
     records: Arc<Records<I>>,
     /// The local record as last written to the node's metadata.
     published: Option<Record>,
@@ -45,9 +45,9 @@ pub(crate) struct Electorate<I: Peer> {
     demotions: BTreeMap<SocketAddr, u64>,
     /// Demotions that take effect at the given time, unless this node is demoted first.
     deferred: VecDeque<(Instant, Position)>,
-    absences: Absences<I>,
+    down_peers: DownPeers<I>,
     /// Created once an election requires a quorum.
-    roll_call: Option<RollCall<I>>,
+    reachability: Option<ReachabilityCheck<I>>,
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
     /// Peers that appeared within the handover delay, whose election record may still be in flight.
     newcomers: VecDeque<(Instant, SocketAddr)>,
@@ -70,7 +70,7 @@ pub(crate) struct Electorate<I: Peer> {
 }
 
 /// Handlers for view changes.
-impl<I: Peer> Electorate<I> {
+impl<I: Peer> ElectionState<I> {
     pub(crate) fn new<'a>(
         identity: &I,
         stability: &Stability,
@@ -97,8 +97,8 @@ impl<I: Peer> Electorate<I> {
             departed_token: 0,
             demotions: BTreeMap::new(),
             deferred: VecDeque::new(),
-            absences: Absences::new(),
-            roll_call: None,
+            down_peers: DownPeers::new(),
+            reachability: None,
             recent: VecDeque::new(),
             newcomers: VecDeque::new(),
             legacy_successor: None,
@@ -153,8 +153,8 @@ impl<I: Peer> Electorate<I> {
         if self.demotions.get(&addr) < Some(&self.records.position(member).0) {
             self.demotions.remove(&addr);
         }
-        if let Some(absence) = self.absences.on_up(&member.id) {
-            self.on_return(now, addr, &absence);
+        if let Some(down_peer) = self.down_peers.on_up(&member.id) {
+            self.on_return(now, addr, &down_peer);
         }
     }
 
@@ -163,7 +163,7 @@ impl<I: Peer> Electorate<I> {
         &mut self,
         now: Instant,
         member: &MemberView<I>,
-        why: GoneReason,
+        reason: GoneReason,
         members: usize,
         is_isolated: bool,
     ) {
@@ -177,13 +177,13 @@ impl<I: Peer> Electorate<I> {
         let known = self.remove_record(addr);
         let token = known.as_ref().map_or(0, |peer| peer.record.token);
         self.departed_token = self.departed_token.max(token);
-        match why {
+        match reason {
             GoneReason::Down => {
                 let rank = known.map(|peer| peer.rank);
-                self.absences
+                self.down_peers
                     .on_down(now, &member.id, rank, members, is_isolated);
             }
-            GoneReason::Left | GoneReason::Replaced => self.absences.on_left(),
+            GoneReason::Left | GoneReason::Replaced => self.down_peers.on_left(),
         }
     }
 
@@ -191,11 +191,11 @@ impl<I: Peer> Electorate<I> {
     ///
     /// The peer may never learn that it was down, because refuting an earlier suspicion also
     /// revives it. The members that stayed connected therefore demote it explicitly.
-    fn on_return(&mut self, now: Instant, addr: SocketAddr, absence: &Absence) {
-        if absence.was_isolated || absence.was_in_minority() {
+    fn on_return(&mut self, now: Instant, addr: SocketAddr, down_peer: &DownPeer) {
+        if down_peer.was_isolated || down_peer.was_in_minority() {
             // The other side of the partition has had a leader, and is about to demote us.
             self.restarted_at = now;
-            if let Some(rank) = absence.rank.filter(|_| !absence.was_isolated) {
+            if let Some(rank) = down_peer.rank.filter(|_| !down_peer.was_isolated) {
                 self.deferred.push_back((now + MINORITY_WAIT, (rank, addr)));
             }
             return;
@@ -204,7 +204,7 @@ impl<I: Peer> Electorate<I> {
         let seniors = self.records.iter().filter(|(position, _)| {
             *position < own && position.1 != addr && !self.demotions.contains_key(&position.1)
         });
-        if let Some(rank) = absence.rank
+        if let Some(rank) = down_peer.rank
             && seniors.count() < WITNESSES
         {
             self.demotions.insert(addr, rank);
@@ -233,7 +233,7 @@ impl<I: Peer> Electorate<I> {
 }
 
 /// The rank and fencing token of the local node.
-impl<I: Peer> Electorate<I> {
+impl<I: Peer> ElectionState<I> {
     /// Processes the changes since the last call and publishes the local record.
     ///
     /// Returns a new identity to adopt if some peer cannot learn the rank from the record. Peers
@@ -265,15 +265,15 @@ impl<I: Peer> Electorate<I> {
                 self.is_dirty = true;
             }
         }
-        if let Some(roll_call) = &mut self.roll_call {
+        if let Some(reachability) = &mut self.reachability {
             let participants = self.records.peers.values().map(|peer| &peer.id);
-            roll_call.run(now, node, participants);
+            reachability.run(now, node, participants);
         }
         if !std::mem::take(&mut self.is_dirty) {
             return None;
         }
         self.version += 1;
-        self.absences.retain(|addr| node.member(addr).is_some());
+        self.down_peers.retain(|addr| node.member(addr).is_some());
         self.list_demotions();
         let own = self.records.own_position;
         let has_led_behind_us = |(position, record): (Position, &Record)| {
@@ -303,7 +303,10 @@ impl<I: Peer> Electorate<I> {
             return true;
         }
         let text = own.to_string();
-        if node.tell(now, |value| value.election = Some(text)).is_err() {
+        if node
+            .update_local_meta(now, |value| value.election = Some(text))
+            .is_err()
+        {
             return false;
         }
         self.published = Some(own.clone());
@@ -328,7 +331,7 @@ impl<I: Peer> Electorate<I> {
     }
 
     pub(crate) fn require_quorum(&mut self) {
-        self.roll_call.get_or_insert_with(RollCall::new);
+        self.reachability.get_or_insert_with(ReachabilityCheck::new);
     }
 
     /// Handles a completed query, in case it is a reachability ping.
@@ -336,14 +339,14 @@ impl<I: Peer> Electorate<I> {
         &mut self,
         now: Instant,
         node: &mut Node<I, C, B>,
-        number: u32,
+        query_id: u32,
         error: Option<&QueryError>,
     ) {
-        let Some(roll_call) = &mut self.roll_call else {
+        let Some(reachability) = &mut self.reachability else {
             return;
         };
-        let was_in_minority = roll_call.unreachable.len() * 2 > self.records.peers.len();
-        if roll_call.on_response(now, node, number, error) {
+        let was_in_minority = reachability.unreachable.len() * 2 > self.records.peers.len();
+        if reachability.on_response(now, node, query_id, error) {
             self.is_dirty = true;
             if was_in_minority {
                 // The majority may have elected a leader meanwhile.
@@ -395,7 +398,7 @@ impl<I: Peer> Electorate<I> {
     ) {
         let generations = node.all_members().map(|member| member.id.generation());
         let ranks = self.records.peers.values().map(|peer| peer.rank);
-        let known = generations.chain(ranks).chain(self.absences.ranks());
+        let known = generations.chain(ranks).chain(self.down_peers.ranks());
         let last = known.fold(floor, u64::max);
         let records = Arc::make_mut(&mut self.records);
         if last >= records.own_position.0 {
@@ -406,7 +409,7 @@ impl<I: Peer> Electorate<I> {
         records.own.demotions.clear();
         self.demotions.clear();
         self.deferred.clear();
-        self.absences.retain(|_| false);
+        self.down_peers.retain(|_| false);
         self.restarted_at = now;
         self.is_newcomer = false;
         self.is_dirty = true;
@@ -466,11 +469,11 @@ impl<I: Peer> Electorate<I> {
 
     pub(crate) fn standings(&self, view: View<I>) -> Standings<I> {
         let recent = self.recent.iter();
-        let roll_call = self.roll_call.as_ref();
+        let reachability = self.reachability.as_ref();
         Standings {
             view,
             records: Arc::clone(&self.records),
-            unreachable: roll_call.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
+            unreachable: reachability.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
             legacy_successor: self.legacy_successor,
             newcomers: self.newcomers.iter().map(|(_, addr)| *addr).collect(),
             recent: recent.map(|(_, at, was)| (*at, was.clone())).collect(),

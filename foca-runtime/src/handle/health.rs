@@ -30,10 +30,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.shared().watchdog.check()
     }
 
-    /// Returns whether a thread holds the node lock right now, so that most other methods would wait for it.
+    /// Returns whether a thread holds the node lock right now, so that most other methods would
+    /// wait for it.
     ///
-    /// The lock is normally held for microseconds. A health check that calls such methods can poll this together with
-    /// [`liveness`](Self::liveness), to avoid waiting for a driver that is stuck.
+    /// The lock is normally held for microseconds. A health check that calls such methods can poll
+    /// this together with [`liveness`](Self::liveness), to avoid waiting for a driver that is
+    /// stuck.
     #[must_use]
     pub fn is_locked(&self) -> bool {
         self.shared().is_locked()
@@ -45,6 +47,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// several nodes to locate broken network paths.
     #[must_use]
     pub fn probe_failures(&self) -> Vec<ProbeFailures<I>> {
-        self.shared().lock().node.silence.iter().cloned().collect()
+        self.shared()
+            .lock()
+            .node
+            .probe_failures
+            .iter()
+            .cloned()
+            .collect()
     }
 }

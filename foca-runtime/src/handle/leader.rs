@@ -9,7 +9,7 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::notify::Watch;
-use crate::view::publisher::Newest;
+use crate::view::publisher::Latest;
 use crate::{Ended, Handle, MemberView, NodeId, Peer};
 
 /// The credentials of a leader, to pass to a store with every write.
@@ -48,7 +48,7 @@ pub struct Election<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts
     node: Handle<I, C, B>,
     is_candidate: Arc<Filter<I>>,
     quorum: usize,
-    newest: Watch<Newest<I>>,
+    latest: Watch<Latest<I>>,
     /// The leader and the local credentials as last reported by [`changed`](Self::changed).
     seen: (Option<I>, Option<Leadership>),
 }
@@ -73,7 +73,7 @@ where
         self.quorum = candidates;
         if candidates > 1 {
             let shared = self.node.shared();
-            shared.elect(|electorate, _, _, _| electorate.require_quorum());
+            shared.elect(|election_state, _, _, _| election_state.require_quorum());
         }
         self
     }
@@ -123,15 +123,16 @@ where
     pub fn rejected(&self, stored_token: u64) {
         self.node
             .shared()
-            .elect(|electorate, now, _, _| electorate.on_rejected(now, stored_token));
+            .elect(|election_state, now, _, _| election_state.on_rejected(now, stored_token));
     }
 
-    /// Moves this node to the back of the line in all its elections, so that the next candidate leads.
+    /// Moves this node to the back of the line in all its elections, so that the next candidate
+    /// leads.
     pub fn step_down(&self) {
         // Determines whether the next candidate is a version that cannot read our rank.
         self.evaluate();
         let shared = self.node.shared();
-        shared.elect(|electorate, now, node, _| electorate.step_down(now, node));
+        shared.elect(|election_state, now, node, _| election_state.step_down(now, node));
     }
 
     fn evaluate(&self) -> Outcome<I> {
@@ -142,7 +143,7 @@ where
     async fn wait_for<T>(&self, check: impl Fn(Outcome<I>) -> Option<T>) -> Result<T, Ended> {
         poll_fn(|cx| {
             // Register the waker first, so that a change during the evaluation is not missed.
-            let ended = self.newest.poll(cx, |newest| match newest.is_last {
+            let ended = self.latest.poll(cx, |latest| match latest.is_last {
                 true => Poll::Ready(Err(Ended)),
                 false => Poll::Pending,
             });
@@ -159,7 +160,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> {
             node: self.node.clone(),
             is_candidate: Arc::clone(&self.is_candidate),
             quorum: self.quorum,
-            newest: self.newest.another(),
+            latest: self.latest.resubscribe(),
             seen: self.seen.clone(),
         }
     }
@@ -194,7 +195,7 @@ where
             node: self.clone(),
             is_candidate: Arc::new(candidates),
             quorum: 1,
-            newest: self.shared().newest().watch(),
+            latest: self.shared().latest().watch(),
             seen: (None, None),
         }
     }
@@ -226,9 +227,9 @@ where
     /// grows with each consecutive rejection. Prefer [`Election::rejected`], or
     /// [`Election::step_down`] for a planned handover.
     pub fn step_down(&self) {
-        self.shared().elect(|electorate, now, node, stability| {
-            electorate.step_down(now, node);
-            electorate.on_rejected_blindly(now, stability);
+        self.shared().elect(|election_state, now, node, stability| {
+            election_state.step_down(now, node);
+            election_state.on_rejected_blindly(now, stability);
         });
     }
 
@@ -242,16 +243,16 @@ where
         };
         let tally = standings.tally(is_candidate, quorum);
         if tally.legacy_successor != standings.legacy_successor {
-            self.shared().elect(|electorate, _, _, _| {
-                electorate.set_legacy_successor(tally.legacy_successor)
+            self.shared().elect(|election_state, _, _, _| {
+                election_state.set_legacy_successor(tally.legacy_successor)
             });
         }
         match tally.leader {
             Some(leader) if leader.is_me => {
                 // Another thread may have stepped down since the snapshot.
-                let token = self.shared().elect(|electorate, now, _, _| {
-                    let is_settled = electorate.is_settled();
-                    is_settled.then(|| electorate.claim(now, tally.token_floor))
+                let token = self.shared().elect(|election_state, now, _, _| {
+                    let is_settled = election_state.is_settled();
+                    is_settled.then(|| election_state.claim(now, tally.token_floor))
                 });
                 let Some(token) = token.flatten() else {
                     return (None, None);

@@ -23,7 +23,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// See [`MetaError`]. On error the metadata is unchanged.
     pub fn set_meta(&self, value: &(impl Serialize + ?Sized)) -> Result<(), MetaError> {
         // Serialize outside the node lock, because the value may take application locks.
-        let value = Encoded::of(value).ok_or(MetaError::Encoding)?;
+        let value = Encoded::new(value).ok_or(MetaError::Encoding)?;
         self.shared().command(|state, now| match state.phase {
             Phase::Running => state.node.set_encoded_meta(now, value),
             Phase::Stopping | Phase::Ended => Err(MetaError::Stopped),
@@ -44,7 +44,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
         let tags = tags.collect();
         self.shared().command(|state, now| match state.phase {
-            Phase::Running => state.node.tell(now, |own| own.tags = tags),
+            Phase::Running => state.node.update_local_meta(now, |own| own.tags = tags),
             Phase::Stopping | Phase::Ended => Err(MetaError::Stopped),
         })
     }
@@ -59,7 +59,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// See [`EventError`]. On error nothing is sent.
     pub fn send_event(&self, event: &(impl Serialize + ?Sized)) -> Result<(), EventError> {
-        let event = Encoded::of(event).ok_or(EventError::Encoding)?;
+        let event = Encoded::new(event).ok_or(EventError::Encoding)?;
         self.shared().command(|state, now| match state.phase {
             Phase::Running => state.node.send_encoded_event(now, event),
             Phase::Stopping | Phase::Ended => Err(EventError::Stopped),
@@ -75,8 +75,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn user_events<E: DeserializeOwned>(&self) -> UserEvents<I, E> {
         // The node receives user events only once the extension is enabled.
         let types = self.shared().command(|state, now| {
-            let _ = state.node.begin_meta(now);
-            Arc::clone(&state.node.event_types)
+            let _ = state.node.enable_meta(now);
+            Arc::clone(&state.node.event_decoder)
         });
         UserEvents::new(self.shared().user_events.watch(), types)
     }

@@ -93,7 +93,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Waits until the notice of a [`leave`](Self::leave) has been sent, or the driver has stopped.
     /// Use a timeout, because the socket can stay blocked.
     pub async fn left(&self) {
-        let watch = self.0.goodbye.watch();
+        let watch = self.0.leave_done.watch();
         let is_over = |is_over: &mut bool| match is_over {
             true => Poll::Ready(()),
             false => Poll::Pending,
@@ -169,7 +169,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.0.command(|state, now| {
             state.rejoin(now, next)?;
             if state.phase == Phase::Running {
-                self.0.goodbye.with(|is_over| *is_over = false);
+                self.0.leave_done.with(|is_over| *is_over = false);
             }
             Ok(())
         })
@@ -206,10 +206,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// Returns `true` if the leave notice was sent to at least one peer, or there were no peers.
     /// Otherwise peers will report this node as failed.
-    pub async fn shut_down(&self, within: Duration) -> bool {
+    pub async fn shut_down(&self, timeout: Duration) -> bool {
         self.0.command(|state, now| {
-            let is_sent = self.0.goodbye.with(|is_over| *is_over);
-            state.shut_down(now, within, is_sent);
+            let is_sent = self.0.leave_done.with(|is_over| *is_over);
+            state.shut_down(now, timeout, is_sent);
         });
         let events = self.0.events.watch();
         poll_fn(|cx| events.poll(cx, |queue| queue.poll_end())).await;
@@ -287,8 +287,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
 
     /// Calls a function with the application's broadcast handler. Keep it short, because it runs
     /// under the node lock.
-    pub fn with_broadcasts<R>(&self, look: impl FnOnce(&mut B) -> R) -> R {
-        look(self.0.lock().node.broadcasts_mut())
+    pub fn with_broadcasts<R>(&self, access: impl FnOnce(&mut B) -> R) -> R {
+        access(self.0.lock().node.broadcasts_mut())
     }
 
     /// Returns the protocol counters.
@@ -301,19 +301,20 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn driver_stats(&self) -> DriverStats {
         let mut state = self.0.lock();
-        let gone_dropped = state.gone().map_or(0, |gone| gone.dropped);
-        let names_forgotten = state.gone().map_or(0, |gone| gone.names_forgotten);
+        let gone_dropped = state.departed().map_or(0, |gone| gone.dropped);
+        let names_forgotten = state.departed().map_or(0, |gone| gone.names_forgotten);
         let pending_timeouts = state
-            .follower
+            .publisher
             .as_ref()
-            .map_or(0, |follower| follower.pending().timeouts);
+            .map_or(0, |publisher| publisher.pending().timeouts);
         let former_forgotten = state
-            .electorate()
+            .election_state()
             .map_or(0, |state| state.changes_forgotten);
-        let (stats, sealed_forgotten) = (state.stats, state.node.sealing.forgotten());
-        let silent_forgotten = state.node.silence.forgotten;
+        let stats = state.stats;
+        let sealed_forgotten = state.node.sealing.forgotten();
+        let silent_forgotten = state.node.probe_failures.forgotten;
         let metadata_timeouts = state.node.joining.metadata_timeouts;
-        let types = [&state.node.meta_types, &state.node.event_types];
+        let types = [&state.node.meta_decoder, &state.node.event_decoder];
         let undecodable = types.map(|types| types.undecodable()).iter().sum();
         drop(state);
         DriverStats {

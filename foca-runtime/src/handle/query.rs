@@ -13,8 +13,8 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 use foca_meta::{QueryError, RESPONSE_BYTES_MAX};
 use futures_core::Stream;
 
-use crate::driver::pending_queries::Answer;
-use crate::driver::shared::{Locked, Phase};
+use crate::driver::pending_queries::QueryResult;
+use crate::driver::shared::{LockedState, Phase};
 use crate::notify::{Watch, Watched};
 use crate::{Handle, NodeId, Peer};
 
@@ -49,22 +49,26 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         member: &I,
         name: &str,
         payload: &[u8],
-        within: Duration,
+        timeout: Duration,
     ) -> Result<Vec<u8>, QueryError> {
-        let (number, letterbox) = self.shared().command(|state, now| match state.phase {
+        let (query_id, slot) = self.shared().command(|state, now| match state.phase {
             Phase::Running => {
-                let number = state.node.query(now, member, (name, payload), within)?;
-                let letterbox = Watched::new(None);
-                let waiting = &mut state.asking.waiting;
-                waiting.insert(number, Arc::clone(&letterbox));
-                Ok((number, letterbox))
+                let query_id = state.node.query(now, member, (name, payload), timeout)?;
+                let slot = Watched::new(None);
+                let waiting = &mut state.pending_queries.waiting;
+                waiting.insert(query_id, Arc::clone(&slot));
+                Ok((query_id, slot))
             }
             Phase::Stopping | Phase::Ended => Err(QueryError::Stopped),
         })?;
-        let _question = ForgetOnDrop { node: self, number };
-        let letterbox = letterbox.watch();
-        let answer = |it: &mut Option<Answer>| it.take().map_or(Poll::Pending, Poll::Ready);
-        poll_fn(|cx| letterbox.poll(cx, answer)).await
+        let _question = CancelOnDrop {
+            node: self,
+            query_id,
+        };
+        let slot = slot.watch();
+        let response =
+            |slot: &mut Option<QueryResult>| slot.take().map_or(Poll::Pending, Poll::Ready);
+        poll_fn(|cx| slot.poll(cx, response)).await
     }
 
     /// Returns a stream of the queries that members send to this node with [`query`](Self::query).
@@ -87,8 +91,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn queries(&self) -> Queries<I, C, B> {
         self.shared().command(|state, now| {
             // The node receives queries only once the extension is enabled.
-            let _ = state.node.begin_meta(now);
-            state.readers += 1;
+            let _ = state.node.enable_meta(now);
+            state.query_streams += 1;
         });
         Queries {
             ended: self.shared().queries.watch(),
@@ -98,16 +102,20 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
 }
 
 /// Cancels an outgoing query if its future is dropped before the response arrives.
-struct ForgetOnDrop<'a, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+struct CancelOnDrop<'a, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     node: &'a Handle<I, C, B>,
-    number: u32,
+    query_id: u32,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for ForgetOnDrop<'_, I, C, B> {
+impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
-        let Locked { node, asking, .. } = &mut *self.node.shared().lock();
-        if asking.waiting.remove(&self.number).is_some() {
-            node.cancel_query(self.number);
+        let LockedState {
+            node,
+            pending_queries,
+            ..
+        } = &mut *self.node.shared().lock();
+        if pending_queries.waiting.remove(&self.query_id).is_some() {
+            node.cancel_query(self.query_id);
         }
     }
 }
@@ -145,9 +153,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Queries<I, C, B> {
     fn drop(&mut self) {
         self.node.shared().command(|state, _| {
-            state.readers -= 1;
+            state.query_streams -= 1;
             // Declines the queued queries if this was the last stream.
-            state.collect();
+            state.drain_node();
         });
     }
 }
@@ -203,11 +211,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
     /// the sender.
     pub fn respond(self, bytes: impl AsRef<[u8]>) -> Result<(), QueryError> {
         let Self { mut reply, .. } = self;
-        let answered = reply.send(0, bytes.as_ref());
-        if let Err(why) = &answered {
-            let _ = reply.send(1, why.to_string().as_bytes());
+        let completed = reply.send(0, bytes.as_ref());
+        if let Err(error) = &completed {
+            let _ = reply.send(1, error.to_string().as_bytes());
         }
-        answered
+        completed
     }
 
     /// Sends an error response. The sender gets [`QueryError::Failed`] with `code` (0 becomes 1)

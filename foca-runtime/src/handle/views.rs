@@ -7,8 +7,8 @@ use std::time::SystemTime;
 
 use foca_core::{Broadcasts, Codec, State};
 
-use crate::metadata::tags::Own;
-use crate::view::publisher::Newest;
+use crate::metadata::tags::LocalMetadata;
+use crate::view::publisher::Latest;
 use crate::view::treap;
 use crate::{Ended, Handle, MemberView, Peer, Updates, View};
 
@@ -26,7 +26,7 @@ where
     /// Returns a snapshot of the active members, including this node.
     #[must_use]
     pub fn view(&self) -> View<I> {
-        self.shared().newest().with(|newest| newest.view.clone())
+        self.shared().latest().with(|latest| latest.view.clone())
     }
 
     /// Subscribes to membership changes. The first update lists all active members, and later ones
@@ -39,7 +39,7 @@ where
     /// [`events_max(1)`](crate::NodeConfig::events_max).
     #[must_use]
     pub fn watch(&self) -> Updates<I> {
-        Updates::new(self.shared().newest().watch())
+        Updates::new(self.shared().latest().watch())
     }
 
     /// Removes a departed member from [`View::gone`] before its retention time ends, on this node
@@ -60,7 +60,7 @@ where
     /// ```
     pub fn forget(&self, gone: &I) -> bool {
         self.shared()
-            .command(|state, _| state.gone().is_some_and(|members| members.forget(gone)))
+            .command(|state, _| state.departed().is_some_and(|members| members.forget(gone)))
     }
 
     /// Applies another node's decision to forget the member that it lists as `name` and `id`.
@@ -79,18 +79,18 @@ where
             is_same && member.id.generation() <= id.generation()
         };
         self.shared().command(|state, now| {
-            let Some(follower) = &mut state.follower else {
+            let Some(publisher) = &mut state.publisher else {
                 return Vec::new();
             };
-            let active = treap::get(&follower.view().tree, id.addr());
+            let active = treap::get(&publisher.view().tree, id.addr());
             let listed = active.map(|active| active.listed().unwrap_or_else(|| Arc::clone(active)));
             if let Some(listed) = listed.filter(|listed| listed.id != *id && is_meant(listed)) {
-                follower.gone().forget_on_departure(now, &listed.id);
+                publisher.departed().forget_on_departure(now, &listed.id);
             }
-            follower.gone().forget_on_departure(now, id);
+            publisher.departed().forget_on_departure(now, id);
             // Another member may have the same name.
-            let is_listed = follower.gone().get(id).is_some();
-            follower.gone().remove_if(|member| match is_listed {
+            let is_listed = publisher.departed().get(id).is_some();
+            publisher.departed().remove_if(|member| match is_listed {
                 true => member.id == *id,
                 false => is_meant(member),
             })
@@ -120,9 +120,9 @@ where
         tags: impl IntoIterator<Item = (K, V)>,
     ) -> bool {
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
-        let own = Own {
+        let own = LocalMetadata {
             tags: tags.collect(),
-            ..Own::default()
+            ..LocalMetadata::default()
         };
         let value = own.to_value().map(Arc::<[u8]>::from);
         let (Ok(value), None) = (value, self.view().get(gone.addr())) else {
@@ -131,9 +131,9 @@ where
         let ago = since.elapsed().unwrap_or_default();
         self.shared().command(|state, now| {
             let member = MemberView::new(gone.clone(), State::Down, false);
-            let member = member.with_meta(Some(&value), &state.node.meta_types);
-            let gone = state.gone();
-            gone.is_some_and(|gone| gone.add(now, member.known_since(since), ago))
+            let member = member.with_meta(Some(&value), &state.node.meta_decoder);
+            let gone = state.departed();
+            gone.is_some_and(|gone| gone.add(now, member.with_since(since), ago))
         })
     }
 
@@ -159,15 +159,15 @@ where
     ///
     /// Fails if this node leaves or stops first.
     pub async fn ready(&self) -> Result<View<I>, Ended> {
-        let newest = self.shared().newest().watch();
+        let latest = self.shared().latest().watch();
         self.shared()
             .command(|state, now| state.node.readiness(now));
         poll_fn(|cx| {
-            newest.poll(cx, |newest| match newest {
-                Newest { is_last: true, .. } => Poll::Ready(Err(Ended)),
-                Newest { view, .. } if view.me().is_none() => Poll::Ready(Err(Ended)),
-                Newest { view, is_ready, .. } if *is_ready => Poll::Ready(Ok(view.clone())),
-                Newest { .. } => Poll::Pending,
+            latest.poll(cx, |latest| match latest {
+                Latest { is_last: true, .. } => Poll::Ready(Err(Ended)),
+                Latest { view, .. } if view.me().is_none() => Poll::Ready(Err(Ended)),
+                Latest { view, is_ready, .. } if *is_ready => Poll::Ready(Ok(view.clone())),
+                Latest { .. } => Poll::Pending,
             })
         })
         .await

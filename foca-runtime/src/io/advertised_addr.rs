@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
-use crate::macros::plain_error;
+use crate::macros::impl_error;
 
 /// Returns the address to advertise for a socket bound to `bound`: `named` if given, otherwise
 /// `bound`. Port 0 is replaced with the bound port.
@@ -38,12 +38,12 @@ fn unusable(ip: IpAddr) -> Option<&'static str> {
         IpAddr::V6(v6) if v6.is_unicast_link_local() => {
             Some("a link-local address, which means something else on every link")
         }
-        IpAddr::V4(_) | IpAddr::V6(_) => no_single_host(ip),
+        IpAddr::V4(_) | IpAddr::V6(_) => describe_non_unicast(ip),
     }
 }
 
 /// Describes `ip` if it is a wildcard, multicast or broadcast address.
-pub(crate) fn no_single_host(ip: IpAddr) -> Option<&'static str> {
+pub(crate) fn describe_non_unicast(ip: IpAddr) -> Option<&'static str> {
     let ip = ip.to_canonical();
     if ip.is_unspecified() {
         return Some("which stands for every address of a host");
@@ -90,7 +90,7 @@ impl fmt::Display for AdvertisedError {
     }
 }
 
-plain_error!(AdvertisedError, InvalidInput);
+impl_error!(AdvertisedError, InvalidInput);
 
 #[cfg(test)]
 mod tests {
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn unreachable_addresses_are_refused() {
+    fn unreachable_addresses_are_rejected() {
         for (bound, named) in [
             ("0.0.0.0:8000", None),
             ("[::]:8000", None),

@@ -8,7 +8,7 @@ use std::net::{SocketAddr, UdpSocket};
 ///
 /// Every later operation on the socket must be wrapped in [`retry_on_icmp_error`].
 pub fn enable_icmp_errors(socket: &UdpSocket) {
-    system::hear(socket);
+    system::enable(socket);
 }
 
 /// Runs a socket operation, and retries it a few times if it fails.
@@ -20,7 +20,7 @@ pub fn enable_icmp_errors(socket: &UdpSocket) {
 ///
 /// Returns the error of the last attempt.
 pub fn retry_on_icmp_error<T>(operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    system::repeat(operation)
+    system::retry(operation)
 }
 
 /// Reads the next ICMP port unreachable error without blocking. Writes the start of the datagram
@@ -46,7 +46,7 @@ mod system {
     /// any time.
     const ATTEMPTS_MAX: usize = 4;
 
-    pub(super) fn hear(socket: &UdpSocket) {
+    pub(super) fn enable(socket: &UdpSocket) {
         // Failure only means that no errors are reported. An IPv6 socket can also send to IPv4.
         let _ = setsockopt(socket, Ipv4RecvErr, &true);
         if socket.local_addr().is_ok_and(|addr| addr.is_ipv6()) {
@@ -54,7 +54,7 @@ mod system {
         }
     }
 
-    pub(super) fn repeat<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    pub(super) fn retry<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         let mut outcome = operation();
         for _ in 1..ATTEMPTS_MAX {
             match &outcome {
@@ -70,19 +70,20 @@ mod system {
             let mut control = cmsg_space!(sock_extended_err, sockaddr_in6);
             let mut parts = [IoSliceMut::new(quoted)];
             let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
-            let (fd, control) = (socket.as_raw_fd(), Some(control.as_mut_slice()));
-            let message = recvmsg::<SockaddrStorage>(fd, &mut parts, control, flags).ok()?;
-            let is_refusal = message
+            let fd = socket.as_raw_fd();
+            let message =
+                recvmsg::<SockaddrStorage>(fd, &mut parts, Some(&mut control), flags).ok()?;
+            let is_port_unreachable = message
                 .cmsgs()
-                .is_ok_and(|mut all| all.any(|it| is_refusal(&it)));
-            let (len, to) = (message.bytes, message.address.as_ref().and_then(address));
-            if let Some(to) = to.filter(|_| is_refusal) {
-                return Some((len, to));
+                .is_ok_and(|mut all| all.any(|cmsg| is_port_unreachable(&cmsg)));
+            let to = message.address.as_ref().and_then(address);
+            if let Some(to) = to.filter(|_| is_port_unreachable) {
+                return Some((message.bytes, to));
             }
         }
     }
 
-    fn is_refusal(message: &ControlMessageOwned) -> bool {
+    fn is_port_unreachable(message: &ControlMessageOwned) -> bool {
         let (ControlMessageOwned::Ipv4RecvErr(error, _)
         | ControlMessageOwned::Ipv6RecvErr(error, _)) = message
         else {
@@ -93,10 +94,10 @@ mod system {
 
     /// Converts a socket address, mapping IPv4-mapped IPv6 addresses back to IPv4.
     fn address(name: &SockaddrStorage) -> Option<SocketAddr> {
-        let v4 = name.as_sockaddr_in().map(|it| SocketAddr::V4((*it).into()));
+        let v4 = name.as_sockaddr_in().map(|v4| SocketAddr::V4((*v4).into()));
         let v6 = || {
             name.as_sockaddr_in6()
-                .map(|it| SocketAddr::V6((*it).into()))
+                .map(|v6| SocketAddr::V6((*v6).into()))
         };
         let addr = v4.or_else(v6)?;
         Some(SocketAddr::new(addr.ip().to_canonical(), addr.port()))
@@ -107,9 +108,9 @@ mod system {
 mod system {
     use super::{SocketAddr, UdpSocket, io};
 
-    pub(super) const fn hear(_: &UdpSocket) {}
+    pub(super) const fn enable(_: &UdpSocket) {}
 
-    pub(super) fn repeat<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    pub(super) fn retry<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         operation()
     }
 

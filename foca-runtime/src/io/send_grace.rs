@@ -1,8 +1,9 @@
 //! Grace period for send errors of the local host.
 //!
-//! A probe that never left says nothing about its target, so it should cause no suspicion. But a queue or filter can
-//! drop packets indefinitely, and then no crashed peer would ever be detected. After the grace period such errors count
-//! as packet loss, which is how they look on a socket without `IP_RECVERR`.
+//! A probe that never left says nothing about its target, so it should cause no suspicion. But a
+//! queue or filter can drop packets indefinitely, and then no crashed peer would ever be detected.
+//! After the grace period such errors count as packet loss, which is how they look on a socket
+//! without `IP_RECVERR`.
 
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ const GRACE_PERIODS: u32 = 10;
 
 /// Probe periods without an error after which the next one starts a new grace period.
 ///
-/// A successful send cannot end a burst, because a filter may affect only some destinations. This is far longer than the
-/// time between two probes of a node with poor local health.
+/// A successful send cannot end a burst, because a filter may affect only some destinations. This
+/// is far longer than the time between two probes of a node with poor local health.
 const RESET_PERIODS: u32 = 60;
 
 /// Tracks the current burst of local send errors.

@@ -49,10 +49,10 @@ impl SocketError {
     /// Classifies an I/O error.
     #[must_use]
     pub fn of(error: &io::Error) -> Self {
-        if let Some(kind) = error.raw_os_error().and_then(of_code) {
+        if let Some(kind) = error.raw_os_error().and_then(classify_code) {
             return kind;
         }
-        let known = OF_KIND.iter().find(|(kind, _)| *kind == error.kind());
+        let known = ERROR_KINDS.iter().find(|(kind, _)| *kind == error.kind());
         known.map_or(Self::Other, |(_, kind)| *kind)
     }
 
@@ -125,7 +125,7 @@ impl fmt::Display for SocketError {
     }
 }
 
-const OF_KIND: [(ErrorKind, SocketError); 12] = [
+const ERROR_KINDS: [(ErrorKind, SocketError); 12] = [
     (ErrorKind::AddrNotAvailable, SocketError::Unreachable),
     (ErrorKind::ConnectionAborted, SocketError::Reset),
     (ErrorKind::ConnectionRefused, SocketError::Refused),
@@ -163,7 +163,7 @@ const FATAL_CODES: [i32; 0] = [];
 
 /// Classifies the OS error codes that have no `ErrorKind`.
 #[cfg(unix)]
-const fn of_code(code: i32) -> Option<SocketError> {
+const fn classify_code(code: i32) -> Option<SocketError> {
     match code {
         libc::ENOBUFS => Some(SocketError::NoBuffers),
         libc::EMSGSIZE => Some(SocketError::TooLong),
@@ -179,7 +179,7 @@ const fn of_code(code: i32) -> Option<SocketError> {
 
 /// Classifies the OS error codes that have no `ErrorKind`.
 #[cfg(windows)]
-const fn of_code(code: i32) -> Option<SocketError> {
+const fn classify_code(code: i32) -> Option<SocketError> {
     const WSAEMSGSIZE: i32 = 10_040;
     const WSAENETRESET: i32 = 10_052;
     const WSAENOBUFS: i32 = 10_055;
@@ -194,7 +194,7 @@ const fn of_code(code: i32) -> Option<SocketError> {
 }
 
 #[cfg(not(any(unix, windows)))]
-const fn of_code(_: i32) -> Option<SocketError> {
+const fn classify_code(_: i32) -> Option<SocketError> {
     None
 }
 

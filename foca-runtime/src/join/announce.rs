@@ -53,14 +53,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Sends a round of join requests if one is due.
-    pub(crate) fn serve_seeds(&mut self, now: Instant) {
+    pub(crate) fn handle_seed_timeout(&mut self, now: Instant) {
         if self.seeds.poll_timeout().is_none_or(|due| now < due) {
             return;
         }
-        let silent: Vec<I::Addr> = self.seeds.silent().cloned().collect();
-        for seed in &silent {
-            if self.has_answered(seed) {
-                self.seeds.mark_answered(seed);
+        let unresponsive: Vec<I::Addr> = self.seeds.unresponsive().cloned().collect();
+        for seed in &unresponsive {
+            if self.has_responded(seed) {
+                self.seeds.mark_responded(seed);
             }
         }
         let turn = self.seeds.handle_timeout(now, self.foca.config());
@@ -72,16 +72,16 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Marks seeds that have become members as responsive. Stops at the first that has not, which
     /// keeps the cost per datagram constant.
-    pub(crate) fn note_answers(&mut self, now: Instant) {
+    pub(crate) fn mark_responsive_seeds(&mut self, now: Instant) {
         if !self.seeds.is_retrying() && !self.joining.is_newcomer() {
             return;
         }
-        while let Some(seed) = self.seeds.first_silent()
-            && self.has_answered(&seed)
+        while let Some(seed) = self.seeds.first_unresponsive()
+            && self.has_responded(&seed)
         {
-            self.seeds.mark_answered(&seed);
+            self.seeds.mark_responded(&seed);
         }
-        if self.joining.is_newcomer() && self.seeds.have_all_answered() {
+        if self.joining.is_newcomer() && self.seeds.have_all_responded() {
             self.finish_handshakes(now);
         }
         if !self.joining.is_newcomer() {
@@ -106,10 +106,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Returns the addresses and unresolved names of the seeds that have not responded.
-    pub(crate) fn silent_seeds(&self) -> Vec<String> {
+    pub(crate) fn unresponsive_seeds(&self) -> Vec<String> {
         self.seeds
-            .silent()
-            .filter(|seed| !self.has_answered(seed))
+            .unresponsive()
+            .filter(|seed| !self.has_responded(seed))
             .map(|seed| seed.clone().into().to_string())
             .chain(self.seeds.unresolved().cloned())
             .collect()
@@ -124,7 +124,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Returns whether a seed leads to an active member or to this node.
-    fn has_answered(&self, seed: &I::Addr) -> bool {
+    fn has_responded(&self, seed: &I::Addr) -> bool {
         let addr = self.seeds.resolve(seed);
         addr == self.foca.identity().addr() || self.is_active(addr) || self.is_active(seed)
     }

@@ -7,18 +7,18 @@ use std::time::Duration;
 use foca_core::{Instant, Status};
 
 use crate::Peer;
-use crate::config::Common;
+use crate::config::CommonConfig;
 use crate::join::metadata_wait::MetadataWait;
 
 /// Maximum number of seeds listed in one message.
-const SEEDS_SHOWN_MAX: usize = 10;
+const SEEDS_LISTED_MAX: usize = 10;
 
 /// Bounds of the interval between warnings about unresponsive seeds.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(600);
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
+const INTERVAL_MAX: Duration = Duration::from_secs(600);
 
 /// The progress of a node from startup to readiness.
-pub(crate) struct Joining {
+pub(crate) struct JoinProgress {
     /// The configured seeds other than this node.
     pub(crate) seeds: Vec<String>,
     /// The addresses of the active saved members, if there are no seeds.
@@ -32,7 +32,7 @@ pub(crate) struct Joining {
     due: Option<Instant>,
     /// Whether to log the next join. Only the first join and those after a warning are logged,
     /// because unauthenticated senders can fake members that come and go.
-    is_news: bool,
+    log_next_join: bool,
     /// The end of the join timeout, while the node is a newcomer: it has not met an established
     /// member, and some seeds have not responded.
     pub(super) newcomer_until: Option<Instant>,
@@ -44,7 +44,7 @@ pub(crate) struct Joining {
     /// Once set, stays set until the node leaves.
     pub(super) is_ready: bool,
     /// When the node found the cluster or, before that, its first peer.
-    pub(super) answered: Option<Instant>,
+    pub(super) contacted_at: Option<Instant>,
     /// Number of anti-entropy rounds that found a peer with the same member list.
     equal: u64,
     /// Time of the latest such round.
@@ -61,20 +61,20 @@ pub(crate) struct Joining {
 /// Formats seeds for a message, abbreviating a long list. A node without seeds joins through its
 /// saved members.
 pub(crate) fn list_seeds(seeds: &[String]) -> String {
-    match seeds.len().checked_sub(SEEDS_SHOWN_MAX) {
+    match seeds.len().checked_sub(SEEDS_LISTED_MAX) {
         None if seeds.is_empty() => "the saved members".to_owned(),
         None | Some(0) => seeds.join(", "),
         Some(others) => {
-            let shown = seeds[..SEEDS_SHOWN_MAX].join(", ");
-            format!("{shown} and {others} others")
+            let listed = seeds[..SEEDS_LISTED_MAX].join(", ");
+            format!("{listed} and {others} others")
         }
     }
 }
 
-impl Joining {
-    pub(crate) fn new<I: Peer, C>(now: Instant, config: &Common<I, C>) -> Self {
+impl JoinProgress {
+    pub(crate) fn new<I: Peer, C>(now: Instant, config: &CommonConfig<I, C>) -> Self {
         let join_timeout = config.join_timeout;
-        let mut seeds = config.others_to_join();
+        let mut seeds = config.remote_seeds();
         // An agent also passes its saved members as seeds, which can duplicate them.
         let mut seen = BTreeSet::new();
         seeds.retain(|seed| seen.insert(seed.clone()));
@@ -84,20 +84,20 @@ impl Joining {
             .filter(|member| seeds.is_empty() && member.state.is_active())
             .map(|member| member.id.peer_addr().to_string())
             .collect();
-        let has_others = !seeds.is_empty() || !saved.is_empty();
+        let expects_peers = !seeds.is_empty() || !saved.is_empty();
         Self {
             seeds,
             saved,
             join_timeout,
             status: Status::Alone,
             since: now,
-            due: has_others.then(|| now + join_timeout),
-            is_news: true,
-            newcomer_until: has_others.then(|| now + join_timeout),
+            due: expects_peers.then(|| now + join_timeout),
+            log_next_join: true,
+            newcomer_until: expects_peers.then(|| now + join_timeout),
             has_timed_out: false,
             handshakes_until: None,
-            is_ready: !has_others,
-            answered: None,
+            is_ready: !expects_peers,
+            contacted_at: None,
             equal: 0,
             agreed: None,
             has_agreed: false,
@@ -113,20 +113,21 @@ impl Joining {
         if status == self.status {
             return;
         }
-        if !self.takes_part() && self.has_others() {
+        if !self.is_participating() && self.expects_peers() {
             self.newcomer_until = Some(now + self.join_timeout);
         }
         self.status = status;
         self.since = now;
-        self.due = (status == Status::Alone && self.has_others()).then(|| now + self.join_timeout);
+        self.due =
+            (status == Status::Alone && self.expects_peers()).then(|| now + self.join_timeout);
         if !self.is_ready {
             self.check_at = Some(now);
         }
         match status {
             Status::Alone => {}
             Status::Joined => {
-                self.answered.get_or_insert(now);
-                if std::mem::take(&mut self.is_news) {
+                self.contacted_at.get_or_insert(now);
+                if std::mem::take(&mut self.log_next_join) {
                     tracing::info!("joined the cluster");
                 }
             }
@@ -134,7 +135,7 @@ impl Joining {
                 self.newcomer_until = None;
                 self.handshakes_until = None;
                 self.is_ready = false;
-                self.answered = None;
+                self.contacted_at = None;
                 self.agreed = None;
                 self.has_agreed = false;
                 self.metadata = None;
@@ -145,7 +146,7 @@ impl Joining {
 
     /// Records `equal`, the total of anti-entropy rounds that found a peer with the same member
     /// list.
-    pub(super) fn compared(&mut self, now: Instant, equal: u64) {
+    pub(super) fn record_agreements(&mut self, now: Instant, equal: u64) {
         if equal > std::mem::replace(&mut self.equal, equal) {
             self.agreed = Some(now);
             self.has_agreed = true;
@@ -166,8 +167,8 @@ impl Joining {
             waited.as_secs(),
             list_seeds(&self.seeds)
         );
-        self.due = Some(now + waited.clamp(PAUSE_MIN, PAUSE_MAX));
-        self.is_news = true;
+        self.due = Some(now + waited.clamp(INTERVAL_MIN, INTERVAL_MAX));
+        self.log_next_join = true;
         true
     }
 
@@ -185,11 +186,11 @@ impl Joining {
     }
 
     /// Returns whether there are seeds or saved members to wait for.
-    pub(crate) const fn has_others(&self) -> bool {
+    pub(crate) const fn expects_peers(&self) -> bool {
         !self.seeds.is_empty() || !self.saved.is_empty()
     }
 
-    pub(super) const fn takes_part(&self) -> bool {
+    pub(super) const fn is_participating(&self) -> bool {
         matches!(self.status, Status::Alone | Status::Joined)
     }
 

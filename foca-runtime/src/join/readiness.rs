@@ -8,7 +8,7 @@ use foca_core::{Broadcasts, Codec, Instant, Status, Wire};
 
 use crate::Peer;
 use crate::join::metadata_wait::{META_WAIT, MetadataWait};
-use crate::join::progress::{Joining, list_seeds};
+use crate::join::progress::{JoinProgress, list_seeds};
 use crate::node::Node;
 
 /// Maximum time that readiness waits for a peer with the same member list.
@@ -88,27 +88,27 @@ impl fmt::Display for Readiness {
 enum Missing {
     Left,
     Defunct,
-    Answer,
+    Response,
     Seeds,
     Agreement,
     Meta,
 }
 
-impl Joining {
+impl JoinProgress {
     /// Returns the first unmet readiness condition, ignoring metadata.
-    fn waits_for(&self, now: Instant, compares: bool) -> Option<Missing> {
-        let answered = self.answered.unwrap_or(now);
+    fn waits_for(&self, now: Instant, has_anti_entropy: bool) -> Option<Missing> {
+        let contacted_at = self.contacted_at.unwrap_or(now);
         match self.status {
             Status::Left => Some(Missing::Left),
             Status::Defunct => Some(Missing::Defunct),
             _ if self.is_ready => None,
             Status::Alone => {
-                let is_first = !self.has_others() || now >= self.since + self.join_timeout;
-                (!is_first).then_some(Missing::Answer)
+                let is_first = !self.expects_peers() || now >= self.since + self.join_timeout;
+                (!is_first).then_some(Missing::Response)
             }
             Status::Joined if self.is_newcomer() => Some(Missing::Seeds),
-            Status::Joined if self.has_agreed || now >= answered + AGREEMENT_WAIT => None,
-            Status::Joined => compares.then_some(Missing::Agreement),
+            Status::Joined if self.has_agreed || now >= contacted_at + AGREEMENT_WAIT => None,
+            Status::Joined => has_anti_entropy.then_some(Missing::Agreement),
         }
     }
 }
@@ -116,17 +116,17 @@ impl Joining {
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
     pub(crate) fn readiness(&mut self, now: Instant) -> Readiness {
-        self.follow_status(now);
+        self.sync_status(now);
         self.joining.check_at = Some(now);
         match self.update_readiness(now) {
             None => Readiness::Ready,
             Some(Missing::Left) => Readiness::Left,
             Some(Missing::Defunct) => Readiness::Defunct,
-            Some(Missing::Answer) => Readiness::AwaitingPeer {
+            Some(Missing::Response) => Readiness::AwaitingPeer {
                 seeds: self.joining.seeds.clone(),
             },
             Some(Missing::Seeds) => Readiness::AwaitingSeeds {
-                seeds: self.silent_seeds(),
+                seeds: self.unresponsive_seeds(),
             },
             Some(Missing::Agreement) => Readiness::AwaitingMembers,
             Some(Missing::Meta) => Readiness::AwaitingMetadata,
@@ -135,9 +135,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Returns the seeds, or else the saved members, as long as no peer has responded.
     pub(crate) fn unreachable_seeds(&mut self, now: Instant) -> Vec<String> {
-        self.follow_status(now);
+        self.sync_status(now);
         let joining = &self.joining;
-        if !joining.takes_part() || joining.answered.is_some() {
+        if !joining.is_participating() || joining.contacted_at.is_some() {
             return Vec::new();
         }
         joining
@@ -151,7 +151,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Returns when a peer last had the same member list.
     pub(crate) fn agreed(&mut self, now: Instant) -> Option<Instant> {
         self.joining
-            .compared(now, self.foca.stats().comparisons_equal);
+            .record_agreements(now, self.foca.stats().comparisons_equal);
         self.joining.agreed
     }
 
@@ -161,8 +161,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Runs the readiness check and join warnings that are due. `equal` is the total of
     /// anti-entropy rounds that found a peer with the same member list.
-    pub(crate) fn serve_joining(&mut self, now: Instant, equal: u64) {
-        self.joining.compared(now, equal);
+    pub(crate) fn handle_join_timeout(&mut self, now: Instant, equal: u64) {
+        self.joining.record_agreements(now, equal);
         if !self.joining.is_ready {
             self.update_readiness(now);
         }
@@ -170,7 +170,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.warn_about_aliases();
         }
         if self.joining.check_at.is_some_and(|at| at <= now) {
-            self.joining.check_at = self.joining.takes_part().then(|| now + CHECK_PERIOD);
+            self.joining.check_at = self.joining.is_participating().then(|| now + CHECK_PERIOD);
         }
     }
 
@@ -178,10 +178,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     pub(crate) fn establish(&mut self, now: Instant, peer: Option<I>) {
         self.joining.newcomer_until = None;
         self.joining.has_timed_out = false;
-        self.joining.answered = Some(now);
+        self.joining.contacted_at = Some(now);
         // Agreement with other newcomers says nothing about the members that `peer` knows.
         let stats = self.foca.stats();
-        self.joining.compared(now, stats.comparisons_equal);
+        self.joining.record_agreements(now, stats.comparisons_equal);
         self.joining.has_agreed = false;
         if stats.comparisons > 0 {
             self.foca.reconcile_now(now, peer);
@@ -190,14 +190,14 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     fn update_readiness(&mut self, now: Instant) -> Option<Missing> {
         let config = self.foca.config();
-        let compares = config.wire == Wire::Native && config.reconciliation.is_some();
+        let has_anti_entropy = config.wire == Wire::Native && config.reconciliation.is_some();
         self.joining
-            .compared(now, self.foca.stats().comparisons_equal);
-        let mut missing = self.joining.waits_for(now, compares);
+            .record_agreements(now, self.foca.stats().comparisons_equal);
+        let mut missing = self.joining.waits_for(now, has_anti_entropy);
         if missing.is_none() && !self.joining.is_ready && self.joining.status == Status::Joined {
             // Without anti-entropy nothing proves the list complete, so allow time for gossip.
-            let answered = self.joining.answered.unwrap_or(now);
-            let is_settled = compares || now >= answered + META_WAIT;
+            let contacted_at = self.joining.contacted_at.unwrap_or(now);
+            let is_settled = has_anti_entropy || now >= contacted_at + META_WAIT;
             missing = (!self.poll_metadata(now) || !is_settled).then_some(Missing::Meta);
         }
         if missing != Some(Missing::Meta) {
@@ -207,15 +207,15 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             && std::mem::take(&mut self.joining.has_timed_out)
             && self.joining.status == Status::Joined
         {
-            self.warn_about_island();
+            self.warn_if_only_newcomers();
         }
         self.joining.is_ready = missing.is_none();
         self.joining.check_at = self.joining.check_at.filter(|_| missing.is_some());
         missing
     }
 
-    fn warn_about_island(&self) {
-        let seeds = self.silent_seeds();
+    fn warn_if_only_newcomers(&self) {
+        let seeds = self.unresponsive_seeds();
         if !seeds.is_empty() {
             tracing::warn!(
                 "the join timeout has ended with only other newcomers, and no answer from {}; if a cluster runs there, this \

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::thread;
 
-use crate::io::advertised_addr::no_single_host;
+use crate::io::advertised_addr::describe_non_unicast;
 use crate::notify::{Watch, Watched};
 
 /// Maximum number of addresses used per seed name. One responsive seed is enough, and resolvers
@@ -39,16 +39,16 @@ impl Default for Resolver {
     }
 }
 
-type Found = io::Result<Vec<SocketAddr>>;
+type LookupResult = io::Result<Vec<SocketAddr>>;
 
 /// A name and the result of resolving it.
-type Answer = (String, Found);
+type Completed = (String, LookupResult);
 
 /// Resolves each name on its own thread, so that a slow lookup blocks neither the executor nor
 /// other names.
 pub(crate) struct Lookup {
     resolver: Resolver,
-    answers: Watch<Vec<Answer>>,
+    results: Watch<Vec<Completed>>,
     waiting: VecDeque<String>,
     running: BTreeSet<String>,
 }
@@ -57,7 +57,7 @@ impl Lookup {
     pub(crate) fn new(resolver: Resolver) -> Self {
         Self {
             resolver,
-            answers: Watched::new(Vec::new()).watch(),
+            results: Watched::new(Vec::new()).watch(),
             waiting: VecDeque::new(),
             running: BTreeSet::new(),
         }
@@ -65,7 +65,7 @@ impl Lookup {
 
     /// Starts resolving the names that are not already in progress. Returns the number of queued
     /// names.
-    pub(crate) fn begin(&mut self, names: Vec<String>) -> usize {
+    pub(crate) fn start(&mut self, names: Vec<String>) -> usize {
         for name in names {
             if !self.running.contains(&name) && !self.waiting.contains(&name) {
                 self.waiting.push_back(name);
@@ -82,7 +82,7 @@ impl Lookup {
             self.running.insert(name.clone());
             let resolver = self.resolver.clone();
             let mut pending = Pending {
-                answers: self.answers.another(),
+                results: self.results.resubscribe(),
                 name,
                 found: None,
             };
@@ -97,33 +97,33 @@ impl Lookup {
     }
 
     /// Returns the next completed lookup, or registers the waker of `cx`.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Answer> {
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Completed> {
         if self.running.is_empty() {
             return None;
         }
-        let next = |answers: &mut Vec<Answer>| answers.pop().map_or(Poll::Pending, Poll::Ready);
-        let Poll::Ready(answer) = self.answers.poll(cx, next) else {
+        let next = |results: &mut Vec<Completed>| results.pop().map_or(Poll::Pending, Poll::Ready);
+        let Poll::Ready(completed) = self.results.poll(cx, next) else {
             return None;
         };
-        self.running.remove(&answer.0);
+        self.running.remove(&completed.0);
         self.run_waiting();
-        Some(answer)
+        Some(completed)
     }
 }
 
 /// A lookup in progress. Reports its result, or a failure, when dropped.
 struct Pending {
-    answers: Watch<Vec<Answer>>,
+    results: Watch<Vec<Completed>>,
     name: String,
-    found: Option<Found>,
+    found: Option<LookupResult>,
 }
 
 impl Drop for Pending {
     fn drop(&mut self) {
         let unfinished = || Err(io::Error::other("the lookup did not come to its end"));
         let found = self.found.take().unwrap_or_else(unfinished);
-        let answer = (std::mem::take(&mut self.name), found);
-        self.answers.change(|answers| answers.push(answer));
+        let completed = (std::mem::take(&mut self.name), found);
+        self.results.change(|results| results.push(completed));
     }
 }
 
@@ -132,7 +132,9 @@ pub(crate) fn reachable(
     own: SocketAddr,
     mut addrs: Vec<SocketAddr>,
 ) -> io::Result<Vec<SocketAddr>> {
-    addrs.retain(|addr| addr.is_ipv4() == own.is_ipv4() && no_single_host(addr.ip()).is_none());
+    addrs.retain(|addr| {
+        addr.is_ipv4() == own.is_ipv4() && describe_non_unicast(addr.ip()).is_none()
+    });
     if !addrs.is_empty() {
         return Ok(addrs);
     }
@@ -150,7 +152,7 @@ mod tests {
     use std::time::{Duration, Instant};
 
     /// Polls until `count` lookups complete. Returns each name with its number of addresses.
-    fn answered(lookup: &mut Lookup, count: usize) -> Vec<(String, Option<usize>)> {
+    fn wait_for_lookups(lookup: &mut Lookup, count: usize) -> Vec<(String, Option<usize>)> {
         let start = Instant::now();
         let mut names = Vec::new();
         while names.len() < count {
@@ -189,12 +191,15 @@ mod tests {
         let good: Vec<String> = (10..40).map(|n| n.to_string()).collect();
         let mut names = ["hangs", "panics"].map(str::to_owned).to_vec();
         names.extend(good.iter().cloned());
-        assert_eq!(lookup.begin(names.clone()), 32 - LOOKUPS_MAX);
-        assert_eq!(lookup.begin(names), 32 - LOOKUPS_MAX, "nobody waits twice");
+        assert_eq!(lookup.start(names.clone()), 32 - LOOKUPS_MAX);
+        assert_eq!(lookup.start(names), 32 - LOOKUPS_MAX, "nobody waits twice");
         let mut expected: Vec<_> = good.into_iter().map(|name| (name, Some(1))).collect();
         expected.push(("panics".to_owned(), None));
-        assert_eq!(answered(&mut lookup, 31), expected);
+        assert_eq!(wait_for_lookups(&mut lookup, 31), expected);
         end.send(()).expect("it waits");
-        assert_eq!(answered(&mut lookup, 1), [("hangs".to_owned(), Some(0))]);
+        assert_eq!(
+            wait_for_lookups(&mut lookup, 1),
+            [("hangs".to_owned(), Some(0))]
+        );
     }
 }

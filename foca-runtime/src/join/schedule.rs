@@ -9,7 +9,7 @@ use foca_core::{Config, Instant, Status};
 pub const SEEDS_PER_ROUND_MAX: usize = 16;
 
 /// Minimum interval between rounds of join requests, regardless of the configuration.
-const PAUSE_MIN: Duration = Duration::from_millis(1);
+const INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 /// The seeds of a node, and when to contact them next.
 ///
@@ -22,7 +22,7 @@ pub(crate) struct Seeds<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
     /// Seeds that have not responded since the node started or rejoined.
-    silent: BTreeSet<A>,
+    unresponsive: BTreeSet<A>,
     /// Seeds without a completed join handshake in either direction since the node started or
     /// rejoined.
     unconfirmed: BTreeSet<A>,
@@ -31,13 +31,13 @@ pub(crate) struct Seeds<A> {
     /// Whether the next round is an early retry of the unresponsive seeds.
     is_retrying: bool,
     /// Whether the names are due for resolution.
-    asks: bool,
+    is_lookup_due: bool,
     /// Index of the first seed of the next round.
     cursor: usize,
     due: Option<Instant>,
     status: Status,
     /// Number of rounds since the status changed, which determines the backoff.
-    unanswered: u32,
+    attempts: u32,
     period: Duration,
     random: u64,
 }
@@ -65,17 +65,17 @@ impl<A: Clone + Ord> Seeds<A> {
             is_missing: false,
         };
         Self {
-            silent: addrs.iter().cloned().collect(),
+            unresponsive: addrs.iter().cloned().collect(),
             unconfirmed: addrs.iter().cloned().collect(),
             aliases: BTreeMap::new(),
             is_retrying: false,
             addrs,
             names: names.into_iter().map(|name| (name, unknown())).collect(),
-            asks: false,
+            is_lookup_due: false,
             cursor: 0,
             due,
             status: Status::Alone,
-            unanswered: 0,
+            attempts: 0,
             period,
             random,
         }
@@ -91,11 +91,11 @@ impl<A: Clone + Ord> Seeds<A> {
             return;
         }
         if matches!(status, Status::Left | Status::Defunct) {
-            self.silent = self.iter().cloned().collect();
-            self.unconfirmed = self.silent.clone();
+            self.unresponsive = self.iter().cloned().collect();
+            self.unconfirmed = self.unresponsive.clone();
         }
         self.status = status;
-        self.unanswered = 0;
+        self.attempts = 0;
         self.schedule(now, config);
     }
 
@@ -106,13 +106,13 @@ impl<A: Clone + Ord> Seeds<A> {
         }
         let mut all = self.all();
         if self.is_retrying {
-            all.retain(|addr| self.silent.contains(addr));
+            all.retain(|addr| self.unresponsive.contains(addr));
         }
         let turns = all.len().min(SEEDS_PER_ROUND_MAX);
         let turn = all.iter().cycle().skip(self.cursor).take(turns);
         let turn = turn.cloned().collect();
         self.cursor = (self.cursor + turns) % all.len().max(1);
-        self.asks = !self.names.is_empty();
+        self.is_lookup_due = !self.names.is_empty();
         self.schedule(now, config);
         turn
     }
@@ -130,12 +130,12 @@ impl<A: Clone + Ord> Seeds<A> {
         self.addrs.iter().chain(resolved)
     }
 
-    pub(crate) fn silent(&self) -> impl Iterator<Item = &A> {
-        self.silent.iter()
+    pub(crate) fn unresponsive(&self) -> impl Iterator<Item = &A> {
+        self.unresponsive.iter()
     }
 
-    pub(crate) fn first_silent(&self) -> Option<A> {
-        self.silent.first().cloned()
+    pub(crate) fn first_unresponsive(&self) -> Option<A> {
+        self.unresponsive.first().cloned()
     }
 
     /// Iterates over the names that have never resolved.
@@ -145,16 +145,16 @@ impl<A: Clone + Ord> Seeds<A> {
             .filter_map(|(name, known)| known.addrs.is_empty().then_some(name))
     }
 
-    pub(crate) fn have_all_answered(&self) -> bool {
-        self.silent.is_empty() && self.unresolved().next().is_none()
+    pub(crate) fn have_all_responded(&self) -> bool {
+        self.unresponsive.is_empty() && self.unresolved().next().is_none()
     }
 
     pub(crate) const fn is_retrying(&self) -> bool {
         self.is_retrying
     }
 
-    pub(crate) fn mark_answered(&mut self, seed: &A) {
-        self.silent.remove(seed);
+    pub(crate) fn mark_responded(&mut self, seed: &A) {
+        self.unresponsive.remove(seed);
     }
 
     /// Records a completed join handshake with the member that advertises `addr`.
@@ -174,9 +174,9 @@ impl<A: Clone + Ord> Seeds<A> {
 
     /// Ends the backoff and returns to the regular period once all seeds have responded.
     pub(crate) fn finish_retries(&mut self, now: Instant) {
-        if self.is_retrying && self.have_all_answered() {
+        if self.is_retrying && self.have_all_responded() {
             self.is_retrying = false;
-            self.due = Some(now + self.jittered(self.period).max(PAUSE_MIN));
+            self.due = Some(now + self.jittered(self.period).max(INTERVAL_MIN));
         }
     }
 
@@ -203,7 +203,7 @@ impl<A: Clone + Ord> Seeds<A> {
 
     /// Returns the names to resolve, once per round.
     pub(crate) fn poll_lookup(&mut self) -> Option<Vec<String>> {
-        std::mem::take(&mut self.asks).then(|| self.names.keys().cloned().collect())
+        std::mem::take(&mut self.is_lookup_due).then(|| self.names.keys().cloned().collect())
     }
 
     /// Stores the resolved addresses of a name. Returns the new ones, which should be contacted
@@ -216,10 +216,10 @@ impl<A: Clone + Ord> Seeds<A> {
         let before = std::mem::replace(&mut known.addrs, addrs.clone());
         let mut new = addrs;
         new.retain(|addr| !before.contains(addr));
-        self.silent.extend(new.iter().cloned());
+        self.unresponsive.extend(new.iter().cloned());
         self.unconfirmed.extend(new.iter().cloned());
         let current: BTreeSet<A> = self.iter().cloned().collect();
-        self.silent.retain(|addr| current.contains(addr));
+        self.unresponsive.retain(|addr| current.contains(addr));
         self.unconfirmed.retain(|addr| current.contains(addr));
         self.aliases.retain(|addr, _| current.contains(addr));
         new.truncate(SEEDS_PER_ROUND_MAX);
@@ -234,12 +234,12 @@ impl<A: Clone + Ord> Seeds<A> {
     }
 
     fn schedule(&mut self, now: Instant, config: &Config) {
-        let rounds = self.unanswered;
-        self.unanswered = rounds.saturating_add(1);
+        let rounds = self.attempts;
+        self.attempts = rounds.saturating_add(1);
         self.is_retrying = false;
         let pause = match self.status {
             Status::Alone => config.announce_pause(rounds),
-            Status::Joined if self.have_all_answered() => self.period,
+            Status::Joined if self.have_all_responded() => self.period,
             Status::Joined => {
                 let backoff = config.announce_pause(0).saturating_mul(1 << rounds.min(31));
                 self.is_retrying = backoff < self.period;
@@ -250,7 +250,7 @@ impl<A: Clone + Ord> Seeds<A> {
                 return;
             }
         };
-        self.due = Some(now + self.jittered(pause).max(PAUSE_MIN));
+        self.due = Some(now + self.jittered(pause).max(INTERVAL_MIN));
     }
 
     /// Returns a random duration between half and all of `pause`.
@@ -323,7 +323,7 @@ mod tests {
         let now = Instant::from_micros(5_000);
         seeds.observe(now, Status::Joined, &config);
         for seed in [1, 2, 3] {
-            seeds.mark_answered(&seed);
+            seeds.mark_responded(&seed);
         }
         seeds.finish_retries(now);
         let due = seeds.poll_timeout().expect("a deadline");

@@ -4,8 +4,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use crate::io::advertised_addr::no_single_host;
-use crate::macros::plain_error;
+use crate::io::advertised_addr::describe_non_unicast;
+use crate::macros::impl_error;
 
 /// The address or host name of a member to join through, such as `10.0.0.5:7000`, `[::1]:7000` or
 /// `cache.default.svc:7000`.
@@ -13,10 +13,10 @@ use crate::macros::plain_error;
 /// Parse it from a string and pass it to
 /// [`NodeConfig::join_through`](crate::NodeConfig::join_through).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct Seed(Written);
+pub struct Seed(Repr);
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-enum Written {
+enum Repr {
     Addr(SocketAddr),
     Name { host: String, port: u16 },
 }
@@ -25,49 +25,51 @@ impl FromStr for Seed {
     type Err = SeedError;
 
     fn from_str(text: &str) -> Result<Self, SeedError> {
-        let written = match text.parse() {
-            Ok(addr) => Written::Addr(addr),
-            Err(_) => Written::of_name(text)?,
+        let repr = match text.parse() {
+            Ok(addr) => Repr::Addr(addr),
+            Err(_) => Repr::from_name(text)?,
         };
-        written.check()?;
-        Ok(Self(written))
+        repr.check()?;
+        Ok(Self(repr))
     }
 }
 
-impl Written {
-    fn of_name(text: &str) -> Result<Self, SeedError> {
+impl Repr {
+    fn from_name(text: &str) -> Result<Self, SeedError> {
         let form = "expected HOST:PORT, such as seed.example.org:8000 or [::1]:8000";
-        let (host, port) = text.rsplit_once(':').ok_or_else(|| bad(form))?;
+        let (host, port) = text.rsplit_once(':').ok_or_else(|| invalid(form))?;
         let is_ipv6 = || format!("{host}:0").parse::<SocketAddr>().is_ok();
         if host.is_empty() || host.contains([':', '[', ']', '/']) && !is_ipv6() {
-            return Err(bad(form));
+            return Err(invalid(form));
         }
         let port = port.parse();
         Ok(Self::Name {
             host: host.to_owned(),
-            port: port.map_err(|_| bad("the port must be a number up to 65535"))?,
+            port: port.map_err(|_| invalid("the port must be a number up to 65535"))?,
         })
     }
 
     fn check(&self) -> Result<(), SeedError> {
-        let (port, is_nobody) = match self {
+        let (port, is_unspecified) = match self {
             Self::Addr(addr) => (addr.port(), addr.ip().to_canonical().is_unspecified()),
             // Resolvers treat such a name as 0.0.0.0.
             Self::Name { host, port } => (*port, host.trim_matches(['0', '.']).is_empty()),
         };
-        if is_nobody {
-            return Err(bad("nobody can be reached at that address"));
+        if is_unspecified {
+            return Err(invalid("nobody can be reached at that address"));
         }
         if port == 0 {
-            return Err(bad("nobody listens on port 0"));
+            return Err(invalid("nobody listens on port 0"));
         }
         match self {
-            Self::Addr(addr) => match no_single_host(addr.ip()) {
-                Some(kind) => Err(bad(&format!("a seed is a single host, and that is {kind}"))),
+            Self::Addr(addr) => match describe_non_unicast(addr.ip()) {
+                Some(kind) => Err(invalid(&format!(
+                    "a seed is a single host, and that is {kind}"
+                ))),
                 None => Ok(()),
             },
             Self::Name { host, .. } => match without_leading_zeros(host) {
-                Some(decimal) => Err(bad(&format!(
+                Some(decimal) => Err(invalid(&format!(
                     "numbers with a leading 0 are octal for the system; if they are decimal, write {decimal}:{port}"
                 ))),
                 None => Ok(()),
@@ -76,7 +78,7 @@ impl Written {
     }
 }
 
-fn bad(problem: &str) -> SeedError {
+fn invalid(problem: &str) -> SeedError {
     SeedError(problem.to_owned())
 }
 
@@ -85,8 +87,8 @@ impl Seed {
     #[must_use]
     pub const fn addr(&self) -> Option<SocketAddr> {
         match self.0 {
-            Written::Addr(addr) => Some(addr),
-            Written::Name { .. } => None,
+            Repr::Addr(addr) => Some(addr),
+            Repr::Name { .. } => None,
         }
     }
 
@@ -98,16 +100,16 @@ impl Seed {
     /// Fails if the address is of another IP family, or the host name is invalid.
     pub fn check(&self, bound: SocketAddr) -> Result<(), SeedError> {
         match &self.0 {
-            Written::Addr(addr) if addr.is_ipv4() != bound.is_ipv4() => {
+            Repr::Addr(addr) if addr.is_ipv4() != bound.is_ipv4() => {
                 let family = if bound.is_ipv4() { "IPv4" } else { "IPv6" };
                 Err(SeedError(format!(
                     "our socket is bound to {bound}, and that is no {family} address"
                 )))
             }
-            Written::Name { host, .. } if !can_be_a_name(host) => {
+            Repr::Name { host, .. } if !is_valid_host(host) => {
                 Err(SeedError(format!("no host can have the name {host:?}")))
             }
-            Written::Addr(_) | Written::Name { .. } => Ok(()),
+            Repr::Addr(_) | Repr::Name { .. } => Ok(()),
         }
     }
 }
@@ -115,8 +117,8 @@ impl Seed {
 impl fmt::Display for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Written::Addr(addr) => addr.fmt(f),
-            Written::Name { host, port } => write!(f, "{host}:{port}"),
+            Repr::Addr(addr) => addr.fmt(f),
+            Repr::Name { host, port } => write!(f, "{host}:{port}"),
         }
     }
 }
@@ -131,7 +133,7 @@ impl fmt::Display for SeedError {
     }
 }
 
-plain_error!(SeedError, InvalidInput);
+impl_error!(SeedError, InvalidInput);
 
 /// Returns whether `host` has only digits and dots, so that resolvers parse it as an address.
 fn is_numeric(host: &str) -> bool {
@@ -152,7 +154,7 @@ fn without_leading_zeros(host: &str) -> Option<String> {
 
 /// Returns whether `host` is a valid host name (RFC 1123, section 2.1). Underscores are allowed,
 /// for service names.
-fn can_be_a_name(host: &str) -> bool {
+fn is_valid_host(host: &str) -> bool {
     if is_numeric(host) {
         return is_short_ipv4(host);
     }
@@ -171,11 +173,11 @@ fn can_be_a_name(host: &str) -> bool {
 /// Returns whether resolvers accept `host` as an IPv4 address: up to four numbers, the last of
 /// which fills the remaining bytes, as in 127.1.
 fn is_short_ipv4(host: &str) -> bool {
-    let numbers: Option<Vec<u64>> = host.split('.').map(|it| it.parse().ok()).collect();
-    let Some((last, first)) = numbers.as_deref().and_then(|it| it.split_last()) else {
+    let numbers: Option<Vec<u64>> = host.split('.').map(|part| part.parse().ok()).collect();
+    let Some((last, first)) = numbers.as_deref().and_then(|parts| parts.split_last()) else {
         return false;
     };
-    first.len() < 4 && first.iter().all(|it| *it < 256) && *last < 1 << (8 * (4 - first.len()))
+    first.len() < 4 && first.iter().all(|part| *part < 256) && *last < 1 << (8 * (4 - first.len()))
 }
 
 #[cfg(test)]
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_host_or_port_is_refused() {
+    fn invalid_host_or_port_is_rejected() {
         for text in [
             "",
             ":",
@@ -241,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_seeds_are_refused() {
+    fn unusable_seeds_are_rejected() {
         let outcome = |text: &str, bound| parse(text).and_then(|seed| seed.check(bound));
         for text in [
             "127.0.0.1:8000",

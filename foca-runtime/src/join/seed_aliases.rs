@@ -26,7 +26,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             JoinSignal::Announced { from } => self.seeds.confirm(from.addr()),
             JoinSignal::Redirect { from, nonce } => self.follow_redirect(now, from.addr(), nonce),
             JoinSignal::Misaddressed { from, to } => self.watch_joiner(now, from.addr(), to),
-            JoinSignal::Looped { to } => self.note_own_alias(now, &to),
+            JoinSignal::Looped { to } => self.handle_own_alias(now, &to),
             _ => {}
         }
     }
@@ -78,7 +78,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         })
     }
 
-    fn note_own_alias(&mut self, now: Instant, alias: &I::Addr) {
+    fn handle_own_alias(&mut self, now: Instant, alias: &I::Addr) {
         let own = self.foca.identity().addr().clone();
         self.seeds.set_alias(alias, own);
         let is_only_seed = self.foca.status() == Status::Alone

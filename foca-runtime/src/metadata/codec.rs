@@ -11,7 +11,7 @@ use crate::notify::lock;
 
 /// Number of zero bytes appended to a short value, so that fields unknown to its sender decode as
 /// 0, `None` or empty.
-const FIELDS_MORE_BYTES: usize = 4_096;
+const PADDING_BYTES: usize = 4_096;
 
 /// A serialized value and the name of its type.
 pub(crate) struct Encoded {
@@ -20,7 +20,7 @@ pub(crate) struct Encoded {
 }
 
 impl Encoded {
-    pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Option<Self> {
+    pub(crate) fn new<T: Serialize + ?Sized>(value: &T) -> Option<Self> {
         Some(Self {
             bytes: postcard::to_allocvec(value).ok()?,
             type_name: type_name::<T>(),
@@ -31,21 +31,22 @@ impl Encoded {
 /// A decoder for either metadata or user events, which counts failures and warns about types that
 /// do not round-trip.
 #[derive(Default)]
-pub(crate) struct Types {
+pub(crate) struct ValueDecoder {
     /// The last value sent by this node, kept until its type is first decoded.
     sent: Mutex<Option<Encoded>>,
     is_reported: AtomicBool,
     undecodable: AtomicU64,
 }
 
-impl Types {
+impl ValueDecoder {
     /// Keeps an outgoing value for a round-trip check. The check has to wait for a reader, because
     /// only readers have a `Deserialize` bound.
     pub(crate) fn send(&self, value: Encoded) {
         *lock(&self.sent) = Some(value);
     }
 
-    /// Decodes a value. Fields that were appended to the type since it was encoded are zero or empty.
+    /// Decodes a value. Fields that were appended to the type since it was encoded are zero or
+    /// empty.
     pub(crate) fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Option<T> {
         self.check::<T>();
         let value = decode(bytes);
@@ -63,7 +64,7 @@ impl Types {
     fn check<T: DeserializeOwned>(&self) {
         let name = type_name::<T>();
         let own = lock(&self.sent).take_if(|own| own.type_name == name);
-        let is_lost = own.is_some_and(|own| decode_whole::<T>(&own.bytes).is_none());
+        let is_lost = own.is_some_and(|own| decode_exact::<T>(&own.bytes).is_none());
         if is_lost && !self.is_reported.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 "no member can read what we send as {name}: postcard does not support one of its types or serde attributes"
@@ -75,7 +76,7 @@ impl Types {
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     match postcard::from_bytes(bytes) {
         Err(postcard::Error::DeserializeUnexpectedEnd) => {
-            let longer = [bytes, &[0; FIELDS_MORE_BYTES]].concat();
+            let longer = [bytes, &[0; PADDING_BYTES]].concat();
             postcard::from_bytes(&longer).ok()
         }
         decoded => decoded.ok(),
@@ -83,7 +84,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 }
 
 /// Decodes a value strictly, allowing neither missing fields nor trailing bytes.
-pub(crate) fn decode_whole<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+pub(crate) fn decode_exact<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
 }
@@ -109,7 +110,7 @@ mod tests {
     }
 
     fn encode(value: &impl Serialize) -> Vec<u8> {
-        Encoded::of(value).expect("encodes").bytes
+        Encoded::new(value).expect("encodes").bytes
     }
 
     #[test]
@@ -158,8 +159,8 @@ mod tests {
 
     /// Returns whether decoding `T` warns that `value` does not round-trip.
     fn report<T: DeserializeOwned + Serialize>(value: &T) -> bool {
-        let types = Types::default();
-        types.send(Encoded::of(value).expect("encodes"));
+        let types = ValueDecoder::default();
+        types.send(Encoded::new(value).expect("encodes"));
         types.decode::<u128>(&[1; 40]);
         assert!(!types.is_reported.load(Ordering::Relaxed), "another type");
         types.decode::<T>(&[]);
@@ -167,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn flattened_fields_are_refused() {
+    fn flattened_fields_are_rejected() {
         #[derive(Serialize)]
         struct Flat {
             #[serde(flatten)]
@@ -175,11 +176,11 @@ mod tests {
         }
         let (zone, load) = (String::new(), 0.5);
         let inner = Before { zone, load };
-        assert!(Encoded::of(&Flat { inner }).is_none());
+        assert!(Encoded::new(&Flat { inner }).is_none());
     }
 
     #[test]
-    fn types_that_do_not_come_back_are_reported() {
+    fn types_that_do_not_round_trip_are_reported() {
         #[derive(Deserialize, Serialize)]
         #[serde(tag = "kind")]
         enum Tagged {

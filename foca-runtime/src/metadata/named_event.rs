@@ -25,8 +25,10 @@ impl NamedEvent {
     /// Creates an event. Name and payload together are limited to about a kilobyte: see
     /// [`EVENT_BYTES_MAX`](crate::limits::EVENT_BYTES_MAX).
     pub fn new(name: impl Into<String>, payload: impl Into<Vec<u8>>) -> Self {
-        let (name, payload) = (name.into(), payload.into());
-        Self { name, payload }
+        Self {
+            name: name.into(),
+            payload: payload.into(),
+        }
     }
 }
 
@@ -82,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn named_events_are_told_from_others() {
+    fn named_events_are_distinguishable() {
         let event = NamedEvent::new("deploy", "v2");
         let bytes = postcard::to_allocvec(&event).expect("it can be encoded");
         assert_eq!(bytes, [&[0xFF; 10][..], b"\x06deploy\x02v2"].concat());

@@ -9,7 +9,7 @@ use foca_meta::{MetaError, VALUE_BYTES_MAX};
 use serde::de::DeserializeOwned;
 use serde::de::value::{Error, MapDeserializer};
 
-use crate::metadata::codec::decode_whole;
+use crate::metadata::codec::decode_exact;
 
 pub(crate) type Tags = BTreeMap<String, String>;
 
@@ -23,13 +23,13 @@ const ELECTION: &str = "_election";
 const MARK: [u8; 4] = [0xFF, 0xF0, 0xCA, 0x01];
 
 /// Size of the trailer: the length of the tags, then [`MARK`].
-const END_BYTES: usize = 2 + MARK.len();
+const TRAILER_BYTES: usize = 2 + MARK.len();
 
 /// The metadata that the local node publishes.
 #[derive(Clone, Default)]
-pub(crate) struct Own {
+pub(crate) struct LocalMetadata {
     /// The application's typed metadata, encoded.
-    pub(crate) facts: Vec<u8>,
+    pub(crate) typed: Vec<u8>,
     /// Kept apart from `tags`, so that replacing them keeps the name.
     pub(crate) name: Option<String>,
     pub(crate) tags: Tags,
@@ -37,7 +37,7 @@ pub(crate) struct Own {
     pub(crate) election: Option<String>,
 }
 
-impl Own {
+impl LocalMetadata {
     pub(crate) fn has_tags(&self) -> bool {
         self.name.is_some() || !self.tags.is_empty()
     }
@@ -56,17 +56,17 @@ impl Own {
         }
         if self.election.is_some() && tags.is_empty() {
             // A bare map of strings counts as tags only as long as no other tags follow it.
-            tags = decode_whole(&self.facts).unwrap_or_default();
+            tags = decode_exact(&self.typed).unwrap_or_default();
         }
         let tags = tags.iter().map(|(key, tag)| (key.as_str(), tag.as_str()));
         let election = self.election.as_deref().map(|record| (ELECTION, record));
-        join(&self.facts, &Vec::from_iter(tags.chain(election)))
+        join(&self.typed, &Vec::from_iter(tags.chain(election)))
     }
 }
 
 /// Appends the tags and the trailer to encoded typed metadata.
-fn join(facts: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
-    let mut value = facts.to_vec();
+fn join(typed: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
+    let mut value = typed.to_vec();
     // A value that ends with the mark by accident must not seem to have tags.
     if !tags.is_empty() || value.ends_with(&MARK) {
         let tags = postcard::to_allocvec(tags).map_err(|_| MetaError::Encoding)?;
@@ -84,41 +84,41 @@ fn join(facts: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
 /// Splits the election record off a value, so that a change of leader does not appear as a metadata
 /// change.
 pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
-    let (facts, tags) = split(value)?;
+    let (typed, tags) = split(value)?;
     let tags: Vec<(&str, &str)> = postcard::from_bytes(tags).ok()?;
     let ((key, record), rest) = tags.split_last()?;
     match *key {
-        ELECTION => Some((join(facts, rest).ok()?, record)),
+        ELECTION => Some((join(typed, rest).ok()?, record)),
         _ => None,
     }
 }
 
 /// Splits a value into typed metadata and encoded tags. Returns `None` if it has no trailer.
 fn split(value: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (rest, end) = value.split_last_chunk::<END_BYTES>()?;
+    let (rest, end) = value.split_last_chunk::<TRAILER_BYTES>()?;
     let len = end.strip_suffix(&MARK)?.try_into().ok()?;
     rest.split_at_checked(rest.len().checked_sub(u16::from_be_bytes(len).into())?)
 }
 
 /// The part of a value from which typed metadata is decoded.
-pub(crate) enum Facts<'a> {
+pub(crate) enum TypedPart<'a> {
     Encoded(&'a [u8]),
     /// The member publishes only tags, as agents do.
     Tags(&'a [u8]),
 }
 
-pub(crate) fn facts(value: &[u8]) -> Facts<'_> {
+pub(crate) fn typed(value: &[u8]) -> TypedPart<'_> {
     match split(value) {
-        None => Facts::Encoded(value),
-        Some(([], tags)) => Facts::Tags(tags),
-        Some((facts, _)) => Facts::Encoded(facts),
+        None => TypedPart::Encoded(value),
+        Some(([], tags)) => TypedPart::Tags(tags),
+        Some((typed, _)) => TypedPart::Encoded(typed),
     }
 }
 
 /// Returns the encoded typed metadata, or the encoded tags if there is none.
-pub(crate) fn facts_bytes(value: &[u8]) -> &[u8] {
-    match facts(value) {
-        Facts::Encoded(bytes) | Facts::Tags(bytes) => bytes,
+pub(crate) fn typed_bytes(value: &[u8]) -> &[u8] {
+    match typed(value) {
+        TypedPart::Encoded(bytes) | TypedPart::Tags(bytes) => bytes,
     }
 }
 
@@ -126,12 +126,12 @@ pub(crate) fn facts_bytes(value: &[u8]) -> &[u8] {
 /// send that.
 pub(crate) fn tags(value: &[u8]) -> Tags {
     let tags = split(value).map_or(value, |(_, tags)| tags);
-    decode_whole(tags).unwrap_or_default()
+    decode_exact(tags).unwrap_or_default()
 }
 
 /// Deserializes a struct from tags, matching keys to field names. Fields must deserialize from
 /// strings.
-pub(crate) fn fill<T: DeserializeOwned>(tags: &Tags) -> Option<T> {
+pub(crate) fn from_tags<T: DeserializeOwned>(tags: &Tags) -> Option<T> {
     let fields = tags
         .iter()
         .map(|(key, value)| (key.as_str(), value.as_str()));
@@ -146,18 +146,18 @@ mod tests {
 
     use super::*;
 
-    fn own(facts: &[u8], tags: &[(&str, &str)]) -> Own {
+    fn own(typed: &[u8], tags: &[(&str, &str)]) -> LocalMetadata {
         let text = |text: &str| text.to_owned();
-        Own {
+        LocalMetadata {
             election: None,
-            facts: facts.to_vec(),
+            typed: typed.to_vec(),
             name: None,
             tags: tags.iter().map(|(k, v)| (text(k), text(v))).collect(),
         }
     }
 
-    fn value(facts: &[u8], tags: &[(&str, &str)]) -> Vec<u8> {
-        own(facts, tags).to_value().expect("it is short")
+    fn value(typed: &[u8], tags: &[(&str, &str)]) -> Vec<u8> {
+        own(typed, tags).to_value().expect("it is short")
     }
 
     /// Rule: 2.5
@@ -167,7 +167,7 @@ mod tests {
         let both = [&[7, 8][..], zone, &[0, 8, 0xFF, 0xF0, 0xCA, 0x01]].concat();
         assert_eq!(value(&[7, 8], &[("zone", "a")]), both);
         assert_eq!(value(&[7, 8], &[]), [7, 8], "nobody else sends more");
-        assert_eq!((facts_bytes(&both), tags(&both)), (&[7, 8][..], tags(zone)));
+        assert_eq!((typed_bytes(&both), tags(&both)), (&[7, 8][..], tags(zone)));
         assert_eq!(tags(zone)["zone"], "a", "as released agents send it");
     }
 
@@ -183,18 +183,18 @@ mod tests {
 
     #[test]
     fn accidental_mark_does_no_harm() {
-        for facts in [&MARK[..], &[0; 9], &[0, 1, 0xFF, 0xF0, 0xCA, 0x01]] {
-            let value = value(facts, &[]);
-            assert_eq!((facts_bytes(&value), tags(&value)), (facts, Tags::new()));
+        for typed in [&MARK[..], &[0; 9], &[0, 1, 0xFF, 0xF0, 0xCA, 0x01]] {
+            let value = value(typed, &[]);
+            assert_eq!((typed_bytes(&value), tags(&value)), (typed, Tags::new()));
         }
         for forged in [&[9, 9][..], &[0xFF, 0xFF], &[]] {
             let value = [forged, &MARK].concat();
-            assert_eq!((facts_bytes(&value), tags(&value)), (&*value, Tags::new()));
+            assert_eq!((typed_bytes(&value), tags(&value)), (&*value, Tags::new()));
         }
     }
 
     #[test]
-    fn long_tags_are_refused() {
+    fn long_tags_are_rejected() {
         let long = "x".repeat(VALUE_BYTES_MAX);
         let refused = own(&[], &[("long", &long)]).to_value();
         assert_eq!(refused, Err(MetaError::TooLong));
@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn tags_fill_the_fields_of_a_type() {
         #[derive(Debug, Deserialize, PartialEq)]
-        struct Facts {
+        struct TypedPart {
             zone: String,
             http: SocketAddr,
             #[serde(default)]
@@ -218,14 +218,14 @@ mod tests {
         ));
         let zone = "a".to_owned();
         assert_eq!(
-            fill(&all),
-            Some(Facts {
+            from_tags(&all),
+            Some(TypedPart {
                 zone,
                 http,
                 load: 0
             })
         );
-        assert_eq!(fill::<Tags>(&all), Some(all.clone()));
-        assert_eq!(fill::<Facts>(&Tags::new()), None);
+        assert_eq!(from_tags::<Tags>(&all), Some(all.clone()));
+        assert_eq!(from_tags::<TypedPart>(&Tags::new()), None);
     }
 }

@@ -12,7 +12,7 @@ use foca_meta::{EVENTS_MAX, UserEvent};
 use futures_core::Stream;
 use serde::de::DeserializeOwned;
 
-use crate::metadata::codec::Types;
+use crate::metadata::codec::ValueDecoder;
 use crate::notify::{Watch, Watched};
 
 /// A received user event, sent with [`Handle::send_event`](crate::Handle::send_event).
@@ -79,12 +79,12 @@ pub struct UserEvents<I, E> {
     next: u64,
     missed: u64,
     undecodable: u64,
-    types: Arc<Types>,
+    types: Arc<ValueDecoder>,
     value: PhantomData<fn() -> E>,
 }
 
 impl<I: Clone, E: DeserializeOwned> UserEvents<I, E> {
-    pub(crate) fn new(log: Watch<EventLog<I>>, types: Arc<Types>) -> Self {
+    pub(crate) fn new(log: Watch<EventLog<I>>, types: Arc<ValueDecoder>) -> Self {
         Self {
             next: log.with(|log| log.written),
             log,

@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 use foca_meta::{MetaError, MetaSettings};
 use serde::de::DeserializeOwned;
 
-use crate::metadata::codec::{Encoded, Types};
-use crate::metadata::tags::{self, Facts, Own, Tags};
+use crate::metadata::codec::{Encoded, ValueDecoder};
+use crate::metadata::tags::{self, LocalMetadata, Tags, TypedPart};
 
 /// The metadata settings of a `NodeConfig`.
 #[derive(Default)]
@@ -15,7 +15,7 @@ pub(crate) struct MetaConfig {
     /// The encoded typed metadata, or the encoding error to report at startup.
     pub(crate) value: Option<Result<Encoded, MetaError>>,
     /// Name and tags.
-    pub(crate) own: Own,
+    pub(crate) own: LocalMetadata,
     pub(crate) settings: Option<MetaSettings>,
 }
 
@@ -29,13 +29,13 @@ impl MetaConfig {
 /// The raw metadata of a member, with its decoded value and tags cached.
 pub(crate) struct Metadata {
     pub(crate) bytes: Arc<[u8]>,
-    types: Arc<Types>,
+    types: Arc<ValueDecoder>,
     decoded: OnceLock<Option<Box<dyn Any + Send + Sync>>>,
     tags: OnceLock<Tags>,
 }
 
 impl Metadata {
-    pub(crate) fn new(bytes: &Arc<[u8]>, types: &Arc<Types>) -> Arc<Self> {
+    pub(crate) fn new(bytes: &Arc<[u8]>, types: &Arc<ValueDecoder>) -> Arc<Self> {
         Arc::new(Self {
             bytes: Arc::clone(bytes),
             types: Arc::clone(types),
@@ -51,10 +51,10 @@ impl Metadata {
             return None;
         }
         let decode = || {
-            let value = match tags::facts(&self.bytes) {
-                Facts::Tags(_) if size_of::<T>() > 0 => tags::fill(self.tags()),
-                Facts::Tags(_) => self.types.decode::<T>(&[]),
-                Facts::Encoded(bytes) => self.types.decode::<T>(bytes),
+            let value = match tags::typed(&self.bytes) {
+                TypedPart::Tags(_) if size_of::<T>() > 0 => tags::from_tags(self.tags()),
+                TypedPart::Tags(_) => self.types.decode::<T>(&[]),
+                TypedPart::Encoded(bytes) => self.types.decode::<T>(bytes),
             };
             if value.is_none() {
                 // Not a warning: agents and applications with other types may share a cluster.

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::Peer;
 use crate::metadata::codec::Encoded;
-use crate::metadata::tags::Own;
+use crate::metadata::tags::LocalMetadata;
 use crate::node::Node;
 use crate::node::with_extensions;
 
@@ -31,7 +31,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         value: &(impl Serialize + ?Sized),
     ) -> Result<(), MetaError> {
-        let value = Encoded::of(value).ok_or(MetaError::Encoding)?;
+        let value = Encoded::new(value).ok_or(MetaError::Encoding)?;
         self.set_encoded_meta(now, value)
     }
 
@@ -40,9 +40,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         value: Encoded,
     ) -> Result<(), MetaError> {
-        let facts = value.bytes.clone();
-        self.tell(now, |own| own.facts = facts)?;
-        self.meta_types.send(value);
+        let typed = value.bytes.clone();
+        self.update_local_meta(now, |own| own.typed = typed)?;
+        self.meta_decoder.send(value);
         Ok(())
     }
 
@@ -58,19 +58,19 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ) -> Result<(), MetaError> {
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
         let tags = tags.collect();
-        self.tell(now, |own| own.tags = tags)
+        self.update_local_meta(now, |own| own.tags = tags)
     }
 
     /// Applies `change` to the local metadata and publishes the result.
-    pub(crate) fn tell(
+    pub(crate) fn update_local_meta(
         &mut self,
         now: Instant,
-        change: impl FnOnce(&mut Own),
+        change: impl FnOnce(&mut LocalMetadata),
     ) -> Result<(), MetaError> {
         let mut own = self.own.clone();
         change(&mut own);
         let value = own.to_value()?;
-        let (meta, foca) = self.begin_meta(now).ok_or(MetaError::NeedsNative)?;
+        let (meta, foca) = self.enable_meta(now).ok_or(MetaError::NeedsNative)?;
         meta.set(now, &value, foca)?;
         self.own = own;
         Ok(())
@@ -87,7 +87,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         value: &(impl Serialize + ?Sized),
     ) -> Result<(), EventError> {
-        let event = Encoded::of(value).ok_or(EventError::Encoding)?;
+        let event = Encoded::new(value).ok_or(EventError::Encoding)?;
         self.send_encoded_event(now, event)
     }
 
@@ -96,16 +96,16 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         event: Encoded,
     ) -> Result<(), EventError> {
-        let (meta, foca) = self.begin_meta(now).ok_or(EventError::NeedsNative)?;
+        let (meta, foca) = self.enable_meta(now).ok_or(EventError::NeedsNative)?;
         meta.send_event(now, &event.bytes, foca)?;
-        self.event_types.send(event);
+        self.event_decoder.send(event);
         Ok(())
     }
 
     /// Starts flushing user events and metadata before a leave. See [`Meta::start_flush`].
     pub(crate) fn start_flush(&mut self, now: Instant, deadline: Instant) {
         if let Some(meta) = &mut self.meta {
-            if self.joining.has_others() {
+            if self.joining.expects_peers() {
                 meta.expect_peers();
             }
             meta.start_flush(now, deadline, &mut self.foca);
@@ -150,7 +150,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Enables metadata, user events and queries. Returns `None` if the wire format does not
     /// support them.
-    pub(crate) fn begin_meta(&mut self, now: Instant) -> Option<Parts<'_, I, C, B>> {
+    pub(crate) fn enable_meta(&mut self, now: Instant) -> Option<Parts<'_, I, C, B>> {
         if self.meta.is_none() {
             let config = with_extensions(self.foca.config()).ok()?;
             self.set_config(now, config).ok()?;
@@ -193,16 +193,16 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         member: &I,
         query: (&str, &[u8]),
-        within: Duration,
+        timeout: Duration,
     ) -> Result<u32, QueryError> {
-        let (meta, foca) = self.begin_meta(now).ok_or(QueryError::NeedsNative)?;
-        meta.query(now, member, query, within, foca)
+        let (meta, foca) = self.enable_meta(now).ok_or(QueryError::NeedsNative)?;
+        meta.query(now, member, query, timeout, foca)
     }
 
     /// Cancels an outgoing query, discarding its response.
-    pub fn cancel_query(&mut self, number: u32) {
+    pub fn cancel_query(&mut self, query_id: u32) {
         if let Some(meta) = &mut self.meta {
-            meta.cancel_query(number);
+            meta.cancel_query(query_id);
         }
     }
 

@@ -17,19 +17,19 @@ use foca_core::{
 };
 use foca_meta::{Meta, MetaSettings};
 
-use crate::crypto::envelope::{Sealing, SharedEnvelope};
+use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
 use crate::driver::start_error::StartError;
-use crate::election::isolation::Contact;
-use crate::join::progress::Joining;
+use crate::election::isolation::IsolationDetector;
+use crate::join::progress::JoinProgress;
 use crate::join::redirects::Redirects;
 use crate::join::schedule::Seeds;
 use crate::log_throttle::LogThrottle;
-use crate::metadata::codec::Types;
-use crate::metadata::tags::Own;
+use crate::metadata::codec::ValueDecoder;
+use crate::metadata::tags::LocalMetadata;
 use crate::node::name_conflict::NameConflict;
-use crate::node::probe_failures::Silence;
-use crate::node::reject_log::Notice;
+use crate::node::probe_failures::ProbeFailureLog;
+use crate::node::reject_log::RejectLog;
 use crate::view::departed::Retention;
 use crate::{NodeConfig, Peer, Secret};
 
@@ -45,27 +45,27 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) meta: Option<Box<Meta<I>>>,
     /// The settings and random seed with which `meta` is created.
     pub(crate) meta_setup: Box<(MetaSettings, u64)>,
-    pub(crate) own: Box<Own>,
-    pub(crate) meta_types: Arc<Types>,
-    pub(crate) event_types: Arc<Types>,
+    pub(crate) own: Box<LocalMetadata>,
+    pub(crate) meta_decoder: Arc<ValueDecoder>,
+    pub(crate) event_decoder: Arc<ValueDecoder>,
     /// The time of the last input.
     pub(crate) now: Instant,
-    pub(crate) contact: Contact,
+    pub(crate) isolation: IsolationDetector,
     pub(crate) retention: Retention,
-    pub(crate) silence: Silence<I>,
+    pub(crate) probe_failures: ProbeFailureLog<I>,
     pub(crate) seeds: Seeds<I::Addr>,
     pub(crate) redirects: Redirects<I::Addr>,
-    pub(crate) joining: Joining,
+    pub(crate) joining: JoinProgress,
     /// Whether a verified peer has sent us anything since we started or rejoined.
     was_reached: bool,
     name_conflict: NameConflict<I>,
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
-    notice: Notice,
+    reject_log: RejectLog,
     /// Throttles the warning that peers suspected this node.
-    suspicion_notice: LogThrottle,
+    suspicion_log: LogThrottle,
     /// The last seen value of `Stats::refutations`.
     refutations: u64,
-    pub(crate) sealing: Sealing,
+    pub(crate) sealing: Encryption,
 }
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
@@ -91,8 +91,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             Some(random_seed) => random_seed,
             None => getrandom::u64().map_err(|_| StartError::Randomness)?,
         };
-        let joining = Joining::new(now, &config);
-        let (envelope, sealing) = config.wrapping.build(now)?;
+        let joining = JoinProgress::new(now, &config);
+        let (envelope, sealing) = config.envelope_config.build(now)?;
         // `placeholder` normalizes an address to the form that identities use.
         let seeds = config
             .seeds
@@ -117,27 +117,27 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             meta: None,
             meta_setup: Box::new((config.meta.settings.unwrap_or_default(), random_seed)),
             own: Box::new(own),
-            meta_types: Arc::default(),
-            event_types: Arc::default(),
+            meta_decoder: Arc::default(),
+            event_decoder: Arc::default(),
             now,
-            contact: Contact::new(now),
+            isolation: IsolationDetector::new(now),
             retention: config.retention,
-            silence: Silence::new(),
+            probe_failures: ProbeFailureLog::new(),
             seeds,
             redirects: Redirects::new(),
             joining,
             was_reached: false,
             name_conflict: NameConflict::new(now),
             addr_of: config.addr_of,
-            notice: Notice::default(),
-            suspicion_notice: LogThrottle::default(),
+            reject_log: RejectLog::default(),
+            suspicion_log: LogThrottle::default(),
             refutations: 0,
             sealing,
         };
         node.meta = has_meta.then(|| node.new_meta(now));
         match value {
             Some(value) => node.set_encoded_meta(now, value)?,
-            None if node.own.has_tags() => node.tell(now, |_| ())?,
+            None if node.own.has_tags() => node.update_local_meta(now, |_| ())?,
             None => {}
         }
         Ok(node)
@@ -150,7 +150,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Returns the reason if the datagram is rejected. That changes only counters, and logs at most
     /// one line per [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
     pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
-        self.take_in(now, None, datagram)
+        self.receive(now, None, datagram)
     }
 
     /// Handles an incoming datagram, and includes its source address in the log if it is rejected.
@@ -164,40 +164,41 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         from: SocketAddr,
         datagram: &[u8],
     ) -> Result<(), Reject> {
-        self.take_in(now, Some(from), datagram)
+        self.receive(now, Some(from), datagram)
     }
 
-    fn take_in(
+    fn receive(
         &mut self,
         now: Instant,
         from: Option<SocketAddr>,
         datagram: &[u8],
     ) -> Result<(), Reject> {
-        let unproved = (!self.was_reached).then(|| self.unproved());
+        let unverified_datagrams = (!self.was_reached).then(|| self.unverified_datagrams());
         let result = self.foca.handle_datagram(now, datagram);
         if result.is_ok() {
-            self.contact
+            self.isolation
                 .on_received(now, self.foca.config().probe_period);
         }
         let signal = self.foca.take_join_signal();
-        if let Some(before) = unproved {
+        if let Some(before) = unverified_datagrams {
             // A challenged or possibly replayed datagram does not prove that its sender can receive
             // from us. Nor does one about an alias.
             let is_from_member = matches!(
                 signal,
                 None | Some(JoinSignal::Feed { .. } | JoinSignal::Announced { .. })
             );
-            self.was_reached = result.is_ok() && is_from_member && self.unproved() == before;
+            self.was_reached =
+                result.is_ok() && is_from_member && self.unverified_datagrams() == before;
         }
         match (result, &mut self.meta) {
             (Ok(()), Some(meta)) => meta.handle_extension(now, &mut self.foca),
             (Ok(()), None) => {}
-            (Err(reject), _) => self.notice.record(now, reject, from, datagram),
+            (Err(reject), _) => self.reject_log.record(now, reject, from, datagram),
         }
         if let Some(signal) = signal {
             self.handle_join_signal(now, signal);
         }
-        self.follow_status(now);
+        self.sync_status(now);
         result
     }
 
@@ -205,24 +206,25 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     pub fn handle_timeout(&mut self, now: Instant) {
         if self.foca.poll_timeout().is_some_and(|due| due <= now) {
             self.foca.handle_timeout(now);
-            self.note_silent();
+            self.record_probe_failure();
         }
         if let Some(meta) = &mut self.meta {
             meta.handle_timeout(now, &mut self.foca);
         }
-        self.notice.handle_timeout(now);
+        self.reject_log.handle_timeout(now);
         let stats = self.foca.stats();
-        let (refutations, equal) = (stats.refutations, stats.comparisons_equal);
+        let refutations = stats.refutations;
+        let equal = stats.comparisons_equal;
         if refutations > std::mem::replace(&mut self.refutations, refutations)
-            && self.suspicion_notice.admit(now)
+            && self.suspicion_log.admit(now)
         {
             tracing::warn!(
                 "other members suspected this one, because its answers came late or not at all"
             );
         }
-        self.serve_seeds(now);
-        self.follow_status(now);
-        self.serve_joining(now, equal);
+        self.handle_seed_timeout(now);
+        self.sync_status(now);
+        self.handle_join_timeout(now, equal);
         if let Some(name) = self.own.name() {
             self.name_conflict
                 .check(now, name, &self.foca, self.meta.as_deref());
@@ -230,8 +232,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 
     /// Reports that the last datagram from [`poll_transmit`](Self::poll_transmit) was not sent.
-    pub fn handle_unsent(&mut self, now: Instant, why: Unsent) {
-        self.foca.handle_unsent(now, why);
+    pub fn handle_unsent(&mut self, now: Instant, reason: Unsent) {
+        self.foca.handle_unsent(now, reason);
     }
 
     /// Enables the handling of ICMP errors. Until then, [`handle_refused`](Self::handle_refused)
@@ -244,12 +246,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// it.
     pub fn handle_refused(&mut self, now: Instant, quoted: &[u8]) {
         self.foca.handle_port_unreachable(now, quoted);
-        self.note_silent();
+        self.record_probe_failure();
     }
 
-    fn note_silent(&mut self) {
+    fn record_probe_failure(&mut self) {
         if let Some(id) = self.foca.take_probe_failure() {
-            self.silence.note(id);
+            self.probe_failures.record(id);
         }
     }
 
@@ -273,7 +275,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Starts a graceful leave. `Event::Left` reports when the leave notice has been sent.
     pub fn leave(&mut self, now: Instant) {
         self.foca.leave(now);
-        self.follow_status(now);
+        self.sync_status(now);
     }
 
     /// Switches to a new identity.
@@ -286,7 +288,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if let Some(meta) = &mut self.meta {
             meta.handle_timeout(now, &mut self.foca);
         }
-        self.follow_status(now);
+        self.sync_status(now);
         Ok(())
     }
 
@@ -378,7 +380,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let others = [
             self.seeds.poll_timeout(),
             self.joining.poll_timeout(),
-            self.notice.poll_timeout(),
+            self.reject_log.poll_timeout(),
             self.own.name().map(|_| self.name_conflict.next_check()),
             meta,
         ];
@@ -433,11 +435,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     #[cfg(test)]
     pub(crate) fn merge(&mut self, now: Instant, records: impl IntoIterator<Item = Member<I>>) {
         self.foca.merge(now, records);
-        self.follow_status(now);
+        self.sync_status(now);
     }
 
     /// Returns the number of datagrams received from unverified senders or possibly replayed.
-    fn unproved(&self) -> u64 {
+    fn unverified_datagrams(&self) -> u64 {
         let stats = self.foca.stats();
         stats.challenges + stats.datagrams_old
     }
@@ -446,7 +448,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// node, because saved members may no longer exist.
     pub(crate) fn known_status(&self) -> Status {
         let status = self.foca.status();
-        match status == Status::Joined && !self.was_reached && self.joining.has_others() {
+        match status == Status::Joined && !self.was_reached && self.joining.expects_peers() {
             true => Status::Alone,
             false => status,
         }
@@ -454,7 +456,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Records the time, and passes the node's status on to the seed schedule and the join
     /// progress.
-    pub(crate) fn follow_status(&mut self, now: Instant) {
+    pub(crate) fn sync_status(&mut self, now: Instant) {
         self.now = now;
         // After a rejoin, the previously known peers may all be gone.
         self.was_reached &= !matches!(self.foca.status(), Status::Left | Status::Defunct);
@@ -465,7 +467,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.seeds.observe(now, status, self.foca.config());
         }
         if status == Status::Joined {
-            self.note_answers(now);
+            self.mark_responsive_seeds(now);
         }
         self.foca.set_newcomer(self.joining.is_newcomer());
     }

@@ -19,14 +19,14 @@ pub struct ProbeFailures<I> {
 }
 
 /// Failed probes by peer, with the most recent failure last.
-pub(crate) struct Silence<I> {
+pub(crate) struct ProbeFailureLog<I> {
     members: Vec<ProbeFailures<I>>,
     pub(crate) forgotten: u64,
     /// Total number of failed probes, across all peers.
     pub(crate) total: u64,
 }
 
-impl<I: PartialEq> Silence<I> {
+impl<I: PartialEq> ProbeFailureLog<I> {
     pub(crate) const fn new() -> Self {
         Self {
             members: Vec::new(),
@@ -40,7 +40,7 @@ impl<I: PartialEq> Silence<I> {
         self.members.iter().rev()
     }
 
-    pub(crate) fn note(&mut self, id: I) {
+    pub(crate) fn record(&mut self, id: I) {
         self.total += 1;
         let known = self.members.iter().position(|member| member.id == id);
         let times = known.map_or(0, |known| self.members.remove(known).times);
@@ -61,18 +61,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn those_that_were_silent_lately_are_remembered() {
-        let mut silence = Silence::new();
+    fn least_recently_failed_peer_is_evicted() {
+        let mut probe_failures = ProbeFailureLog::new();
         for id in (0..PROBE_FAILURES_MAX).chain([0, 1_000]) {
-            silence.note(id);
+            probe_failures.record(id);
         }
         let times = |id| {
-            let mut members = silence.members.iter();
-            members.find(|it| it.id == id).map(|it| it.times)
+            let mut members = probe_failures.members.iter();
+            members.find(|peer| peer.id == id).map(|peer| peer.times)
         };
         assert_eq!([times(0), times(1), times(2)], [Some(2), None, Some(1)]);
         assert_eq!(
-            (silence.members.len(), silence.forgotten),
+            (probe_failures.members.len(), probe_failures.forgotten),
             (PROBE_FAILURES_MAX, 1)
         );
     }

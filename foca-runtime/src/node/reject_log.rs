@@ -13,7 +13,7 @@ use crate::log_throttle::LogThrottle;
 /// [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL). Rejections that occur in normal operation are not
 /// logged.
 #[derive(Default)]
-pub(crate) struct Notice {
+pub(crate) struct RejectLog {
     /// Rejections not logged yet, by the index of their reason in [`Reject::all`].
     waiting: BTreeMap<usize, Rejected>,
     throttle: LogThrottle,
@@ -44,7 +44,7 @@ impl Rejected {
     }
 }
 
-impl Notice {
+impl RejectLog {
     pub(crate) fn record(
         &mut self,
         now: Instant,
@@ -74,10 +74,10 @@ impl Notice {
             return;
         }
         let mut rejected: Vec<_> = self.waiting.iter().collect();
-        rejected.sort_by_key(|(_, it)| Reverse(it.datagrams));
+        rejected.sort_by_key(|(_, entry)| Reverse(entry.datagrams));
         let reasons = rejected
             .iter()
-            .map(|(reason, it)| it.describe(Reject::all()[**reason]));
+            .map(|(reason, entry)| entry.describe(Reject::all()[**reason]));
         let reasons: Vec<String> = reasons.collect();
         tracing::warn!("datagrams were rejected; {}", reasons.join("; "));
         self.waiting.clear();
@@ -126,9 +126,9 @@ mod tests {
         }
     }
 
-    fn logged(scenario: impl FnOnce(&mut Notice)) -> Vec<String> {
+    fn logged(scenario: impl FnOnce(&mut RejectLog)) -> Vec<String> {
         let lines = Lines::default();
-        tracing::subscriber::with_default(lines.clone(), || scenario(&mut Notice::default()));
+        tracing::subscriber::with_default(lines.clone(), || scenario(&mut RejectLog::default()));
         lines.0.lock().unwrap().clone()
     }
 
@@ -138,18 +138,18 @@ mod tests {
 
     #[test]
     fn flood_is_logged_at_once_and_then_every_minute() {
-        let stranger = "192.0.2.7:8000".parse().unwrap();
-        let lines = logged(|notice| {
-            notice.record(second(10), Reject::TooShort, None, &[]);
+        let sender = "192.0.2.7:8000".parse().unwrap();
+        let lines = logged(|reject_log| {
+            reject_log.record(second(10), Reject::TooShort, None, &[]);
             for _ in 0..1_000 {
-                notice.record(second(11), Reject::BadChecksum, None, &[]);
-                notice.record(second(12), Reject::ForeignCluster, None, &[]);
-                notice.record(second(13), Reject::BadChecksum, Some(stranger), &[]);
+                reject_log.record(second(11), Reject::BadChecksum, None, &[]);
+                reject_log.record(second(12), Reject::ForeignCluster, None, &[]);
+                reject_log.record(second(13), Reject::BadChecksum, Some(sender), &[]);
             }
-            assert_eq!(notice.poll_timeout(), Some(second(70)));
-            notice.handle_timeout(second(69));
-            notice.handle_timeout(second(70));
-            assert_eq!(notice.poll_timeout(), None);
+            assert_eq!(reject_log.poll_timeout(), Some(second(70)));
+            reject_log.handle_timeout(second(69));
+            reject_log.handle_timeout(second(70));
+            assert_eq!(reject_log.poll_timeout(), None);
         });
         assert_eq!(lines.len(), 2, "{lines:?}");
         let said = |text: &str| format!("WARN message=datagrams were rejected; {text}");
@@ -165,11 +165,11 @@ mod tests {
 
     #[test]
     fn expected_rejections_are_not_logged() {
-        let lines = logged(|notice| {
+        let lines = logged(|reject_log| {
             for reject in [Reject::NotForMe, Reject::Stopped, Reject::Replayed] {
-                notice.record(second(1), reject, None, &[]);
+                reject_log.record(second(1), reject, None, &[]);
             }
-            assert_eq!(notice.poll_timeout(), None);
+            assert_eq!(reject_log.poll_timeout(), None);
         });
         assert_eq!(lines, Vec::<String>::new());
     }

@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use crate::io::socket::Io;
-use crate::testing::shell::{PATIENCE, Shell, in_time};
+use crate::testing::shell::{PATIENCE, Shell, with_timeout};
 
 /// Number of datagrams sent to each port.
 const DATAGRAMS: u8 = 50;
@@ -34,7 +34,7 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
         shell.block_on(async {
             let mut io = shell.bind(SocketAddr::new(ip, 0)).expect("a free port");
             let sending = poll_fn(|cx| send_all(&mut io, cx, closed, &open));
-            in_time(shell, sending, "the datagrams leave").await;
+            with_timeout(shell, sending, "the datagrams leave").await;
             for number in 0..DATAGRAMS {
                 let mut received = [0; 2];
                 let outcome = open.recv(&mut received).expect("no datagram is lost");
@@ -47,13 +47,13 @@ pub fn refused_datagrams_are_reported(shell: &impl Shell) {
                     assert!(io.poll_recv(cx, &mut [0; 64]).is_pending());
                     io.poll_refused(cx, &mut quoted)
                 });
-                let report = in_time(shell, report, "a report").await;
+                let report = with_timeout(shell, report, "a report").await;
                 assert_eq!((report, quoted[0]), ((1, closed), number));
             }
             // Overflow the socket's error queue.
             for _ in 0..100 * u16::from(DATAGRAMS) {
                 let sent = poll_fn(|cx| io.poll_send(cx, b"again", closed));
-                let sent = in_time(shell, sent, "a datagram leaves").await;
+                let sent = with_timeout(shell, sent, "a datagram leaves").await;
                 assert!(sent.is_ok(), "{sent:?}");
             }
             poll_fn(|cx| {

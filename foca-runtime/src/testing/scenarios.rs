@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use foca_core::{Accepted, Event, Status};
 
-use crate::testing::shell::{Running, Shell, in_time, next_event, run, run_with, within};
+use crate::testing::shell::{Running, Shell, next_event, run, run_with, with_timeout, within};
 
 /// How long the slow resolver blocks unless it is released.
 const SLOW_LOOKUP: Duration = Duration::from_secs(10);
@@ -24,7 +24,7 @@ pub fn members_meet_and_part(shell: &impl Shell) {
             wait_for(shell, member, &Event::MemberLeft(left), "hear the goodbye").await;
         }
         wait_for(shell, &third, &Event::Left, "the goodbye has been said").await;
-        in_time(shell, third.handle.left(), "the leave completes").await;
+        with_timeout(shell, third.handle.left(), "the leave completes").await;
         assert_eq!(third.handle.status(), Status::Left);
 
         third.handle.stop();
@@ -89,7 +89,7 @@ pub fn metadata_and_events_arrive(shell: &impl Shell) {
         within(shell, "the metadata arrives", || {
             members.iter().all(|member| {
                 let view = member.handle.view();
-                let mut numbers: Vec<u32> = view.with_meta().map(|(_, it)| *it).collect();
+                let mut numbers: Vec<u32> = view.with_meta().map(|(_, number)| *number).collect();
                 numbers.sort_unstable();
                 numbers == [0, 1, 2, 3]
             })
@@ -97,11 +97,11 @@ pub fn metadata_and_events_arrive(shell: &impl Shell) {
         .await;
         let mut listeners = members
             .each_ref()
-            .map(|it| it.handle.user_events::<String>());
+            .map(|member| member.handle.user_events::<String>());
         let event = "deploy".to_owned();
         members[1].handle.send_event(&event).expect("a short one");
         for listener in &mut listeners {
-            let received = in_time(shell, listener.next(), "the event arrives").await;
+            let received = with_timeout(shell, listener.next(), "the event arrives").await;
             let received = received.expect("the driver runs");
             assert_eq!(
                 (received.from, &received.value),

@@ -20,7 +20,7 @@ use crate::{Handle, NodeConfig, NodeId, PostcardCodec, start};
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Polling interval for conditions that have no notification.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// An executor under test.
 pub trait Shell {
@@ -148,7 +148,7 @@ pub async fn within(shell: &impl Shell, what: &str, mut check: impl FnMut() -> b
             start.elapsed() < PATIENCE,
             "this did not happen within {PATIENCE:?}: {what}"
         );
-        shell.sleep(LOOK_INTERVAL).await;
+        shell.sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -158,11 +158,11 @@ pub async fn within(shell: &impl Shell, what: &str, mut check: impl FnMut() -> b
 ///
 /// Panics after the [`PATIENCE`] timeout.
 pub async fn next_event(shell: &impl Shell, member: &Running, what: &str) -> Option<Event<NodeId>> {
-    in_time(shell, member.handle.next_event(), what).await
+    with_timeout(shell, member.handle.next_event(), what).await
 }
 
 /// Awaits a future, and panics after the [`PATIENCE`] timeout.
-pub(super) async fn in_time<T>(
+pub(super) async fn with_timeout<T>(
     shell: &impl Shell,
     future: impl Future<Output = T>,
     what: &str,

@@ -37,7 +37,7 @@ pub(crate) struct Retention {
 /// Departed members with their expiry times, earliest first.
 type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
 
-pub(crate) struct Gone<I: Identity> {
+pub(crate) struct Departed<I: Identity> {
     retention: Retention,
     /// The members of both queues, indexed by address for views.
     members: Tree<I>,
@@ -54,7 +54,7 @@ pub(crate) struct Gone<I: Identity> {
     pub(crate) names_forgotten: u64,
 }
 
-impl<I: Identity> Gone<I> {
+impl<I: Identity> Departed<I> {
     pub(crate) const fn new(retention: Retention) -> Self {
         Self {
             retention,
@@ -100,7 +100,8 @@ impl<I: Identity> Gone<I> {
         true
     }
 
-    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to another member.
+    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to
+    /// another member.
     pub(crate) fn on_departed(&mut self, now: Instant, member: MemberView<I>, view: &View<I>) {
         let is_forgotten = self
             .forgotten
@@ -149,7 +150,7 @@ impl<I: Identity> Gone<I> {
             NAMED_MAX,
         );
         for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
-            moved.ends(GoneReason::Replaced);
+            moved.set_gone_reason(GoneReason::Replaced);
         }
     }
 
@@ -249,7 +250,7 @@ fn value_bytes<I>(member: &MemberView<I>) -> usize {
 mod tests {
     use super::*;
     use crate::NodeId;
-    use crate::metadata::tags::Own;
+    use crate::metadata::tags::LocalMetadata;
 
     const MINUTE: Duration = Duration::from_secs(60);
     const RETENTION: Retention = Retention {
@@ -265,17 +266,21 @@ mod tests {
     #[test]
     fn gone_members_are_bounded_in_bytes_and_number() {
         for (value, expected) in [(60_000, GONE_BYTES_MAX / 60_000), (7, GONE_MAX)] {
-            let mut gone = Gone::new(RETENTION);
+            let mut gone = Departed::new(RETENTION);
             let mut values = Vec::new();
             for n in 1..=2_000 {
                 let bytes: Arc<[u8]> = vec![0; value].into();
                 gone.add(Instant::ZERO, member(n, &bytes), Duration::ZERO);
                 values.push(Arc::downgrade(&bytes));
             }
-            let kept = values.iter().filter(|it| it.strong_count() > 0).count();
+            let kept = values
+                .iter()
+                .filter(|value| value.strong_count() > 0)
+                .count();
             assert_eq!(kept, expected);
             assert_eq!(gone.dropped, 2_000 - expected as u64);
-            let members = treap::Iter::new(&gone.members).map(|it| it.id.socket_addr().port());
+            let members =
+                treap::Iter::new(&gone.members).map(|member| member.id.socket_addr().port());
             let latest = 2_000 - expected as u16 + 1..=2_000;
             assert!(members.eq(latest), "the oldest go");
             gone.handle_timeout(Instant::ZERO + MINUTE);
@@ -286,13 +291,13 @@ mod tests {
 
     #[test]
     fn members_that_left_are_evicted_before_failed_ones() {
-        let mut gone = Gone::new(RETENTION);
+        let mut gone = Departed::new(RETENTION);
         let bytes: Arc<[u8]> = vec![0; 10].into();
         gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
         for n in 2..=10_001 {
             gone.add(
                 Instant::ZERO,
-                member(n, &bytes).gone(State::Left),
+                member(n, &bytes).to_departed(State::Left),
                 Duration::ZERO,
             );
         }
@@ -304,11 +309,11 @@ mod tests {
 
     #[test]
     fn forgotten_names_are_counted() {
-        let mut gone = Gone::new(RETENTION);
+        let mut gone = Departed::new(RETENTION);
         for n in 0..NAMED_MAX as u16 + 2 {
-            let own = Own {
+            let own = LocalMetadata {
                 name: Some(n.to_string()),
-                ..Own::default()
+                ..LocalMetadata::default()
             };
             let value = own.to_value().expect("it is short").into();
             gone.on_identified(Instant::ZERO, &member(n, &value), None);
@@ -318,7 +323,7 @@ mod tests {
 
     #[test]
     fn restored_members_have_the_rest_of_their_time() {
-        let mut gone = Gone::new(RETENTION);
+        let mut gone = Departed::new(RETENTION);
         let bytes: Arc<[u8]> = vec![0; 10].into();
         gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
         for (n, ago) in [(2, MINUTE / 2), (3, MINUTE)] {
@@ -332,7 +337,7 @@ mod tests {
 
     #[test]
     fn gone_members_go_once() {
-        let mut gone = Gone::new(RETENTION);
+        let mut gone = Departed::new(RETENTION);
         let bytes: Arc<[u8]> = vec![0; 10].into();
         gone.add(Instant::ZERO, member(1, &bytes), Duration::ZERO);
         gone.add(

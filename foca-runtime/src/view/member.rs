@@ -9,7 +9,7 @@ use foca_core::{Identity, State};
 use serde::de::DeserializeOwned;
 
 use crate::NodeId;
-use crate::metadata::codec::Types;
+use crate::metadata::codec::ValueDecoder;
 use crate::metadata::tags;
 use crate::metadata::value::Metadata;
 use crate::notify::lock;
@@ -76,7 +76,7 @@ impl<I> MemberView<I> {
     }
 
     /// Returns the entry that replaces this one, for a new state or the next generation.
-    pub(crate) fn followed_by(&self, id: I, state: State, is_me: bool) -> Self
+    pub(crate) fn successor(&self, id: I, state: State, is_me: bool) -> Self
     where
         I: PartialEq,
     {
@@ -99,20 +99,20 @@ impl<I> MemberView<I> {
     }
 
     /// Overrides the time of the last state change.
-    pub(crate) fn known_since(self, since: SystemTime) -> Self {
+    pub(crate) fn with_since(self, since: SystemTime) -> Self {
         Self { since, ..self }
     }
 
     /// Returns the final entry of this member, which departed in `state`.
-    pub(crate) fn gone(&self, state: State) -> Self
+    pub(crate) fn to_departed(&self, state: State) -> Self
     where
         I: Clone + PartialEq,
     {
-        self.followed_by(self.id.clone(), state, self.is_me)
+        self.successor(self.id.clone(), state, self.is_me)
     }
 
     /// Sets the raw metadata, keeping the decoded cache if the bytes are unchanged.
-    pub(crate) fn with_meta(self, bytes: Option<&Arc<[u8]>>, types: &Arc<Types>) -> Self {
+    pub(crate) fn with_meta(self, bytes: Option<&Arc<[u8]>>, types: &Arc<ValueDecoder>) -> Self {
         let same = self
             .metadata()
             .filter(|meta| Some(&meta.bytes) == bytes)
@@ -172,7 +172,7 @@ impl<I> MemberView<I> {
     /// Returns the encoded typed metadata, or the encoded tags if the member has only those.
     #[must_use]
     pub fn meta_bytes(&self) -> Option<&[u8]> {
-        self.value().map(tags::facts_bytes)
+        self.value().map(tags::typed_bytes)
     }
 
     /// Returns the member's tags, such as its zone or version. See
@@ -213,20 +213,20 @@ impl<I> MemberView<I> {
         self.metadata().map(|meta| &*meta.bytes)
     }
 
-    pub(crate) fn why(&self) -> GoneReason {
+    pub(crate) fn gone_reason(&self) -> GoneReason {
         *lock(&self.end)
     }
 
     /// Returns the state in which the member departed.
     pub(crate) fn final_state(&self) -> State {
-        match self.why() {
+        match self.gone_reason() {
             GoneReason::Left => State::Left,
             GoneReason::Down | GoneReason::Replaced => State::Down,
         }
     }
 
-    pub(crate) fn ends(&self, why: GoneReason) {
-        *lock(&self.end) = why;
+    pub(crate) fn set_gone_reason(&self, reason: GoneReason) {
+        *lock(&self.end) = reason;
     }
 }
 

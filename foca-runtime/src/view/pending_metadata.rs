@@ -1,6 +1,7 @@
 //! Members whose metadata has not arrived yet.
 //!
-//! Nothing on the wire says that a member has no metadata, so this is the one place that decides when to stop waiting.
+//! Nothing on the wire says that a member has no metadata, so this is the one place that decides
+//! when to stop waiting.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

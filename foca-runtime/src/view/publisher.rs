@@ -7,17 +7,17 @@ use foca_core::{Broadcasts, Codec, Event, Instant, Member, State, Status};
 
 use crate::election::record::Record;
 use crate::election::stability::Stability;
-use crate::election::state::Electorate;
+use crate::election::state::ElectionState;
 use crate::metadata::tags::split_election;
 use crate::node::Node;
-use crate::notify::{Waiting, Watched};
-use crate::view::departed::Gone;
+use crate::notify::{Wakers, Watched};
+use crate::view::departed::Departed;
 use crate::view::pending_metadata::Pending;
 use crate::view::treap;
 use crate::{GoneReason, MemberView, Peer, View};
 
 /// The latest published view, with whether the node is ready and whether the driver has stopped.
-pub(crate) struct Newest<I: Peer> {
+pub(crate) struct Latest<I: Peer> {
     pub(crate) view: View<I>,
     pub(crate) is_ready: bool,
     pub(crate) is_last: bool,
@@ -25,18 +25,18 @@ pub(crate) struct Newest<I: Peer> {
 
 /// The interface of a [`Publisher`]. It is a trait only so that nodes without views can use
 /// identities that are not `Sync`.
-pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
+pub(crate) trait Publish<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     /// Updates the view entry of the member that `event` refers to.
     fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>);
 
     /// Reloads the metadata of the member at `addr`.
-    fn note_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr);
+    fn refresh_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr);
 
     /// Publishes the accumulated changes. Returns the tasks to wake once the lock is released.
-    fn show(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Waiting;
+    fn publish(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Wakers;
 
     /// Returns the retained departed members.
-    fn gone(&mut self) -> &mut Gone<I>;
+    fn departed(&mut self) -> &mut Departed<I>;
 
     fn pending(&self) -> &Pending<I>;
 
@@ -49,63 +49,67 @@ pub(crate) trait Follow<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     /// Starts maintaining the leader election state.
     fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability);
 
-    fn electorate(&mut self) -> Option<&mut Electorate<I>>;
+    fn election_state(&mut self) -> Option<&mut ElectionState<I>>;
 
     /// Returns whether an election result may have changed since the last
     /// [`publish`](Self::publish).
-    fn has_election_news(&self) -> bool;
+    fn has_election_changes(&self) -> bool;
 
-    fn newest(&self) -> Arc<Watched<Newest<I>>>;
+    fn latest(&self) -> Arc<Watched<Latest<I>>>;
 }
 
-pub(crate) struct Follower<I: Peer> {
+pub(crate) struct Publisher<I: Peer> {
     view: View<I>,
-    gone: Gone<I>,
+    departed: Departed<I>,
     pending: Pending<I>,
     /// Whether a new member without metadata is pending.
     awaits_metadata: bool,
-    electorate: Option<Box<Electorate<I>>>,
+    election_state: Option<Box<ElectionState<I>>>,
     /// The version of the election state at the last publication.
     election_version: u64,
-    newest: Arc<Watched<Newest<I>>>,
+    latest: Arc<Watched<Latest<I>>>,
 }
 
-impl<I: Peer> Follower<I> {
+impl<I: Peer> Publisher<I> {
     pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self {
         // A placeholder until `publish` runs.
-        let newest = Newest {
+        let latest = Latest {
             view: View::new(),
             is_ready: false,
             is_last: false,
         };
-        let mut follower = Self {
+        let mut publisher = Self {
             view: View::new(),
-            gone: Gone::new(node.retention),
+            departed: Departed::new(node.retention),
             pending: Pending::new(),
             // A node that is ready has the metadata of the members that it knows.
             awaits_metadata: !node.is_ready(),
-            electorate: None,
+            election_state: None,
             election_version: 0,
-            newest: Watched::new(newest),
+            latest: Watched::new(latest),
         };
-        follower.update_all(node);
-        follower.awaits_metadata = true;
-        follower
+        publisher.update_all(node);
+        publisher.awaits_metadata = true;
+        publisher
     }
 
     /// Handles a change of the local address, whose old entry is removed or now belongs to a peer.
-    fn follow_address<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
+    fn sync_own_addr<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
         if let Some(earlier) = self.view.set_own_addr(node.identity().addr()) {
             self.update(node, &earlier);
         }
     }
 
     fn update_all<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
-        let shown: Vec<I::Addr> = self.view.iter().map(|it| it.id.addr().clone()).collect();
+        let current: Vec<I::Addr> = self
+            .view
+            .iter()
+            .map(|member| member.id.addr().clone())
+            .collect();
         let active = node.members().map(|member| member.id.addr());
         let mut addrs: Vec<&I::Addr> = active
             .chain([node.identity().addr()])
-            .chain(&shown)
+            .chain(&current)
             .collect();
         // In sorted order, successive updates share the path in the tree that is already copied.
         addrs.sort_unstable();
@@ -119,7 +123,7 @@ impl<I: Peer> Follower<I> {
     fn update<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
         let is_me = addr == node.identity().addr();
         let member = if is_me {
-            Some(ourselves(node))
+            Some(local_member(node))
         } else {
             node.member(addr).map(Member::as_ref)
         };
@@ -131,17 +135,17 @@ impl<I: Peer> Follower<I> {
                 false => (State::Down, GoneReason::Down),
             };
             let is_isolated = node
-                .contact
+                .isolation
                 .is_isolated(node.now, node.config().probe_period);
             return self.remove(node.now, addr, end, is_isolated);
         };
-        let shown = treap::get(&self.view.tree, addr).cloned();
-        let same = shown.as_deref().filter(|shown| shown.id == *id);
+        let current = treap::get(&self.view.tree, addr).cloned();
+        let same = current.as_deref().filter(|current| current.id == *id);
         let (meta, record) = read_meta(node, addr);
         // Fall back to the known value: a later generation's value can displace it in the store
         // before that generation is active, and a false failure can drop it.
         let meta = meta.or_else(|| {
-            let known = same.or_else(|| self.gone.get(id))?;
+            let known = same.or_else(|| self.departed.get(id))?;
             Some(Arc::clone(&known.metadata()?.bytes))
         });
         if meta.is_some() || is_me {
@@ -154,40 +158,40 @@ impl<I: Peer> Follower<I> {
             && (same.state, same.is_me, same.is_pending()) == (state, is_me, is_pending)
             && same.value() == meta.as_deref()
         {
-            if let Some(electorate) = &mut self.electorate
-                && !electorate.knows(id, record.as_ref())
+            if let Some(election_state) = &mut self.election_state
+                && !election_state.knows(id, record.as_ref())
             {
-                electorate.on_active(node.now, Some(same), same, record);
+                election_state.on_active(node.now, Some(same), same, record);
             }
             return;
         }
-        let next = match &shown {
+        let next = match &current {
             None => MemberView::new(id.clone(), state, is_me),
-            Some(shown) => shown.followed_by(id.clone(), state, is_me),
+            Some(current) => current.successor(id.clone(), state, is_me),
         };
-        let next = next.with_meta(meta.as_ref(), &node.meta_types);
+        let next = next.with_meta(meta.as_ref(), &node.meta_decoder);
         // Merely leaving the pending state does not affect elections.
-        if let Some(electorate) = &mut self.electorate
-            && (same != Some(&next) || !electorate.knows(id, record.as_ref()))
+        if let Some(election_state) = &mut self.election_state
+            && (same != Some(&next) || !election_state.knows(id, record.as_ref()))
         {
-            electorate.on_active(node.now, shown.as_deref(), &next, record);
+            election_state.on_active(node.now, current.as_deref(), &next, record);
         }
-        self.insert(node.now, next, shown.as_ref());
+        self.insert(node.now, next, current.as_ref());
     }
 
-    /// Replaces the view entry `shown` with `next`, and updates the departed list for the member
+    /// Replaces the view entry `current` with `next`, and updates the departed list for the member
     /// previously at that address.
-    fn insert(&mut self, now: Instant, next: MemberView<I>, shown: Option<&Arc<MemberView<I>>>) {
+    fn insert(&mut self, now: Instant, next: MemberView<I>, current: Option<&Arc<MemberView<I>>>) {
         let is_pending = self.pending.contains(next.id.addr());
-        if let Some(former) = shown.filter(|shown| shown.id != next.id) {
-            former.ends(GoneReason::Replaced);
+        if let Some(former) = current.filter(|current| current.id != next.id) {
+            former.set_gone_reason(GoneReason::Replaced);
             if is_pending && !former.is_pending() && !former.is_me {
-                let mut provisional = former.gone(State::Down);
+                let mut provisional = former.to_departed(State::Down);
                 provisional.is_provisional = true;
-                self.gone.add(now, provisional, Duration::ZERO);
+                self.departed.add(now, provisional, Duration::ZERO);
             }
         }
-        let listed = shown.and_then(MemberView::listed);
+        let listed = current.and_then(MemberView::listed);
         if is_pending {
             return self.view.insert(next.pending(listed));
         }
@@ -195,10 +199,10 @@ impl<I: Peer> Follower<I> {
             .as_ref()
             .filter(|listed| !listed.is_me && !next.continues(listed))
         {
-            self.gone
-                .on_departed(now, displaced.gone(State::Down), &self.view);
+            self.departed
+                .on_departed(now, displaced.to_departed(State::Down), &self.view);
         }
-        self.gone.on_identified(now, &next, listed.as_deref());
+        self.departed.on_identified(now, &next, listed.as_deref());
         self.view.insert(next);
     }
 
@@ -207,39 +211,39 @@ impl<I: Peer> Follower<I> {
         &mut self,
         now: Instant,
         addr: &I::Addr,
-        (state, why): (State, GoneReason),
+        (state, reason): (State, GoneReason),
         is_isolated: bool,
     ) {
-        let Some(shown) = treap::get(&self.view.tree, addr) else {
+        let Some(current) = treap::get(&self.view.tree, addr) else {
             return;
         };
-        shown.ends(why);
-        if let Some(electorate) = &mut self.electorate {
-            electorate.on_departed(now, shown, why, self.view.len() - 1, is_isolated);
+        current.set_gone_reason(reason);
+        if let Some(election_state) = &mut self.election_state {
+            election_state.on_departed(now, current, reason, self.view.len() - 1, is_isolated);
         }
         // A process whose metadata never arrived is most likely a failed restart of the previous
         // member at its address.
-        let departed = match shown.listed() {
-            Some(previous) if shown.is_pending() => Some(previous.gone(State::Down)),
-            None if self.gone.has_failed_at(addr) => None,
-            Some(_) | None => Some(shown.gone(state)),
+        let departed = match current.listed() {
+            Some(previous) if current.is_pending() => Some(previous.to_departed(State::Down)),
+            None if self.departed.has_failed_at(addr) => None,
+            Some(_) | None => Some(current.to_departed(state)),
         };
         if let Some(departed) = departed.filter(|departed| !departed.is_me) {
-            self.gone.on_departed(now, departed, &self.view);
+            self.departed.on_departed(now, departed, &self.view);
         }
         self.pending.remove(addr);
         self.view.remove(addr);
     }
 }
 
-impl<I, C, B> Follow<I, C, B> for Follower<I>
+impl<I, C, B> Publish<I, C, B> for Publisher<I>
 where
     I: Peer<Addr: Send + Sync> + Send + Sync,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
     fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>) {
-        self.follow_address(node);
+        self.sync_own_addr(node);
         match event {
             Event::MemberUp(id)
             | Event::MemberSuspect(id)
@@ -258,37 +262,40 @@ where
         }
     }
 
-    fn note_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
+    fn refresh_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
         self.update(node, addr);
     }
 
-    fn show(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Waiting {
-        self.follow_address(node);
+    fn publish(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Wakers {
+        self.sync_own_addr(node);
         self.update(node, node.identity().addr());
         for addr in self.pending.expire(now, node) {
             self.update(node, &addr);
         }
-        self.gone.handle_timeout(now);
-        self.view.set_gone(self.gone.members());
+        self.departed.handle_timeout(now);
+        self.view.set_gone(self.departed.members());
         let is_ready = node.is_ready();
-        let is_shown = |newest: &mut Newest<I>| {
-            newest.view.is_same(&self.view)
-                && (newest.is_ready, newest.is_last) == (is_ready, is_last)
+        let is_published = |latest: &mut Latest<I>| {
+            latest.view.is_same(&self.view)
+                && (latest.is_ready, latest.is_last) == (is_ready, is_last)
         };
-        if self.newest.with(is_shown) && !Follow::<I, C, B>::has_election_news(self) {
-            return Waiting::default();
+        if self.latest.with(is_published) && !Publish::<I, C, B>::has_election_changes(self) {
+            return Wakers::default();
         }
-        self.election_version = self.electorate.as_ref().map_or(0, |state| state.version);
-        let next = Newest {
+        self.election_version = self
+            .election_state
+            .as_ref()
+            .map_or(0, |state| state.version);
+        let next = Latest {
             view: self.view.clone(),
             is_ready,
             is_last,
         };
-        self.newest.change_silently(|newest| *newest = next)
+        self.latest.change_deferred(|latest| *latest = next)
     }
 
-    fn gone(&mut self) -> &mut Gone<I> {
-        &mut self.gone
+    fn departed(&mut self) -> &mut Departed<I> {
+        &mut self.departed
     }
 
     fn pending(&self) -> &Pending<I> {
@@ -296,7 +303,7 @@ where
     }
 
     fn poll_timeout(&self) -> Option<Instant> {
-        let expiry = self.gone.poll_timeout();
+        let expiry = self.departed.poll_timeout();
         expiry.into_iter().chain(self.pending.poll_timeout()).min()
     }
 
@@ -310,21 +317,21 @@ where
             .iter()
             .filter(|member| !member.is_me)
             .filter_map(|member| Some((member, read_meta(node, member.id.addr()).1?)));
-        let electorate = Electorate::new(node.identity(), stability, participants);
-        self.electorate = Some(Box::new(electorate));
+        let election_state = ElectionState::new(node.identity(), stability, participants);
+        self.election_state = Some(Box::new(election_state));
     }
 
-    fn electorate(&mut self) -> Option<&mut Electorate<I>> {
-        self.electorate.as_deref_mut()
+    fn election_state(&mut self) -> Option<&mut ElectionState<I>> {
+        self.election_state.as_deref_mut()
     }
 
-    fn has_election_news(&self) -> bool {
-        let electorate = self.electorate.as_ref();
-        electorate.is_some_and(|state| state.version != self.election_version)
+    fn has_election_changes(&self) -> bool {
+        let election_state = self.election_state.as_ref();
+        election_state.is_some_and(|state| state.version != self.election_version)
     }
 
-    fn newest(&self) -> Arc<Watched<Newest<I>>> {
-        Arc::clone(&self.newest)
+    fn latest(&self) -> Arc<Watched<Latest<I>>> {
+        Arc::clone(&self.latest)
     }
 }
 
@@ -341,7 +348,7 @@ fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
 }
 
 /// Returns the local node's member record as a peer would list it.
-fn ourselves<I: Peer, C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Member<&I> {
+fn local_member<I: Peer, C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Member<&I> {
     Member {
         state: match node.status() {
             Status::Alone | Status::Joined => State::Alive,
@@ -382,26 +389,28 @@ mod tests {
     /// A node with its publisher, as in a driver.
     struct Watched {
         node: TestNode,
-        follower: Box<dyn Follow<NodeId, PostcardCodec, NoBroadcasts>>,
+        publisher: Box<dyn Publish<NodeId, PostcardCodec, NoBroadcasts>>,
     }
 
     impl Watched {
         fn new() -> Self {
             let node = node();
-            let follower = Box::new(Follower::new(&node));
-            Self { node, follower }
+            let publisher = Box::new(Publisher::new(&node));
+            Self { node, publisher }
         }
 
         fn listener(&self) -> Updates<NodeId> {
-            Updates::new(self.follower.newest().watch())
+            Updates::new(self.publisher.latest().watch())
         }
 
         fn merge(&mut self, records: impl IntoIterator<Item = Member<NodeId>>) {
             self.node.merge(Instant::ZERO, records);
             while let Some(event) = self.node.poll_event() {
-                self.follower.refresh(&self.node, &event);
+                self.publisher.refresh(&self.node, &event);
             }
-            self.follower.show(Instant::ZERO, &self.node, false).wake();
+            self.publisher
+                .publish(Instant::ZERO, &self.node, false)
+                .wake();
         }
 
         /// Returns the active members according to the node's own table.
@@ -409,7 +418,7 @@ mod tests {
             let others = self
                 .node
                 .members()
-                .map(|it| (it.id.socket_addr(), (it.id, it.state)));
+                .map(|member| (member.id.socket_addr(), (member.id, member.state)));
             let me = (*self.node.identity(), State::Alive);
             others.chain([(me.0.socket_addr(), me)]).collect()
         }
@@ -425,9 +434,9 @@ mod tests {
                     let before = seen.insert(it.id.socket_addr(), (it.id, it.state));
                     assert_eq!(before, None, "the entry before was not reported gone");
                 }
-                Change::Gone(it, why) => {
+                Change::Gone(it, reason) => {
                     let before = seen.remove(&it.id.socket_addr());
-                    assert_eq!(before, Some((it.id, it.state)), "gone: {why:?}");
+                    assert_eq!(before, Some((it.id, it.state)), "gone: {reason:?}");
                 }
                 Change::Changed { from, to } => {
                     assert_eq!(from.id, to.id);
@@ -439,7 +448,7 @@ mod tests {
         }
     }
 
-    fn statement() -> impl Strategy<Value = Member<NodeId>> {
+    fn member_record() -> impl Strategy<Value = Member<NodeId>> {
         let state =
             prop::sample::select(vec![State::Alive, State::Suspect, State::Down, State::Left]);
         (1..60_u8, 1..4_u64, 0..6_u32, state).prop_map(|(n, generation, incarnation, state)| {
@@ -455,7 +464,7 @@ mod tests {
         #[test]
         fn changes_lead_from_one_view_to_the_next(
             rounds in prop::collection::vec(
-                (prop::collection::vec(statement(), 0..40), any::<bool>()),
+                (prop::collection::vec(member_record(), 0..40), any::<bool>()),
                 1..60,
             ),
         ) {
@@ -469,7 +478,7 @@ mod tests {
                     continue;
                 };
                 apply(&mut seen, update.changes);
-                let view = update.view.iter().map(|it| (it.id.socket_addr(), (it.id, it.state)));
+                let view = update.view.iter().map(|member| (member.id.socket_addr(), (member.id, member.state)));
                 prop_assert_eq!(&seen, &view.collect::<Seen>());
                 prop_assert_eq!(&seen, &watched.active());
             }
@@ -505,7 +514,7 @@ mod tests {
         let reported = |listener: &mut Updates<NodeId>| {
             let changes = listener.try_next().expect("an update").changes;
             let ends = changes.into_iter().filter_map(|change| match change {
-                Change::Gone(_, why) => Some(why),
+                Change::Gone(_, reason) => Some(reason),
                 Change::Up(_) | Change::Changed { .. } | Change::Forgotten(_) => None,
             });
             ends.collect::<Vec<_>>()

@@ -1,4 +1,5 @@
-//! The roster: active and departed members, identified by name, and the changes between two versions of it.
+//! The roster: active and departed members, identified by name, and the changes between two
+//! versions of it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -124,7 +125,7 @@ impl<I: Identity> View<I> {
                         continue;
                     }
                     // It was not retained, or not for long enough.
-                    let departed = Arc::new(before.gone(before.final_state()));
+                    let departed = Arc::new(before.to_departed(before.final_state()));
                     push(
                         classify(None, &departed),
                         Some(before),

@@ -8,7 +8,7 @@ use foca_core::{Identity, State};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::metadata::codec::{Encoded, decode_whole};
+use crate::metadata::codec::{Encoded, decode_exact};
 use crate::view::treap::{self, Tree};
 use crate::{GoneReason, MemberView, NodeId};
 
@@ -101,9 +101,9 @@ impl<I: Identity> View<I> {
         let types = Arc::default();
         let mut view = Self::new();
         for (id, meta) in members {
-            let encoded = Encoded::of(&meta).map(|it| it.bytes);
-            let again = encoded.as_deref().and_then(decode_whole::<M>);
-            let again = again.and_then(|meta| Some(Encoded::of(&meta)?.bytes));
+            let encoded = Encoded::new(&meta).map(|encoded| encoded.bytes);
+            let again = encoded.as_deref().and_then(decode_exact::<M>);
+            let again = again.and_then(|meta| Some(Encoded::new(&meta)?.bytes));
             assert!(
                 encoded.is_some() && again == encoded,
                 "postcard does not support a type or a serde attribute in {}",
@@ -250,7 +250,7 @@ impl<I: Identity> View<I> {
 }
 
 fn gone_change<I>(member: &Arc<MemberView<I>>) -> Change<I> {
-    Change::Gone(Arc::clone(member), member.why())
+    Change::Gone(Arc::clone(member), member.gone_reason())
 }
 
 /// Creates a view of alive peers, for testing code that takes a view.

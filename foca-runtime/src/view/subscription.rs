@@ -7,9 +7,9 @@ use std::task::{Context, Poll, ready};
 
 use futures_core::Stream;
 
-use crate::macros::plain_error;
+use crate::macros::impl_error;
 use crate::notify::Watch;
-use crate::view::publisher::Newest;
+use crate::view::publisher::Latest;
 use crate::{Change, MemberView, NodeId, Peer, RosterChange, View};
 
 /// The current view, and the changes since a subscriber's previous update.
@@ -59,15 +59,15 @@ impl<I: Peer> Update<I> {
 /// but misses members that joined and departed in between. Use [`Events`](crate::Events) to see
 /// every transition.
 pub struct Updates<I: Peer = NodeId> {
-    newest: Watch<Newest<I>>,
+    latest: Watch<Latest<I>>,
     /// The last view returned. `None` before the first update, which is delivered even if the view
     /// is empty.
     seen: Option<View<I>>,
 }
 
 impl<I: Peer> Updates<I> {
-    pub(crate) fn new(newest: Watch<Newest<I>>) -> Self {
-        Self { newest, seen: None }
+    pub(crate) fn new(latest: Watch<Latest<I>>) -> Self {
+        Self { latest, seen: None }
     }
 
     /// Waits for the next update. The first is available immediately. Returns `None` once the
@@ -79,7 +79,7 @@ impl<I: Peer> Updates<I> {
     /// Returns an update without waiting, if anything has changed.
     #[must_use]
     pub fn try_next(&mut self) -> Option<Update<I>> {
-        let view = self.newest.with(|newest| newest.view.clone());
+        let view = self.latest.with(|latest| latest.view.clone());
         self.see(view)
     }
 
@@ -103,12 +103,12 @@ impl<I: Peer> Updates<I> {
     }
 
     fn poll_view(&self, cx: &mut Context<'_>) -> Poll<Option<View<I>>> {
-        self.newest.poll(cx, |newest| {
+        self.latest.poll(cx, |latest| {
             let seen = self.seen.as_ref();
-            if !seen.is_some_and(|seen| newest.view.is_same(seen)) {
-                return Poll::Ready(Some(newest.view.clone()));
+            if !seen.is_some_and(|seen| latest.view.is_same(seen)) {
+                return Poll::Ready(Some(latest.view.clone()));
             }
-            if newest.is_last {
+            if latest.is_last {
                 return Poll::Ready(None);
             }
             Poll::Pending
@@ -120,11 +120,11 @@ impl<I: Peer> Updates<I> {
         let is_first = seen.is_none();
         let earlier = seen.unwrap_or_else(View::new);
         let changes = view.changes_since(&earlier);
-        let is_news = is_first
+        let log_next_join = is_first
             || !changes.is_empty()
             || !view.has_same_gone(&earlier)
             || !view.roster_pairs(&earlier).is_empty();
-        is_news.then_some(Update {
+        log_next_join.then_some(Update {
             view,
             changes,
             earlier,
@@ -136,7 +136,7 @@ impl<I: Peer> Updates<I> {
 impl<I: Peer> Clone for Updates<I> {
     fn clone(&self) -> Self {
         Self {
-            newest: self.newest.another(),
+            latest: self.latest.resubscribe(),
             seen: self.seen.clone(),
         }
     }
@@ -175,4 +175,4 @@ impl fmt::Display for Ended {
     }
 }
 
-plain_error!(Ended, NotConnected);
+impl_error!(Ended, NotConnected);
