@@ -312,8 +312,8 @@ impl<I: Peer, C> CommonConfig<I, C> {
         let addr = self.identity.peer_addr();
         if self.envelope_config.is_open(&self.config) && !addr.ip().to_canonical().is_loopback() {
             tracing::warn!(
-                "nothing is encrypted or authenticated: any host that can send to {addr} can join and mislead this cluster; \
-                 give all members one `secret`"
+                "nothing is encrypted or authenticated: any host that can send to {addr} can \
+                 join the cluster and forge updates; set the same `secret` on all members"
             );
         }
     }

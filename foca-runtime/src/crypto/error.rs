@@ -74,7 +74,8 @@ impl fmt::Display for SecretError {
                 "a key has 64 hexadecimal digits, and character {place} of this one is {char:?}"
             ),
             Self::Wrapped => f.write_str(
-                "a key of 64 hexadecimal digits is broken into lines: join them; a line with # keeps two passphrases apart",
+                "a key of 64 hexadecimal digits is broken into lines: join them, or separate \
+                 two passphrases with a # line",
             ),
             Self::Reference => f.write_str(
                 "this is a path, an address, a variable or a line of settings: give the secret alone",
@@ -82,12 +83,12 @@ impl fmt::Display for SecretError {
             Self::Keys(KeysError::None) => f.write_str("there is no secret in it"),
             Self::Keys(KeysError::Twice(_)) => f.write_str("two lines have the same secret"),
             Self::Keys(error) => error.fmt(f),
-            Self::Missing => f.write_str("plaintext can only be accepted or refused with a secret"),
-            Self::Envelope => f.write_str("a node has either a secret or an envelope of its own"),
-            Self::Randomness => f.write_str("the system has no randomness, which sealing needs"),
+            Self::Missing => f.write_str("accepting or refusing plaintext requires a secret"),
+            Self::Envelope => f.write_str("a secret cannot be combined with a custom envelope"),
+            Self::Randomness => f.write_str("the system random source failed; encryption requires it"),
             Self::Memory => f.write_str(
-                "a passphrase takes 19 MiB of memory, which the system does not give; a random key of 64 hexadecimal digits \
-                 takes none",
+                "cannot allocate 19 MiB to derive a key from the passphrase; use a random key \
+                 of 64 hexadecimal digits instead",
             ),
             Self::Config(error) => error.fmt(f),
         }

@@ -147,8 +147,8 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
             state.stats.stalled_seconds += stalled_for.as_secs();
             if state.stall_log.admit(now) {
                 tracing::warn!(
-                    "this process stood still for at least {:.1} s, so others may have declared it \
-                     down: it was stopped or suspended, or a task blocked its executor",
+                    "this process stood still for at least {:.1} s, so peers may have declared \
+                     it down: it was stopped, suspended or blocked by a task",
                     stalled_for.as_secs_f32()
                 );
             }

@@ -43,22 +43,22 @@ impl fmt::Display for StartError {
             Self::Secret(error) => error.fmt(f),
             Self::Meta(error) => error.fmt(f),
             Self::Randomness => {
-                f.write_str("the system has no randomness, which address tokens need")
+                f.write_str("the system random source failed; address validation tokens require it")
             }
             Self::EventsMax => f.write_str("events_max must be at least 1"),
             Self::SeedPeriod => f.write_str("seed_period must not be zero"),
             Self::Family { addr, bound } => {
                 write!(
                     f,
-                    "a socket bound to {bound} does not receive what is sent to {addr}: bind it to an address of the same \
-                     family, or give the identity another"
+                    "a socket bound to {bound} does not receive what is sent to {addr}: bind \
+                     and advertise addresses of the same IP family"
                 )
             }
             Self::Unreachable(addr) => {
                 write!(
                     f,
-                    "other members cannot send to {addr}: give the identity an address at which they reach this host, and \
-                     the port that `local_addr` tells"
+                    "other members cannot send to {addr}: give the identity a reachable address \
+                     of this host, with the port from `local_addr`"
                 )
             }
         }

@@ -40,7 +40,7 @@ where
         let mut writer = PrometheusWriter::new();
         write_members(&mut writer, &view);
         let cluster = self.cluster();
-        let help = "A hash of all active members. Who has the same one sees the same cluster.";
+        let help = "Hash of the active members. Nodes with equal hashes see the same cluster.";
         writer.describe("foca_view_hash", MetricKind::Gauge, help);
         writer.sample(
             "foca_view_hash",
@@ -49,7 +49,7 @@ where
         );
         if let Some(agreed) = self.agreed() {
             let name = "foca_agreed_timestamp_seconds";
-            let help = "When another member last had the same list of members.";
+            let help = "When a peer last had the same member list.";
             writer.describe(name, MetricKind::Gauge, help);
             writer.sample(name, &[], unix_seconds(agreed));
         }
@@ -80,7 +80,7 @@ fn write_members<I: Peer>(writer: &mut PrometheusWriter, view: &View<I>) {
         view,
         State::Left,
         name,
-        "When a member said goodbye.",
+        "When a member left gracefully.",
     );
 }
 

@@ -36,7 +36,7 @@ pub fn advertised(
 fn unusable(ip: IpAddr) -> Option<&'static str> {
     match ip {
         IpAddr::V6(v6) if v6.is_unicast_link_local() => {
-            Some("a link-local address, which means something else on every link")
+            Some("a link-local address, which is ambiguous without a scope ID")
         }
         IpAddr::V4(_) | IpAddr::V6(_) => describe_non_unicast(ip),
     }

@@ -12,9 +12,10 @@ pub fn bind_udp(addr: SocketAddr) -> io::Result<UdpSocket> {
     UdpSocket::bind(addr).map_err(|error| {
         let kind = error.kind();
         let remedy = if kind == ErrorKind::AddrInUse {
-            ": take another port, or 0 for any that is free"
+            ": use another port, or 0 to pick a free one"
         } else if kind == ErrorKind::AddrNotAvailable {
-            ": this host has no such address; bind to all of them, and name this one in the identity"
+            ": not a local address; bind to a wildcard address and advertise this one in the \
+             identity"
         } else {
             ""
         };

@@ -39,7 +39,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             Ok(addrs) => addrs,
             Err(error) => {
                 if self.seeds.lookup_failed(name) {
-                    tracing::warn!("seed {name} has no address, and is looked up again: {error}");
+                    tracing::warn!("seed {name} has no address, will retry: {error}");
                 }
                 return 0;
             }

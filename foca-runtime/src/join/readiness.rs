@@ -64,17 +64,15 @@ impl fmt::Display for Readiness {
             Self::Ready => f.write_str("ready"),
             Self::AwaitingPeer { seeds } => write!(f, "no answer yet from {}", list_seeds(seeds)),
             Self::AwaitingSeeds { seeds } if seeds.is_empty() => {
-                f.write_str("a seed has not sent its members yet")
+                f.write_str("waiting for the member list of a seed")
             }
             Self::AwaitingSeeds { seeds } => write!(
                 f,
                 "only other newcomers have answered; waiting for {}",
                 list_seeds(seeds)
             ),
-            Self::AwaitingMembers => {
-                f.write_str("no other member has the same list of members yet")
-            }
-            Self::AwaitingMetadata => f.write_str("the metadata of some members may still arrive"),
+            Self::AwaitingMembers => f.write_str("waiting for a peer with the same member list"),
+            Self::AwaitingMetadata => f.write_str("waiting for the metadata of some members"),
             Self::Leaving => f.write_str("this member is leaving"),
             Self::Left => f.write_str("this member has left the cluster"),
             Self::Defunct => f.write_str("the others have declared this member down for good"),

@@ -120,7 +120,11 @@ struct Pending {
 
 impl Drop for Pending {
     fn drop(&mut self) {
-        let unfinished = || Err(io::Error::other("the lookup did not come to its end"));
+        let unfinished = || {
+            Err(io::Error::other(
+                "the resolver thread panicked or could not be spawned",
+            ))
+        };
         let found = self.found.take().unwrap_or_else(unfinished);
         let completed = (std::mem::take(&mut self.name), found);
         self.results.change(|results| results.push(completed));
@@ -139,8 +143,8 @@ pub(crate) fn reachable(
         return Ok(addrs);
     }
     let problem = match own {
-        SocketAddr::V4(_) => "no IPv4 address, which we need",
-        SocketAddr::V6(_) => "no IPv6 address, which we need",
+        SocketAddr::V4(_) => "no usable IPv4 address",
+        SocketAddr::V6(_) => "no usable IPv6 address",
     };
     Err(io::Error::new(io::ErrorKind::NotFound, problem))
 }

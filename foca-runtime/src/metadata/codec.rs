@@ -67,7 +67,8 @@ impl ValueDecoder {
         let is_lost = own.is_some_and(|own| decode_exact::<T>(&own.bytes).is_none());
         if is_lost && !self.is_reported.swap(true, Ordering::Relaxed) {
             tracing::warn!(
-                "no member can read what we send as {name}: postcard does not support one of its types or serde attributes"
+                "peers cannot decode {name}: postcard does not support one of its types or \
+                 serde attributes"
             );
         }
     }

@@ -218,9 +218,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if refutations > std::mem::replace(&mut self.refutations, refutations)
             && self.suspicion_log.admit(now)
         {
-            tracing::warn!(
-                "other members suspected this one, because its answers came late or not at all"
-            );
+            tracing::warn!("other members suspected this one, because its acks were late or lost");
         }
         self.handle_seed_timeout(now);
         self.sync_status(now);
