@@ -117,11 +117,11 @@ impl<I> fmt::Debug for Events<I> {
     }
 }
 
-/// Logs the remedy for an [`Event::Conflict`](foca_core::Event::Conflict). With the `tracing`
+/// Logs the remedy for an [`Event::Conflict`]. With the `tracing`
 /// feature the core does that.
 #[cfg(not(feature = "tracing"))]
-pub(crate) fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
-    if let foca_core::Event::Conflict(theirs) = event {
+pub(crate) fn log_conflict<I: foca_core::Identity>(event: &Event<I>) {
+    if let Event::Conflict(theirs) = event {
         tracing::warn!(
             generation = theirs.generation(),
             "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
