@@ -1,4 +1,4 @@
-//! The command line of the program. `cli` has the part that is a public interface and must not grow.
+//! Command-line arguments. The subset that is public API, and must not grow, is in `compat`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -43,7 +43,7 @@ Examples:
 
 Try 'foca-agent run --help' for everything that can be set.";
 
-/// Cluster membership by gossip: every agent knows who is up, who has left and who has crashed.
+/// Gossip-based cluster membership and failure detection.
 #[derive(Debug, Parser)]
 #[command(name = "foca-agent", version, after_help = EXAMPLES)]
 pub(crate) struct Arguments {
@@ -52,7 +52,7 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// Parses a command line, together with the file of `--config`.
+    /// Parses a command line, merged with the config file that `--config` names.
     pub(crate) fn of(mut line: Vec<OsString>) -> clap::error::Result<Self> {
         let file = add_file(&mut line)?;
         let mut command = Self::command();
@@ -75,7 +75,7 @@ impl Arguments {
     }
 }
 
-/// Adds the arguments in the file of `--config`, if there is one.
+/// Inserts the config file's settings into the command line, if `--config` is given.
 fn add_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<ConfigFile>> {
     let mut command = lenient();
     let given = command.try_get_matches_from_mut(&*line)?;
@@ -83,7 +83,7 @@ fn add_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<ConfigFile>>
         && let Some(path) = run.get_one::<PathBuf>("config")
     {
         let file = config_file::read(path, run, &command).map_err(invalid_file)?;
-        // Behind the name of the command.
+        // Insert after the program name and `run`.
         line.splice(2..2, file.arguments.iter().cloned());
         return Ok(Some(file));
     }
@@ -94,7 +94,7 @@ fn invalid_file(problem: String) -> clap::Error {
     clap::Error::raw(ErrorKind::ValueValidation, problem + "\n")
 }
 
-/// The command line without what the file of `--config` can have instead.
+/// Returns the clap command with `BIND_ADDR` optional, because the config file may supply it.
 pub(crate) fn lenient() -> Command {
     let optional = |run: Command| run.mut_arg(BIND_ADDR, |argument| argument.required(false));
     Arguments::command().mut_subcommand(RUN, optional)
@@ -102,40 +102,40 @@ pub(crate) fn lenient() -> Command {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Take part in a cluster until told to end.
+    /// Run the agent.
     Run(Box<MemberOptions>),
-    /// List the members that a running agent knows, and their tags.
+    /// List cluster members and their tags.
     #[cfg(unix)]
     Members(client::MembersOptions),
-    /// Show what happened in the cluster, as a running agent saw it.
+    /// Show the cluster events that a running agent has recorded.
     #[cfg(unix)]
     Log(client::LogOptions),
-    /// Show how a running agent is doing, or what all members know of one.
+    /// Show the status of a running agent, or diagnose one member.
     #[cfg(unix)]
     Info(client::InfoOptions),
-    /// Ask members whether they answer, and whether they see the same cluster.
+    /// Check that members respond and have the same member list.
     #[cfg(unix)]
     Ping(client::PingOptions),
-    /// Ask members something, and print their answers.
+    /// Send a query to members and print the responses.
     #[cfg(unix)]
     Query(client::QueryOptions),
-    /// Tell all members that something happened, such as a deployment.
+    /// Broadcast a user event, such as a deployment, to all members.
     #[cfg(unix)]
     Event(client::EventOptions),
-    /// Take members that will not return out of the lists of all agents.
+    /// Remove failed or departed members from the member lists of all agents.
     #[cfg(unix)]
     Forget(client::ForgetOptions),
     /// Show or change the tags of a running agent.
     #[cfg(unix)]
     Tags(client::TagsOptions),
-    /// Wait until members are alive, or a running agent is ready.
+    /// Wait until enough members are alive, or until the agent is ready.
     #[cfg(unix)]
     Wait(client::WaitOptions),
-    /// Make a new secret for a cluster.
+    /// Generate a cluster secret.
     Secret(SecretOptions),
-    /// Ask members which secrets they have, while a cluster changes its secret.
+    /// Check which encryption keys members accept and use, during a key rotation.
     Keys(KeysOptions),
-    /// Show a cluster at work: it forms, loses a member and notices, all in this one process.
+    /// Run a demo cluster in this process, showing a join, a crash, a restart and a leave.
     Demo(DemoOptions),
 }
 
@@ -144,101 +144,101 @@ pub(crate) struct MemberOptions {
     #[command(flatten)]
     pub(crate) run: RunOptions,
 
-    /// File with these options, as TOML. Its keys are their long names, and `bind`. The command line comes first.
-    /// SIGHUP reads it again.
+    /// TOML config file. Its keys are the long option names, and `bind` for BIND_ADDR. Command-line
+    /// options take precedence. Reloaded on SIGHUP.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
 
-    /// Report the errors and warnings of a start, print the effective settings without the secret,
-    /// and exit. No file is changed.
+    /// Validate the configuration, print the effective settings without the secret, and exit. No
+    /// file is changed.
     #[arg(long)]
     pub(crate) check: bool,
 
-    /// Log lines for people or for programs.
+    /// Log format.
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t)]
     pub(crate) log: LogFormat,
 
-    /// Name of this member, which should be unique. The default is the tag `name`, or else the
-    /// variable FOCA_DEFAULT_NAME.
+    /// Member name, which should be unique. Defaults to the `name` tag, then to the
+    /// FOCA_DEFAULT_NAME environment variable.
     #[arg(long, value_parser = parse_name)]
     pub(crate) name: Option<String>,
 
-    /// File with the secret of the cluster. All members need the same one, and nobody else can read or
-    /// send anything. `foca-agent secret` makes one; any text of at least 12 characters will do. With
-    /// several secrets, one a line, the first one seals and all are accepted. Without this option, the
-    /// variable FOCA_SECRET or the systemd credential foca-secret counts, if there is one.
+    /// File with the shared secret that encrypts and authenticates gossip. Generate one with
+    /// `foca-agent secret`, or use any string of at least 12 characters. With several secrets, one
+    /// per line, the first encrypts and all are accepted. Defaults to the FOCA_SECRET environment
+    /// variable or the systemd credential foca-secret, if set.
     #[arg(long, value_name = "FILE")]
     pub(crate) secret_file: Option<PathBuf>,
 
-    /// What may go without encryption, while a running cluster begins to use a secret.
+    /// Allow unencrypted traffic while rolling out encryption to a running cluster.
     #[arg(long, value_enum, value_name = "WHAT")]
     pub(crate) plaintext: Option<Allowed>,
 
-    /// What this agent tells all others about itself, such as zone=a. Repeat it for more.
+    /// Tag to advertise to the cluster, such as zone=a. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_tag)]
     pub(crate) tag: Vec<(String, String)>,
 
-    /// File with such tags, one a line. SIGHUP reads it again.
+    /// File with tags, one KEY=VALUE per line. Reloaded on SIGHUP.
     #[arg(long, value_name = "FILE")]
     pub(crate) tags: Option<PathBuf>,
 
-    /// File to keep up to date with all members and their tags, as JSON. It is replaced as a whole, at
-    /// most once a second.
+    /// Write all members and their tags to this file as JSON. It is replaced atomically, at most
+    /// once per second.
     #[arg(long, value_name = "FILE")]
     pub(crate) members_json: Option<PathBuf>,
 
-    /// File in which this agent keeps what it has to know after a restart: some members, who is down, and tags that were
-    /// set by hand. Each agent needs one of its own.
+    /// Persist state across restarts in this file: peers to rejoin, failed members, and tags set at
+    /// runtime. Agents must not share the file.
     #[arg(long, value_name = "FILE")]
     pub(crate) state: Option<PathBuf>,
 
-    /// How long a failed member stays listed, such as 2h or 7d. The default is 24h.
+    /// How long a failed member stays listed, such as 2h or 7d. Defaults to 24h.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) retain_failed: Option<Duration>,
 
-    /// How long a member that left gracefully stays listed. The default is 24h.
+    /// How long a member that left gracefully stays listed. Defaults to 24h.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) retain_left: Option<Duration>,
 
-    /// Address at which browsers and programs can read what this agent knows, such as 127.0.0.1:7947. Nobody
-    /// can change anything there.
+    /// Serve the read-only HTTP API and dashboard at this address, such as 127.0.0.1:7947.
     #[arg(long, value_name = "ADDR")]
     pub(crate) http: Option<String>,
 
-    /// Name under which browsers may reach --http, if it is no IP address. Can be given several times.
+    /// Host name that --http accepts in the Host header, besides IP addresses. Can be repeated.
     #[arg(long, value_name = "NAME", requires = "http")]
     pub(crate) http_host: Vec<String>,
 
-    /// Socket for commands such as `foca-agent members`, or `none`. Its owner and group may command this agent.
-    /// By default it is agent-PORT.sock in RUNTIME_DIRECTORY, /run/foca (for root) or XDG_RUNTIME_DIR/foca. If another
-    /// agent has that one, it is agent-ADDR.sock.
+    /// Control socket for commands such as `foca-agent members`, or `none` to disable it. Its owner
+    /// and group can control the agent. Defaults to agent-PORT.sock in RUNTIME_DIRECTORY, /run/foca
+    /// (for root) or XDG_RUNTIME_DIR/foca, or to agent-ADDR.sock if another agent uses that name.
     #[cfg(unix)]
     #[arg(long, value_name = "PATH")]
     pub(crate) control: Option<PathBuf>,
 
-    /// Command to run when something happens, as for `serf agent -event-handler`. WHAT is member-join, -failed,
-    /// -leave, -update or -reap, user:NAME for `foca-agent event`, query:NAME for `foca-agent query`, or several with
-    /// commas. With `members`, the command gets the whole list as JSON whenever it has changed. Repeat it for more.
+    /// Event handler, as in `serf agent -event-handler`. WHAT is a comma-separated list of
+    /// member-join, -failed, -leave, -update, -reap, user:NAME (see `foca-agent event`) and
+    /// query:NAME (see `foca-agent query`). With `members`, the command receives the whole member
+    /// list as JSON after each change. Can be repeated.
     #[cfg(unix)]
     #[arg(long, value_name = "[WHAT=]COMMAND", value_parser = parse_handler)]
     pub(crate) handler: Vec<Handler>,
 
-    /// All of these as text.
+    /// The effective options as strings, for `--check` and for comparison on reload.
     #[arg(skip)]
     pub(crate) settings: Settings,
 
-    /// The contents of the file of `--config`.
+    /// The config file that `--config` names.
     #[arg(skip)]
     file: Option<ConfigFile>,
 }
 
 impl MemberOptions {
-    /// Probable mistakes in the config file.
+    /// Returns warnings about probable mistakes in the config file.
     pub(crate) fn warnings(&self) -> &[String] {
         self.file.as_ref().map_or(&[], |file| &file.warnings)
     }
 
-    /// Points to the config file if it caused `failure`.
+    /// Adds the config file's path to `failure` if a value in that file caused it.
     pub(crate) fn locate(&self, failure: Failure) -> Failure {
         match &self.file {
             Some(file) => file.locate(failure),
@@ -265,7 +265,7 @@ impl From<RunOptions> for MemberOptions {
             retain_left: None,
             http: None,
             http_host: Vec::new(),
-            // A program that calls `run` is no daemon.
+            // An application that embeds the agent through `run` gets no control socket.
             #[cfg(unix)]
             control: Some("none".into()),
             #[cfg(unix)]
@@ -276,27 +276,27 @@ impl From<RunOptions> for MemberOptions {
     }
 }
 
-/// What log lines look like.
+/// Format of log lines.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
 pub(crate) enum LogFormat {
     #[default]
     Text,
-    /// An object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// Which datagrams may go without encryption.
+/// Policy for unencrypted datagrams.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum Allowed {
-    /// Sends and accepts plaintext. Without a secret, it only says that this is on purpose.
+    /// Send and accept plaintext. Without a secret, confirms that running unencrypted is intended.
     Send,
-    /// Accepts plaintext.
+    /// Accept plaintext, but encrypt outgoing datagrams.
     Accept,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct SecretOptions {
-    /// New file for it, which only this user can read. Without one, the secret is printed.
+    /// File to create, readable only by the current user. If omitted, the secret is printed.
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 }
@@ -306,15 +306,15 @@ pub(crate) struct SecretOptions {
     after_help = "Exit code 1 if a member does not answer, lacks a secret, or seals with another one than the first."
 )]
 pub(crate) struct KeysOptions {
-    /// Members to ask, as HOST:PORT. A name stands for all of its addresses.
+    /// Members to check, as HOST:PORT. Every address of a host name is checked.
     #[arg(value_name = "ADDR", required = true)]
     pub(crate) members: Vec<String>,
 
-    /// File with the secrets, one a line. Without it, the same places count as for `run`.
+    /// File with the secrets, one per line. The default is the same as for `run`.
     #[arg(long, value_name = "FILE")]
     pub(crate) secret_file: Option<PathBuf>,
 
-    /// Name of the cluster, if the members have one.
+    /// Cluster name, if the members use one.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) cluster: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! The options of these commands.
+//! Arguments of the subcommands that use the control socket.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,25 +8,26 @@ use clap::Args;
 use crate::tags::parse::parse_tag;
 use crate::util::time::parse_time;
 
-/// Which agent is asked, and how it answers.
+/// Options shared by all client commands.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Asked {
-    /// Control socket of the agent. Without it, the variable FOCA_AGENT counts, or the only agent on this host.
+    /// Control socket of the agent. Defaults to the FOCA_AGENT environment variable, then to the
+    /// only agent on this host.
     #[arg(long, value_name = "PATH")]
     pub(crate) agent: Option<PathBuf>,
 
-    /// Print what the agent answers, as JSON.
+    /// Print the agent's response as JSON.
     #[arg(long)]
     pub(crate) json: bool,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct MembersOptions {
-    /// Which members: role=web, role!=web, drain= (without such a tag), names or addresses.
+    /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
     pub(crate) words: Vec<String>,
 
-    /// Also list members that left.
+    /// Include members that have left.
     #[arg(long)]
     pub(crate) all: bool,
 
@@ -36,15 +37,15 @@ pub(crate) struct MembersOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct LogOptions {
-    /// Which members: role=web, role!=web, names or addresses.
+    /// Select members by tag (role=web, role!=web), name or address.
     #[arg(value_name = "FILTER")]
     pub(crate) words: Vec<String>,
 
-    /// Only the latest part, such as 10m, 2h or 1d.
+    /// Show only events newer than this, such as 10m, 2h or 1d.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) since: Option<Duration>,
 
-    /// Go on with what happens from now on.
+    /// Keep printing events as they occur.
     #[arg(short, long)]
     pub(crate) follow: bool,
 
@@ -54,7 +55,8 @@ pub(crate) struct LogOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct InfoOptions {
-    /// Name or address of a member: shows what all members know of it. Without it, the agent tells about itself.
+    /// Name or address of a member to diagnose from the reports of all members. If omitted, shows
+    /// the agent's own status.
     #[arg(value_name = "MEMBER")]
     pub(crate) member: Option<String>,
 
@@ -65,7 +67,7 @@ pub(crate) struct InfoOptions {
 #[derive(Args, Debug)]
 #[command(after_help = "Exit code 1 if a member does not answer.")]
 pub(crate) struct PingOptions {
-    /// Which members: role=web, role!=web, drain= (without such a tag), names or addresses.
+    /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
     pub(crate) words: Vec<String>,
 
@@ -76,15 +78,15 @@ pub(crate) struct PingOptions {
 #[derive(Args, Debug)]
 #[command(after_help = "Exit code 1 if a member does not answer, or its handler fails.")]
 pub(crate) struct QueryOptions {
-    /// What is asked.
+    /// Query name.
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
 
-    /// Which members: role=web, role!=web, drain= (without such a tag), names or addresses.
+    /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
     pub(crate) words: Vec<String>,
 
-    /// What else the members are told.
+    /// Payload to send with the query.
     #[arg(
         long,
         value_name = "TEXT",
@@ -93,7 +95,7 @@ pub(crate) struct QueryOptions {
     )]
     pub(crate) payload: String,
 
-    /// How long to wait for answers, such as 10s or 5m, at most ten minutes.
+    /// How long to wait for responses, such as 10s or 5m. The maximum is 10m.
     #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "15s")]
     pub(crate) timeout: Duration,
 
@@ -107,11 +109,12 @@ pub(crate) struct QueryOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct EventOptions {
-    /// What happened, such as deploy.
+    /// Event name, such as deploy.
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
 
-    /// Data of up to about 1,000 bytes; - reads it from stdin. It is not a filter: every member gets the event.
+    /// Payload of up to about 1,000 bytes, or - to read it from stdin. It is not a filter: every
+    /// member receives the event.
     #[arg(value_name = "PAYLOAD", default_value = "", hide_default_value = true)]
     pub(crate) payload: String,
 
@@ -121,11 +124,12 @@ pub(crate) struct EventOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct ForgetOptions {
-    /// Name or address of a member that is down or left, or filters such as role=worker for all such members that match.
+    /// Name or address of a member that is down or has left, or filters such as role=worker to
+    /// select all such members that match.
     #[arg(value_name = "MEMBER|FILTER", required_unless_present = "state")]
     pub(crate) words: Vec<String>,
 
-    /// All members in this state that match the filters.
+    /// Forget all members in this state that match the filters.
     #[arg(long, value_name = "STATE", value_parser = ["down", "left"])]
     pub(crate) state: Option<String>,
 
@@ -135,7 +139,8 @@ pub(crate) struct ForgetOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct TagsOptions {
-    /// Tags to set; KEY= removes one. They stay until the agent restarts, and with its --state also after that.
+    /// Tags to set; KEY= removes a tag. Changes are lost on restart unless the agent runs with
+    /// --state.
     #[arg(value_name = "KEY=VALUE", value_parser = parse_tag)]
     pub(crate) tags: Vec<(String, String)>,
 
@@ -146,8 +151,9 @@ pub(crate) struct TagsOptions {
 #[derive(Args, Debug)]
 #[command(after_help = "Exit code 12 if the time is over, and 10 if no agent has answered.")]
 pub(crate) struct WaitOptions {
-    /// How many members have to be alive, the agent itself included, and filters that choose them. Without both, the
-    /// agent has to be ready. One that nobody answers for ten seconds counts as ready.
+    /// Number of members that must be alive, including the agent itself, followed by optional
+    /// filters. If omitted, waits until the agent is ready. An agent that gets no response from any
+    /// peer for ten seconds counts as ready.
     #[arg(value_name = "COUNT|FILTER")]
     pub(crate) words: Vec<String>,
 

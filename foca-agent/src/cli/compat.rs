@@ -1,4 +1,4 @@
-//! The first options of the program, which are a public interface. `arguments` has the whole command line.
+//! The subset of the command line that is public API. The full command line is in `args`.
 
 use std::path::PathBuf;
 
@@ -6,10 +6,10 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
 use foca_runtime_tokio::Config;
 
-/// Minimum number of members in a demonstration.
+/// Minimum size of the demo cluster.
 pub const MEMBERS_MIN: u8 = 2;
 
-/// Maximum number of members in a demonstration.
+/// Maximum size of the demo cluster.
 pub const MEMBERS_MAX: u8 = 50;
 
 const RUN_EXAMPLES: &str = "\
@@ -40,71 +40,73 @@ Exit codes:
 
 Without a secret, nothing is encrypted or authenticated. Close the port to hosts that you do not trust.";
 
-/// The commands and options that need no secret. [`program`](crate::cli::dispatch) has all.
+/// A subset of the command line: `run` with its basic options, and `demo`.
+/// [`program`](crate::program()) supports all commands and options.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "foca-agent", version)]
 pub struct Cli {
-    /// What to do.
+    /// The subcommand to run.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// What the agent can do.
+/// The subcommands of [`Cli`].
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Take part in a cluster until told to end.
+    /// Run the agent.
     Run(RunOptions),
-    /// Show a cluster at work: it forms, loses a member and notices, all in this one process.
+    /// Run a demo cluster in this process, showing a join, a crash, a restart and a leave.
     Demo(DemoOptions),
 }
 
-/// How to take part in a cluster.
+/// Basic options of `foca-agent run`.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = RUN_EXAMPLES)]
 pub struct RunOptions {
-    /// Address to receive at, such as 127.0.0.1:8000. Port 0 picks a free one.
+    /// UDP address to bind, such as 127.0.0.1:8000. Port 0 picks a free port.
     #[arg(value_name = "BIND_ADDR")]
     pub bind_addr: String,
 
-    /// Member to join through, as HOST:PORT. Can be given several times. Tried again for as long as it is not in
-    /// the cluster; a name is looked up each time, and need not exist yet. May be our own address.
+    /// Seed to join through, as HOST:PORT. Can be repeated. A seed is retried while it is not in
+    /// the cluster. Host names are resolved on each attempt and need not exist yet. The agent's own
+    /// address is allowed.
     #[arg(short, long, value_name = "ADDR")]
     pub announce: Vec<String>,
 
-    /// Address that other members send to, if it is not BIND_ADDR. Port 0 stands for the port bound.
+    /// Address to advertise to peers, if it differs from BIND_ADDR. Port 0 means the bound port.
     #[arg(short, long, value_name = "ADDR")]
     pub identity: Option<String>,
 
-    /// File that always holds the addresses of the active members, ourselves included: sorted, one
-    /// a line, replaced as a whole.
+    /// Write the addresses of the active members, including this agent, to this file: sorted, one
+    /// per line, and replaced atomically.
     #[arg(short, long, value_name = "FILE")]
     pub filename: Option<PathBuf>,
 
-    /// Name of the cluster. Members of other clusters are not listened to. This keeps neighbours
-    /// apart, not attackers out.
+    /// Cluster name. Datagrams from other clusters are dropped. This prevents accidental merges,
+    /// but is not a security measure.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub cluster: Option<String>,
 
-    /// Timing, for the network between the members. All members should have the same. How often news
-    /// is repeated and how long a suspected member may take to answer follow the size of the cluster.
+    /// Timing profile for the network between the members. Use the same on all members.
+    /// Retransmissions and the suspicion timeout scale with the cluster size.
     #[arg(long, value_enum, default_value_t)]
     pub profile: Profile,
 }
 
-/// Timing that suits a kind of network.
+/// Protocol timing presets for common networks.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
 pub enum Profile {
-    /// One data centre: a probe a second.
+    /// One data centre: one probe per second.
     #[default]
     Lan,
-    /// Across the internet: a probe every five seconds.
+    /// Across the internet: one probe every five seconds.
     Wan,
-    /// One machine, in a hurry: for tests and demonstrations.
+    /// One host, with short timeouts: for tests and demos.
     Local,
 }
 
 impl Profile {
-    /// The protocol configuration of this profile.
+    /// Returns the protocol configuration for this profile.
     #[must_use]
     pub fn config(self) -> Config {
         match self {
@@ -115,7 +117,7 @@ impl Profile {
     }
 }
 
-/// What to show.
+/// Options of `foca-agent demo`.
 #[derive(Args, Clone, Debug)]
 pub struct DemoOptions {
     /// Number of members, 2 to 50.
@@ -127,7 +129,7 @@ pub struct DemoOptions {
     )]
     pub members: u8,
 
-    /// Print lines one after the other and redraw nothing, as is done when stdout is no terminal.
+    /// Print line by line instead of redrawing. This is the default if stdout is not a terminal.
     #[arg(long)]
     pub plain: bool,
 }

@@ -1,4 +1,5 @@
-//! The file of `--config`: its keys become arguments, so that the same rules hold for both.
+//! The TOML config file. Keys are translated into command-line arguments, so that clap validates
+//! both in the same way.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -17,26 +18,27 @@ use crate::util::text_file;
 /// Size limit of a config file.
 const CONFIG_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
-/// What only a command line can have.
+/// Options that are only valid on the command line.
 const NOT_IN_FILES: [&str; 3] = ["config", "check", "help"];
 
-/// One-word options that are implausible as tags. So are all options with a hyphen.
+/// Options that are an error under `[tag]`, because they are implausible as tags. The same goes for
+/// all options with a hyphen.
 const NOT_TAGS: [&str; 3] = [BIND, "announce", "plaintext"];
 
-/// Options whose names are also customary tags.
+/// Option names that are also common tag keys, and so cause no warning under `[tag]`.
 const CUSTOMARY_TAGS: [&str; 3] = ["http", "name", "state"];
 
-/// Values that look as if they disabled an option.
+/// Values that look as if they disable a path option, but would name a file.
 const DISABLING: [&str; 4] = ["false", "no", "none", "off"];
 
 type Key<'a> = Spanned<DeString<'a>>;
 type Value<'a> = Spanned<DeValue<'a>>;
 
-/// The contents of a config file.
+/// A parsed config file.
 #[derive(Clone, Debug)]
 pub(crate) struct ConfigFile {
     pub(crate) path: PathBuf,
-    /// Its keys as arguments, without those that the command line overrides.
+    /// The file's settings as command-line arguments, except those that the command line overrides.
     pub(crate) arguments: Vec<OsString>,
     /// Valid settings that are probably mistakes.
     pub(crate) warnings: Vec<String>,
@@ -60,7 +62,7 @@ impl ConfigFile {
     }
 }
 
-/// An error or a warning, and its byte offset.
+/// A config file error or warning, with the byte offset that it refers to.
 struct Fault {
     start: usize,
     problem: String,
@@ -118,7 +120,7 @@ fn parse(
     })
 }
 
-/// The usual reasons why a line is no TOML, which its error does not name.
+/// Returns a hint for common TOML syntax errors whose cause the parser's message omits.
 fn hint(text: &str, start: usize) -> Option<&'static str> {
     let before = text.get(..start)?;
     let from = before.rfind('\n').map_or(0, |end| end + 1);
@@ -176,7 +178,7 @@ impl<'a> Parser<'a> {
             .find(|option| settings::key(option) == Some(name))
     }
 
-    /// The option that a key inside a table resembles.
+    /// Returns the top-level option that a key inside a table resembles, if any.
     fn misplaced_option(&self, key: &Key<'_>) -> Option<&'a str> {
         let letters = normalize(key.get_ref()).replace('-', "");
         let names = self.options().filter_map(settings::key);
@@ -207,7 +209,7 @@ impl<'a> Parser<'a> {
         format!("there is no key {name}: {remedy}")
     }
 
-    /// The values of a top-level key, as they would be on the command line.
+    /// Converts the value of a top-level key into command-line values.
     fn values(
         &mut self,
         name: &str,
@@ -306,7 +308,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A handler table as one argument, in JSON.
+    /// Encodes a `[[handler]]` table as JSON, so that it fits one `--handler` argument.
     fn handler(&self, table: &DeTable<'_>) -> Result<String, Fault> {
         let mut fields = serde_json::Map::new();
         for (key, value) in table {
@@ -331,7 +333,7 @@ impl<'a> Parser<'a> {
         Ok(serde_json::Value::from(fields).to_string())
     }
 
-    /// A value as it was written, without quotes. `None` for a list or a table.
+    /// Returns a TOML scalar as it was written, without quotes, or `None` for a list or a table.
     fn scalar(&self, value: &Value<'_>) -> Option<String> {
         match value.get_ref() {
             DeValue::String(text) => Some(text.to_string()),
@@ -343,13 +345,13 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Parses the values of one key as a command line.
+    /// Validates the values of one config key by parsing them as a command line.
     fn validate(&self, name: &str, values: &[String]) -> Result<(), String> {
         let line = ["foca-agent", "run"].map(str::to_owned).into_iter();
         let line = line.chain(values.iter().map(|value| argument(name, value)));
         match self.command.clone().try_get_matches_from(line) {
             Ok(_) => Ok(()),
-            // Another key or the command line may have it.
+            // Another key or the command line may supply it.
             Err(error) if error.kind() == ErrorKind::MissingRequiredArgument => Ok(()),
             Err(error)
                 if matches!(
@@ -397,7 +399,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// The spelling of a key as an option: lowercase, with hyphens.
+/// Converts a config key to the spelling of its option: lowercase, with hyphens.
 fn normalize(key: &str) -> String {
     key.to_lowercase().replace('_', "-")
 }
@@ -426,7 +428,7 @@ pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
     ))
 }
 
-/// What is wrong, without advice on the command line.
+/// Returns the message of a clap error on one line, without the usage text.
 pub(crate) fn in_one_line(error: &clap::Error) -> String {
     let text = error.to_string();
     let text = text.strip_prefix("error: ").unwrap_or(&text);
@@ -437,7 +439,7 @@ pub(crate) fn in_one_line(error: &clap::Error) -> String {
     lines.collect::<Vec<_>>().join(" ")
 }
 
-/// The line and the column of a byte, both from 1.
+/// Returns the 1-based line and column of a byte offset.
 fn place(text: &str, start: usize) -> (usize, usize) {
     let before = text.get(..start).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
@@ -453,7 +455,7 @@ mod tests {
     use crate::tags::parse::Tags;
     use crate::util::test_input::Generator;
 
-    /// Parses a file behind this command line. Errors start with `LINE:COLUMN`.
+    /// Parses a config file with the given `run` arguments. Errors start with `LINE:COLUMN`.
     fn load(text: &str, line: &[&str]) -> Result<ConfigFile, String> {
         let line = ["foca-agent", "run"].iter().chain(line);
         let command = lenient();

@@ -1,4 +1,4 @@
-//! The program: parses the command line, runs the command, and reports an error in one line.
+//! Entry point: argument parsing, subcommand dispatch and error reporting.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -16,18 +16,18 @@ use crate::keyring::source::new_secret;
 use crate::logging::{log_as, log_if_asked, log_warnings};
 use crate::{Failure, demo};
 
-/// Maximum idle time of a thread that waits for disks. It is shorter than the time between two checks of files. Each check
-/// wakes the thread that has slept longest, so otherwise none would end.
+/// Keep-alive of idle threads in tokio's blocking pool. It is shorter than the interval of the
+/// periodic file checks: each check wakes the longest-idle thread, so otherwise none would exit.
 const IDLE_MAX: Duration = Duration::from_millis(500);
 
-/// Does what the command line of this process says, as `foca-agent` does.
+/// Runs `foca-agent` with the arguments of the current process, and returns its exit code.
 #[must_use]
 pub fn program() -> ExitCode {
     let arguments = Arguments::of(std::env::args_os().collect());
     match execute(arguments.unwrap_or_else(|error| error.exit()).action) {
         Ok(()) | Err(Failure::Unread) => ExitCode::SUCCESS,
         Err(failure) => {
-            // If stderr is closed, the exit code still tells.
+            // If stderr is closed, the exit code still reports the failure.
             let _ = writeln!(io::stderr(), "error: {failure}");
             ExitCode::from(failure.exit_code())
         }
@@ -73,7 +73,7 @@ fn execute(action: Action) -> Result<(), Failure> {
         }
         Action::Demo(options) => {
             log_if_asked();
-            // Several threads, so that a slow terminal does not keep the members from answering.
+            // Use two threads, so that a slow terminal does not delay the members' acks.
             let mut builder = Builder::new_multi_thread();
             builder.worker_threads(2);
             within(builder, demo(&options))
@@ -91,7 +91,7 @@ fn within(
         .build()
         .map_err(|error| Failure::Running(format!("cannot start: {error}")))?;
     let outcome = runtime.block_on(work);
-    // After a second signal the agent does not wait for a disk.
+    // Do not wait for blocked file I/O, because a second signal must exit immediately.
     runtime.shutdown_background();
     outcome
 }

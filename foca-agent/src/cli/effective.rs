@@ -1,19 +1,19 @@
-//! The options of `run` that are in force, as text.
+//! The effective options of `run` as strings, for `--check` and for detecting changes on reload.
 
 use std::collections::BTreeMap;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Map, Value};
 
-/// What clap calls these arguments.
+/// clap's IDs of the arguments that need special handling.
 pub(crate) const BIND_ADDR: &str = "bind_addr";
 pub(crate) const TAG: &str = "tag";
 pub(crate) const HANDLER: &str = "handler";
 
-/// The key of a file for the argument that has no name.
+/// The config key of the positional `BIND_ADDR` argument.
 pub(crate) const BIND: &str = "bind";
 
-/// All options that have a value.
+/// The options of `run` that have a value, including defaults.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings(Vec<Setting>);
 
@@ -25,7 +25,7 @@ struct Setting {
 }
 
 impl Settings {
-    /// Those that `run` was parsed to.
+    /// Collects the settings from the parsed arguments of `run`.
     pub(crate) fn of(command: &Command, run: &ArgMatches) -> Self {
         let options = command
             .get_arguments()
@@ -45,7 +45,7 @@ impl Settings {
         Self(settings.collect())
     }
 
-    /// The keys with other values than in `other`.
+    /// Returns the sorted keys whose values differ from those in `other`.
     pub(crate) fn changed<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
         let lacks = |settings: &Self, it: &Setting| !settings.0.contains(it);
         let ours = self.0.iter().filter(|it| lacks(other, it));
@@ -56,7 +56,7 @@ impl Settings {
         keys
     }
 
-    /// A file for `--config` that means the same, with these tags.
+    /// Renders the settings and `tags` as an equivalent config file.
     pub(crate) fn to_toml(&self, tags: &BTreeMap<String, String>) -> String {
         let quoted = |text: &String| Value::from(text.as_str()).to_string();
         let mut lines = String::new();
@@ -91,7 +91,7 @@ impl Settings {
     }
 }
 
-/// The config key of an option.
+/// Returns the config key of a command-line option.
 pub(crate) fn key(option: &Arg) -> Option<&str> {
     match option.get_id().as_str() {
         BIND_ADDR => Some(BIND),
@@ -99,7 +99,7 @@ pub(crate) fn key(option: &Arg) -> Option<&str> {
     }
 }
 
-/// A table in one line.
+/// Renders a JSON object as a TOML inline table.
 fn in_toml(table: &Map<String, Value>) -> String {
     let entries = table
         .iter()

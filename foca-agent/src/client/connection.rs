@@ -1,4 +1,4 @@
-//! One agent, and HTTP/1.0 to ask it.
+//! Control socket discovery and a blocking HTTP/1.0 client.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write as _};
 use std::os::unix::net::UnixStream;
@@ -11,10 +11,10 @@ use serde::de::DeserializeOwned;
 use crate::cli::client_args::Asked;
 use crate::{Failure, control};
 
-/// The variable that names the control socket.
+/// The environment variable that names the control socket.
 const VARIABLE: &str = "FOCA_AGENT";
 
-/// An agent sends something at least every 15 s.
+/// Default read timeout. An agent writes to an open stream at least every 15 s.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Time for the agent to respond, in addition to the timeout of a command.
@@ -23,14 +23,14 @@ const GRACE: Duration = Duration::from_secs(3);
 /// Timeout for connecting to each socket while looking for agents.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The control socket of an agent, and how long it may say nothing.
+/// A client for the control socket of one agent.
 pub(crate) struct Agent {
     path: PathBuf,
     silence_max: Duration,
 }
 
 impl Agent {
-    /// The agent that the options or the environment name, or the only one on this host.
+    /// Finds the agent named by `--agent` or `FOCA_AGENT`, or else the only one on this host.
     pub(crate) fn find(asked: &Asked) -> Result<Self, Failure> {
         let named = asked.agent.clone();
         let named = named.or_else(|| std::env::var_os(VARIABLE).map(PathBuf::from));
@@ -79,8 +79,7 @@ impl Agent {
         }
     }
 
-    /// The same agent, for a command with this timeout. It fails if the agent stays silent for
-    /// longer than that plus [`GRACE`].
+    /// Returns a client for the same agent whose reads time out after `timeout` plus [`GRACE`].
     pub(crate) fn patient(&self, timeout: Duration) -> Self {
         Self {
             path: self.path.clone(),
@@ -88,7 +87,7 @@ impl Agent {
         }
     }
 
-    /// Sends a request, such as `GET /v1/members`. Returns the reader of the answer's body.
+    /// Sends a request, such as `GET /v1/members`, and returns a reader for the response body.
     pub(crate) fn ask(&self, request: &str, body: &str) -> Result<impl BufRead + use<>, Failure> {
         // Only the body of a response waits for peers.
         let head_timeout = self.silence_max.min(SILENCE_MAX);
@@ -120,7 +119,7 @@ impl Agent {
         Err(refused(&text))
     }
 
-    /// The whole answer as text.
+    /// Sends a request and returns the whole response body.
     pub(crate) fn text(&self, request: &str, body: &str) -> Result<String, Failure> {
         let mut text = String::new();
         let read = self.ask(request, body)?.read_to_string(&mut text);
@@ -170,10 +169,10 @@ fn permission_denied(path: &Path) -> Failure {
     ))
 }
 
-/// The result of looking for agents.
+/// The result of scanning directories for control sockets.
 #[derive(Default)]
 struct Search {
-    /// Sockets at which a process listens.
+    /// Sockets with a listening process.
     living: Vec<PathBuf>,
     /// The first socket or directory that this user may not open.
     denied: Option<PathBuf>,
@@ -231,7 +230,7 @@ fn refused(text: &str) -> Failure {
     }
 }
 
-/// Reads an answer.
+/// Deserializes a JSON response from the agent.
 pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Failure> {
     serde_json::from_str(text)
         .map_err(|error| Failure::Running(format!("the answer of the agent is damaged: {error}")))

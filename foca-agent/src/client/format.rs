@@ -1,8 +1,8 @@
-//! Numbers and tags for people.
+//! Human-readable formatting of counts and tags.
 
 use std::collections::BTreeMap;
 
-/// Such as `6 times`.
+/// Formats a count as `once` or, for example, `6 times`.
 pub(crate) fn times(number: u64) -> String {
     match number {
         1 => "once".to_owned(),
@@ -10,7 +10,7 @@ pub(crate) fn times(number: u64) -> String {
     }
 }
 
-/// Tags in one line, without the name.
+/// Formats tags as space-separated `key=value` pairs, omitting the `name` tag.
 pub(crate) fn tags(tags: &BTreeMap<String, String>) -> String {
     let others = tags.iter().filter(|(key, _)| *key != "name");
     let others: Vec<String> = others

@@ -1,4 +1,4 @@
-//! Which members did not answer which others, as each member reports it.
+//! Aggregation of the probe failures that each member reports.
 
 use std::collections::BTreeMap;
 
@@ -7,30 +7,30 @@ use serde::Serialize;
 use crate::client::responses::Who;
 use crate::daemon::status::{Silent, Status};
 
-/// Seconds of what counts as the present.
+/// Age in seconds below which a probe failure counts as recent.
 pub(crate) const HOUR: u64 = 3_600;
 
 #[derive(Default)]
 pub(crate) struct Gaps {
-    /// What members say, by their addresses.
+    /// The status that each member reported, by address.
     pub(crate) said: BTreeMap<String, Status>,
-    /// Those of all members, by their addresses.
+    /// Member names, by address.
     pub(crate) names: BTreeMap<String, String>,
-    /// For how many seconds those that are alive have run, by their addresses.
+    /// Uptime in seconds of each alive member, by address.
     pub(crate) alive: BTreeMap<String, u64>,
 }
 
-/// A member that gave another one no answer, or got none.
+/// Failed probes to or from one member.
 #[derive(Debug, PartialEq, Serialize)]
 pub(crate) struct Gap {
     pub(crate) member: Who,
     pub(crate) times: u64,
-    /// Seconds since the last time.
+    /// Seconds since the latest failure.
     pub(crate) ago: u64,
 }
 
 impl Gaps {
-    /// Who got no answer from this member, the latest first.
+    /// Returns the members that failed to probe `addr`, most recent first.
     pub(crate) fn to(&self, addr: &str) -> Vec<Gap> {
         let mut gaps: Vec<Gap> = self
             .silences()
@@ -41,16 +41,18 @@ impl Gaps {
         gaps
     }
 
-    /// Who gave this member no answer, the latest first.
+    /// Returns the members that `addr` failed to probe, most recent first.
     pub(crate) fn from(&self, addr: &str) -> Vec<Gap> {
         let own = self.silences().filter(|(from, _)| *from == addr);
         own.map(|(_, silent)| self.gap(&silent.0.to_string(), silent))
             .collect()
     }
 
-    /// Who is alive and lately gave an answer to all but this member. Then the fault is with this one.
+    /// Returns the names of the alive members that only `addr` recently failed to probe. Such
+    /// failures suggest that the fault is at `addr`.
     pub(crate) fn to_nobody_but(&self, addr: &str) -> Vec<String> {
-        // If a member goes, the first one that asks it tells the others, which do not ask any more.
+        // Ignore departed members and failures from before a restart. Often only one peer fails to
+        // probe a crashed member, because the others stop probing once they are notified.
         let runs = |silent: &Silent| self.alive.get(&silent.0.to_string());
         let is_late = |silent: &Silent| runs(silent).is_some_and(|runs| silent.2 < HOUR.min(*runs));
         let lately = || self.silences().filter(|(_, silent)| is_late(silent));
@@ -62,7 +64,7 @@ impl Gaps {
             .collect()
     }
 
-    /// Each member with each that gave it no answer.
+    /// Iterates over all probe failures, each with the address of the member that reported it.
     fn silences(&self) -> impl Iterator<Item = (&str, &Silent)> {
         let all = self.said.iter();
         all.flat_map(|(from, status)| status.silent.iter().map(move |it| (&**from, it)))
@@ -92,8 +94,8 @@ mod tests {
     fn member_with_a_fault_is_found() {
         let addr = |n: u16| format!("10.0.0.{n}:7946");
         let mut gaps = Gaps::default();
-        // The fourth gets no answer from the others, and the second has crashed a while ago. Only the fourth noticed that
-        // the sixth is down, and that the seventh restarted.
+        // Member 4 cannot reach its peers, and member 2 crashed a while ago. Only member 4 noticed
+        // that member 6 is down and that member 7 restarted.
         for (from, silent) in [
             (1, vec![(2, 1, 90)]),
             (3, vec![(2, 1, 80)]),

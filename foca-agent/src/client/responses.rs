@@ -1,4 +1,4 @@
-//! Asks members through the agent, which passes on their answers as they come.
+//! Cluster queries sent through the agent, which streams back the responses.
 
 use std::io::{self, BufRead as _};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::util::names::{called, few, with_name};
 pub(crate) struct Question<'a> {
     pub(crate) name: &'a str,
     pub(crate) payload: &'a str,
-    /// Filters, names and addresses.
+    /// Tag filters, names and addresses that select the target members.
     pub(crate) words: &'a [String],
     pub(crate) timeout: Duration,
 }
@@ -25,13 +25,13 @@ pub(crate) struct Question<'a> {
 #[derive(Deserialize)]
 pub(crate) struct Answer {
     pub(crate) member: Who,
-    /// How many members are asked.
+    /// Total number of members that the query targets.
     of: usize,
     pub(crate) seconds: f64,
-    /// The exit code of a handler.
+    /// The exit code of the remote handler.
     pub(crate) code: Option<u8>,
     pub(crate) answer: Option<String>,
-    /// Why there is no answer, for programs and for people.
+    /// Machine-readable reason for a missing response. `message` is the human-readable one.
     error: Option<String>,
     pub(crate) message: Option<String>,
 }
@@ -54,7 +54,7 @@ impl Who {
     }
 }
 
-/// How many members were asked, and who gave no answer or failed.
+/// The outcome of a query: the number of targets, and those that failed or did not respond.
 #[derive(Default)]
 pub(crate) struct Tally {
     of: usize,
@@ -83,7 +83,7 @@ impl Question<'_> {
         }))
     }
 
-    /// Returns a line of JSON for each target, without sending the query.
+    /// Returns one line of JSON per target, without sending the query.
     pub(crate) fn dry_run(&self, agent: &Agent) -> Result<String, Failure> {
         let mut body = self.request(&present(agent)?)?;
         // An agent that does not know this field rejects the request.
@@ -91,7 +91,7 @@ impl Question<'_> {
         agent.text("POST /v1/query", &body.to_string())
     }
 
-    /// `hear` gets each line, and what it says.
+    /// Sends the query, and calls `hear` with each response, both as raw JSON and parsed.
     pub(crate) fn ask(
         &self,
         agent: &Agent,
@@ -120,7 +120,7 @@ impl Question<'_> {
                 Some(_) => tally.failed.push(called()),
             }
         }
-        // At least one member was asked.
+        // Every query has at least one target, so an empty stream was cut short.
         match heard > 0 && heard == tally.of {
             true => Ok(tally),
             false => Err(stopped(io::ErrorKind::UnexpectedEof.into())),
@@ -129,7 +129,7 @@ impl Question<'_> {
 }
 
 impl Tally {
-    /// An error unless all have answered and none has failed.
+    /// Returns an error unless every target responded successfully.
     pub(crate) fn check(&self) -> Result<(), Failure> {
         let groups = [(&self.silent, "did not answer"), (&self.failed, "failed")];
         let groups = groups.into_iter().filter(|(names, _)| !names.is_empty());

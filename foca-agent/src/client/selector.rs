@@ -1,4 +1,4 @@
-//! What chooses members in a command: filters, which the agent applies, and names or addresses.
+//! Member selection on the command line: tag filters, names and addresses.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ impl<'a> Words<'a> {
         })
     }
 
-    /// The filters without stray whitespace, which an agent of version 0.1.0 would take literally.
+    /// Returns the filters without stray whitespace, which a 0.1.0 agent would take literally.
     pub(crate) fn filter_texts(&self) -> Vec<String> {
         self.filters.iter().map(Filter::to_string).collect()
     }
@@ -35,7 +35,7 @@ impl<'a> Words<'a> {
         check_filters(&self.filters, members.iter().map(|member| &member.tags))
     }
 
-    /// The route with the filters and these parameters.
+    /// Builds a `GET` request for `path`, with `parameters` and the filters as its query string.
     pub(crate) fn route(&self, path: &str, parameters: &[(&str, &str)]) -> String {
         let mut query = Serializer::new(String::new());
         query.extend_pairs(parameters);
@@ -47,12 +47,12 @@ impl<'a> Words<'a> {
         !self.names.is_empty()
     }
 
-    /// Whether a member is among the names, or there are none.
+    /// Returns whether a member matches one of the names or addresses, or none were given.
     pub(crate) fn choose(&self, name: &str, addr: &str) -> bool {
         self.names.is_empty() || self.names.iter().any(|word| is_name_of(word, name, addr))
     }
 
-    /// The first of the names that none of these members has.
+    /// Returns the first name or address that matches none of `members`.
     pub(crate) fn unknown<'m>(
         &self,
         members: impl Iterator<Item = (&'m str, &'m str)> + Clone,

@@ -1,4 +1,4 @@
-//! `foca-agent event` and `foca-agent forget`: what all members are told.
+//! `foca-agent event`: user event broadcast.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use crate::client::responses::Who;
 use crate::client::selector::Words;
 use crate::util::names::with_name;
 
-/// Stands for stdin.
+/// The payload argument that means "read from stdin".
 const STDIN: &str = "-";
 
 /// Size limit of a payload on stdin. The agent enforces the exact, lower limit of an event.
@@ -23,7 +23,7 @@ const STDIN_BYTES_MAX: u64 = 64 * 1_024;
 #[derive(Deserialize)]
 struct Forgot {
     listed: bool,
-    /// Agents of version 0.1.0 do not send it.
+    /// Absent in responses from 0.1.0 agents.
     #[serde(default)]
     members: Vec<Who>,
 }
@@ -35,7 +35,7 @@ pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
                 .and_then(|bytes| io::read_to_string(&*bytes));
             let text =
                 text.map_err(|error| Failure::Running(format!("cannot read stdin: {error}")))?;
-            // As `echo` ends it.
+            // Strip the newline that `echo` appends.
             text.strip_suffix('\n').unwrap_or(&text).to_owned()
         }
         text => text.to_owned(),
@@ -89,7 +89,7 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Sends a command, and prints the answer for programs.
+/// Sends a request to the agent and returns the response, which is also printed with `--json`.
 fn command(asked: &Asked, route: &str, body: &Value) -> Result<String, Failure> {
     let done = Agent::find(asked)?.text(route, &body.to_string())?;
     if asked.json {

@@ -1,4 +1,4 @@
-//! `foca-agent info`: what the agent knows about itself, or all members about one.
+//! `foca-agent info`: the status of the local agent.
 
 use serde::Deserialize;
 
@@ -35,7 +35,7 @@ struct Handler {
 }
 
 impl Handler {
-    /// Nothing if all is well.
+    /// Returns a line about the handler if its last run failed.
     fn describe(&self) -> Option<String> {
         let code = self.code.filter(|code| *code != 0)?;
         let Self { on, run, .. } = self;
@@ -58,7 +58,7 @@ pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
     if let Some(word) = &options.member {
         let about = about(&agent, word)?;
         return match options.asked.json {
-            // Numbers and text can always be written.
+            // Serializing numbers and strings cannot fail.
             true => print_json(&(serde_json::to_string(&about).unwrap_or_default() + "\n")),
             false => print_text(&about.describe(now())),
         };

@@ -1,4 +1,4 @@
-//! `foca-agent info MEMBER`: what all members know of one.
+//! `foca-agent info MEMBER`: diagnosis of one member from the reports of all members.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{called, few, is_name_of, nobody};
 use crate::util::time::{age, now};
 
-/// What happens to a member in trouble, as the history and as people call it.
+/// Events that indicate a problem with a member, as pairs of event name and display label.
 const TROUBLES: [(&str, &str); 4] = [
     ("suspect", "suspected"),
     ("down", "down"),
@@ -32,19 +32,20 @@ struct Info {
 #[derive(Serialize)]
 pub(crate) struct About {
     member: Member,
-    /// When the asked agent started. It knows nothing of the time before.
+    /// Start time of the local agent, which has no history from before it.
     agent_started: f64,
-    /// How often something happened to it, as the asked agent saw it.
+    /// Number of problem events for the member in the local agent's history, by event name.
     last_hour: BTreeMap<String, u64>,
-    /// Who got no answer from it.
+    /// Peers that failed to probe the member.
     no_answer_to: Vec<Gap>,
-    /// Who gave it none.
+    /// Peers that the member failed to probe.
     no_answer_from: Vec<Gap>,
-    /// How often its process stood still, if it says so.
+    /// Number of process stalls that the member reported, if it responded.
     stalls: Option<u64>,
-    /// Those of `no_answer_to` that got no answer from more members, which all others reach.
+    /// Peers in `no_answer_to` that may be at fault themselves, each with the members that only
+    /// this peer failed to probe.
     look_at: BTreeMap<String, Vec<String>>,
-    /// Others that did not say what they know.
+    /// Other members that did not report their status.
     unknown: Vec<String>,
 }
 
@@ -55,7 +56,7 @@ pub(crate) fn about(agent: &Agent, word: &str) -> Result<About, Failure> {
     let unknown = ask(agent, &addr, &mut said)?;
     let last_hour = last_hour(agent, &addr)?;
     let Info { started } = parse(&agent.text("GET /v1/info", "")?)?;
-    // Last, because members can go before all have answered.
+    // Fetch the list again, because members may have departed during the query.
     let members = list(agent)?;
     let names = members.iter().map(|it| (it.addr.clone(), it.name.clone()));
     let alive = members.iter().filter(|it| it.state == "alive");
@@ -68,7 +69,7 @@ pub(crate) fn about(agent: &Agent, word: &str) -> Result<About, Failure> {
         names: names.collect(),
         alive: alive.collect(),
     };
-    // It can have returned at another address.
+    // Match the address too, because the member may have rejoined at another one.
     let member = members
         .into_iter()
         .find(|other| other.addr == addr && other.name == member.name)
@@ -109,7 +110,8 @@ fn only(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
     }
 }
 
-/// Asks all members for their status. Returns who else than this one gave none.
+/// Queries the status of all members into `said`. Returns the names of those that did not report
+/// one, except `addr` and members that are down.
 fn ask(
     agent: &Agent,
     addr: &str,
@@ -171,7 +173,7 @@ impl About {
             true => format!("since this agent started, {} ago", age(runs)),
             false => "last hour".to_owned(),
         };
-        // The history of the asked agent can be shorter than the trouble.
+        // Only an alive member gets the all-clear, because a failure may predate the history.
         if !happened.is_empty() {
             lines.push(format!("{when}: {}", happened.join(", ")));
         } else if member.state == "alive" {
@@ -205,7 +207,7 @@ impl About {
     }
 }
 
-/// Such as `web1 6 times, last 2m ago`.
+/// Formats probe failures, such as `web1 6 times, last 2m ago`.
 fn describe_gap(gap: &Gap) -> String {
     let last = if gap.times > 1 { "last " } else { "" };
     let (name, often) = (gap.member.called(), times(gap.times));

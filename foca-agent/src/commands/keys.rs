@@ -1,7 +1,8 @@
-//! The command `keys`: asks members which keys they have.
+//! `foca-agent keys`: a check of which encryption keys members accept and use.
 //!
-//! A member answers an `Announce` of a stranger if it can open it, and remembers nothing about it. So
-//! each key is tried in a datagram of its own, from an address that nobody knows.
+//! A member responds to an `Announce` from an unverified sender if it can decrypt it, and keeps no
+//! state about the sender. Each key is therefore tried in a separate datagram, sent from an address
+//! that is not in the cluster.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -26,20 +27,21 @@ use crate::keyring::policy::cluster_tag;
 use crate::keyring::source::Source;
 use crate::util::stdout::put;
 
-/// Attempts for each key, because datagrams can be lost, and the time for each.
+/// Number of attempts per key, because datagrams can be lost.
 const ATTEMPTS: u32 = 3;
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// For the members that are asked at the same time, because each needs sockets.
+/// Limits how many members are checked concurrently, because each check needs sockets.
 static TURNS: Semaphore = Semaphore::const_new(32);
 
-/// Longest answer.
+/// Size of the receive buffer for a member's response.
 const ANSWER_BYTES_MAX: usize = 2_048;
 
-/// What a member seals with: a key, or nothing.
+/// The key that a datagram is sealed with, or `None` for plaintext.
 type Under = Option<KeyId>;
 
-/// Prints which keys each member accepts and uses. It is an error if these are not those of the secret.
+/// Prints the keys that each member accepts and uses. Fails unless every member accepts all
+/// configured keys and seals with none but the first.
 pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     let source = Source::find(options.secret_file.as_deref());
     let source = source.ok_or_else(|| Failure::Secret("--secret-file is missing".to_owned()))?;
@@ -54,7 +56,7 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
         let keys = Arc::clone(&keys);
         spawn(ask_member(member.clone(), keys, cluster))
     });
-    // All of them before the first answer is waited for.
+    // Spawn all checks before awaiting the first.
     let asked: Vec<_> = asked.collect();
     let (mut incomplete, mut lines) = (0, 0);
     for found in asked {
@@ -77,7 +79,7 @@ fn running(problem: impl ToString) -> Failure {
     Failure::Running(problem.to_string())
 }
 
-/// Asks at every address of a name, because each can be another member.
+/// Checks every address that a host name resolves to, because each may be a different member.
 async fn ask_member(member: String, keys: Arc<Vec<SealingKey>>, cluster: ClusterTag) -> Vec<Found> {
     let addrs = match addrs_of(&member).await {
         Ok(addrs) => addrs,
@@ -114,7 +116,7 @@ async fn addrs_of(member: &str) -> io::Result<BTreeSet<SocketAddr>> {
     Ok(addrs)
 }
 
-/// What is known about a member.
+/// The keys that one member was found to accept and use.
 struct Found {
     member: String,
     accepts: Vec<Under>,
@@ -144,7 +146,7 @@ impl Found {
             found.try_key(addr, Some(key.id()), &keys, cluster).await;
         }
         if found.accepts.is_empty() {
-            // Not otherwise: each member with a secret would log that somebody has none.
+            // Try plaintext only as a last resort, because members with a secret log the attempt.
             found.try_key(addr, None, &keys, cluster).await;
         }
         found
@@ -167,15 +169,15 @@ impl Found {
         }
     }
 
-    /// Whether the system says that nobody listens there. A loopback address that does not work is one
-    /// that this host lacks.
+    /// Returns whether the OS reported that nothing listens at `addr`. Any error on a loopback
+    /// address counts, because it means that this host lacks the address.
     fn is_nobody(&self, addr: SocketAddr) -> bool {
         let is_refusal = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
         let is_nobody = |error| is_refusal(error) || addr.ip().is_loopback();
         self.accepts.is_empty() && self.problem.as_ref().is_some_and(is_nobody)
     }
 
-    /// Whether it accepts all keys, and seals with no other than the first.
+    /// Returns whether the member accepts all `keys` and seals with none but the first.
     fn is_ready(&self, keys: &[SealingKey]) -> bool {
         let first = keys.first().map(SealingKey::id);
         keys.iter()
@@ -187,7 +189,7 @@ impl Found {
     }
 }
 
-/// Asks under one key. Returns the key of the answer.
+/// Sends an `Announce` sealed with one key. Returns the key of the response, if one arrives.
 async fn ask(
     target: SocketAddr,
     under: Under,
@@ -198,20 +200,20 @@ async fn ask(
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
-    // Chooses the address at which the member reaches us, and learns if nobody listens there.
+    // A connected socket selects the local address and reports ICMP port unreachable.
     let connected = UdpSocket::bind(any).await?;
     connected.connect(target).await?;
     let mut own = connected.local_addr()?;
     if let Some(answer) = exchange(&connected, 1, target, envelope(under, keys, cluster)?).await? {
         return Ok(Some(answer));
     }
-    // Hears a member that answers from another of its addresses.
+    // An unconnected socket also receives a response sent from another address of the member.
     own.set_port(0);
     let open = UdpSocket::bind(own).await?;
     exchange(&open, ATTEMPTS - 1, target, envelope(under, keys, cluster)?).await
 }
 
-/// Announces itself until there is an answer. Returns the key of the answer.
+/// Sends up to `attempts` `Announce` messages, and returns the key of the first response.
 async fn exchange(
     socket: &UdpSocket,
     attempts: u32,
@@ -236,7 +238,7 @@ async fn exchange(
             continue;
         };
         let answer = &buffer[..received?.0];
-        // It may answer in plaintext, or under a key that we do not have.
+        // The response may be plaintext, or sealed with a key that is not configured here.
         match node.handle_datagram(now, answer) {
             Ok(()) | Err(Reject::Unsealed | Reject::UnknownKey) => {
                 return Ok(Some(KeyId::of(answer)));
@@ -247,13 +249,13 @@ async fn exchange(
     Ok(None)
 }
 
-/// An envelope that seals with this key and opens with all.
+/// Builds an envelope that seals with `under` and opens with any of `keys`.
 fn envelope(under: Under, keys: &[SealingKey], cluster: ClusterTag) -> io::Result<SealedEnvelope> {
     let mut random = [0; 12];
     getrandom::fill(&mut random)?;
     let first = keys.iter().filter(|key| Some(key.id()) == under);
     let others = keys.iter().filter(|key| Some(key.id()) != under);
-    // The minute does not matter: an old `Announce` is answered as well.
+    // The timestamp does not matter, because members also respond to a stale `Announce`.
     let envelope = SealedEnvelope::new(first.chain(others).cloned(), Instant::ZERO, 0, random);
     let envelope = envelope.map_err(io::Error::other)?;
     Ok(match under {

@@ -1,4 +1,4 @@
-//! `foca-agent log`: what happened in the cluster, as the agent saw it.
+//! `foca-agent log`: the agent's history of cluster events.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -20,7 +20,7 @@ use crate::daemon::forget::{forgotten, forgotten_members};
 use crate::util::names::with_name;
 use crate::util::time::date;
 
-/// Longer than any agent has run.
+/// The default of `--since`, which exceeds any agent's uptime.
 const EVER: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(Deserialize)]
@@ -32,10 +32,10 @@ pub(crate) struct Entry {
     times: Option<u64>,
     seconds: Option<f64>,
     missing: Option<u64>,
-    /// Of what a member told all others.
+    /// The name of a user event.
     name: Option<String>,
     payload: Option<String>,
-    /// In place of a payload that is not one line of text.
+    /// Replaces `payload` if the payload is not a single line of text.
     payload_base64: Option<String>,
 }
 
@@ -68,10 +68,11 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     if options.follow {
         return Err(closed());
     }
-    // A pager reads when it likes, and the agent would not wait for that.
+    // Print only after reading everything, because the agent disconnects slow readers such as
+    // pagers.
     print(&history)?;
     if history.is_empty() && !options.words.is_empty() {
-        // A name can be misspelt.
+        // The name may be misspelt.
         let when = options.since.map_or("", |_| " in that time");
         note(format!(
             "nothing happened to {}{when}",
@@ -81,7 +82,7 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads events. `hear` gets each of them, as text and in parts.
+/// Reads the agent's event stream, and calls `hear` with each event, both as raw JSON and parsed.
 pub(crate) fn read(
     agent: &Agent,
     route: &str,
@@ -105,7 +106,7 @@ fn closed() -> Failure {
     Failure::NoAgent(why.to_owned())
 }
 
-/// Such as `2026-09-21 14:13:20Z  down       db3  10.0.0.3:7946`.
+/// Formats an event as one line, such as `2026-09-21 14:13:20Z  down       db3  10.0.0.3:7946`.
 fn describe(entry: &Entry) -> String {
     let mut line = format!("{}  {:9}", date(entry.time), entry.event);
     if let Some(who) = &entry.member {
@@ -153,7 +154,7 @@ fn payload(entry: &Entry) -> Vec<u8> {
     }
 }
 
-/// The text of others with all its lines in one.
+/// Sanitises untrusted text and joins its lines with ` / `.
 fn one_line(text: &[u8]) -> String {
     sanitize_lines(&String::from_utf8_lossy(text)).replace('\n', " / ")
 }

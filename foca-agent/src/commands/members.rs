@@ -1,4 +1,4 @@
-//! `foca-agent members`: who is in the cluster, or should be.
+//! `foca-agent members`: the member list.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub(crate) struct List {
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Member {
     pub(crate) addr: String,
-    /// When its process started, in milliseconds since the Unix epoch.
+    /// Start time of the member's process, in milliseconds since the Unix epoch.
     pub(crate) generation: u64,
     pub(crate) state: String,
     pub(crate) tags: BTreeMap<String, String>,
@@ -30,7 +30,7 @@ pub(crate) struct Member {
     pub(crate) since: f64,
 }
 
-/// The members that have not left.
+/// Fetches all members that have not left.
 pub(crate) fn present(agent: &Agent) -> Result<Vec<Member>, Failure> {
     let List { members } = parse(&agent.text("GET /v1/members?state=alive,suspect,down", "")?)?;
     Ok(members)
@@ -40,7 +40,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     let words = Words::parse(&options.words)?;
     let agent = Agent::find(&options.asked)?;
     if words.filters.iter().any(|filter| filter.accepts(|_| "")) {
-        // Listing does no harm by itself, but a script may act on the result.
+        // A mistaken filter is harmless in a listing, but a script may act on the result.
         let List { members } = parse(&agent.text("GET /v1/members", "")?)?;
         let findings = words.check_filters(&members);
         findings
@@ -79,7 +79,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     }
 }
 
-/// The answer of the agent with the chosen members only.
+/// Removes the members that are not selected by name from the agent's JSON response.
 fn chosen(text: &str, words: &Words<'_>) -> Result<Value, Failure> {
     let mut list: Value = parse(text)?;
     if let Some(members) = list["members"].as_array_mut() {
@@ -89,7 +89,8 @@ fn chosen(text: &str, words: &Words<'_>) -> Result<Value, Failure> {
     Ok(list)
 }
 
-/// A line for each member: name, address, state, for how long, tags. The first three are those of `serf members`.
+/// Renders one line per member: name, address, state, time in that state, and tags. The first three
+/// columns match `serf members`.
 fn table(members: &[Member], now: f64) -> String {
     let row = |it: &Member| {
         let (addr, state) = (it.addr.clone(), it.state.clone());

@@ -1,4 +1,4 @@
-//! `foca-agent ping`: who answers, and who sees the same cluster.
+//! `foca-agent ping`: a check that members respond and agree on the member list.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::client::responses::{Answer, Question};
 use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{members, printable};
 
-/// How long members may take.
+/// Timeout of the status query.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
 
 #[derive(Deserialize)]

@@ -1,4 +1,4 @@
-//! `foca-agent query`: what members answer.
+//! `foca-agent query`: user queries and their responses.
 
 use serde::Deserialize;
 
@@ -8,7 +8,7 @@ use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
 use crate::client::responses::{Answer, Question, Who};
 
-/// A line of a dry run.
+/// One line of the agent's response to a dry run.
 #[derive(Deserialize)]
 struct Target {
     member: Who,
@@ -39,7 +39,7 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
     question.ask(&agent, print)?.check()
 }
 
-/// The name of the member begins each line, so that answers can be told apart.
+/// Formats a response with the member's name before each line, so that responses can be told apart.
 fn describe(answer: &Answer) -> String {
     let texts = [&answer.answer, &answer.message];
     let mut lines: Vec<&str> = texts

@@ -1,4 +1,4 @@
-//! `foca-agent tags`: shows or changes the tags of the agent.
+//! `foca-agent tags`: display and update of the agent's tags.
 
 use std::collections::BTreeMap;
 

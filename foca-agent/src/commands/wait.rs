@@ -1,4 +1,4 @@
-//! `foca-agent wait`: until enough members are alive, or the agent is ready.
+//! `foca-agent wait`: polling until enough members are alive or the agent is ready.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -11,10 +11,10 @@ use crate::client::connection::{Agent, parse};
 use crate::client::selector::Words;
 use crate::commands::members::List;
 
-/// Time between two questions.
+/// Interval between requests to the agent.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// How long an agent may take to answer for the first time.
+/// Timeout for the agent's first response, because it may still be starting.
 const START_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
@@ -44,7 +44,7 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
     }
 }
 
-/// What is still missing, if anything.
+/// Checks the wait condition once. Returns the reason if it is not met yet.
 fn look(options: &WaitOptions, start: Instant) -> Result<Option<String>, Failure> {
     let mut agent = Agent::find(&options.asked)?;
     if let Some(timeout) = options.timeout {

@@ -1,4 +1,4 @@
-//! Names of members, for people.
+//! Validation, matching and display of member names.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -6,16 +6,16 @@ use std::fmt::Display;
 use foca_runtime_tokio::text::sanitize;
 use foca_runtime_tokio::{MemberView, NodeId};
 
-/// Longest name that is shown. Others choose it.
+/// Maximum number of characters displayed of a name, which is untrusted input.
 const CHARS_MAX: usize = 64;
 
-/// Parses the name of this agent.
+/// Parses and validates the value of `--name`.
 pub(crate) fn parse_name(text: &str) -> Result<String, String> {
     let name = text.trim();
     if name.is_empty() {
         return Err("a name needs a letter".to_owned());
     }
-    // Filters have `=`, and lists have a column for names.
+    // `=` would make the name look like a filter, and whitespace would break table columns.
     let is_bad = |char: char| char.is_whitespace() || char == '=';
     if name.contains(is_bad) {
         return Err("a name has no spaces and no `=`".to_owned());
@@ -50,7 +50,7 @@ pub(crate) fn truncated(text: &str) -> String {
     text.chars().take(CHARS_MAX).collect()
 }
 
-/// Whether people mean this member: by its name, its address, or its address without the port.
+/// Returns whether `word` is the member's name, its address, or its IP address without the port.
 #[cfg(unix)]
 pub(crate) fn is_called(word: &str, member: &MemberView<NodeId>) -> bool {
     let addr = member.id.socket_addr().to_string();
@@ -63,27 +63,27 @@ pub(crate) fn is_name_of(word: &str, name: &str, addr: &str) -> bool {
     [name, addr, ip, ip.trim_matches(['[', ']'])].contains(&word)
 }
 
-/// Says that nobody is called like this.
+/// Returns the error message for a name or address that matches no member.
 #[cfg(unix)]
 pub(crate) fn nobody(word: &str) -> String {
     format!("no member is called {word}")
 }
 
-/// The same where members that left do not count.
+/// Returns the error message for an unknown member, with a hint that those that left are excluded.
 #[cfg(unix)]
 pub(crate) fn nobody_here(word: &str) -> String {
     nobody(word) + ALSO_LEFT
 }
 
-/// What to add there.
+/// Hint appended to errors of commands that exclude members that have left.
 #[cfg(unix)]
 pub(crate) const ALSO_LEFT: &str = "; `foca-agent members --all` also lists those that left";
 
-/// Says that filters choose nobody.
+/// Error message for filters that match no member.
 #[cfg(unix)]
 pub(crate) const NOBODY_CHOSEN: &str = "no member has such tags";
 
-/// What people call a member: its name, or its address if it has none.
+/// Returns a member's name, or its address if it has no name.
 pub(crate) fn called<'a>(name: &'a str, addr: &'a str) -> &'a str {
     match name {
         "" => addr,
@@ -95,7 +95,7 @@ pub(crate) fn name_or_addr(member: &MemberView<NodeId>) -> String {
     called(&name(member), &member.id.socket_addr().to_string()).to_owned()
 }
 
-/// An address, and the name of its member if that has one: `10.0.0.3:7946 (db3)`.
+/// Formats an address with the member's name, if any: `10.0.0.3:7946 (db3)`.
 pub(crate) fn with_name(addr: impl Display, name: &str) -> String {
     match name {
         "" => addr.to_string(),
@@ -103,7 +103,7 @@ pub(crate) fn with_name(addr: impl Display, name: &str) -> String {
     }
 }
 
-/// Such as `4 members`.
+/// Formats a member count, such as `4 members`.
 pub(crate) fn members(number: usize) -> String {
     match number {
         1 => "1 member".to_owned(),
@@ -111,7 +111,7 @@ pub(crate) fn members(number: usize) -> String {
     }
 }
 
-/// The first items of a list, and whether there are more.
+/// Joins the first five items, and appends `...` if there are more.
 pub(crate) fn few(items: impl IntoIterator<Item = impl Into<String>>, between: &str) -> String {
     const MAX: usize = 5;
     let first = items.into_iter().take(MAX + 1).map(Into::into);

@@ -4,7 +4,7 @@ use std::io::{self, Write as _};
 
 use crate::Failure;
 
-/// Writes at once.
+/// Writes `text` to stdout and flushes it. A broken pipe is reported as [`Failure::Unread`].
 pub(crate) fn put(text: &str) -> Result<(), Failure> {
     let mut stdout = io::stdout().lock();
     let written = stdout.write_all(text.as_bytes());

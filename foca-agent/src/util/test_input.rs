@@ -19,7 +19,7 @@ impl Generator {
         items[self.below(items.len())]
     }
 
-    /// A tag value with characters that are special in one of the formats.
+    /// Returns a random tag value with characters that are special in tag files or TOML.
     pub(crate) fn value(&mut self) -> String {
         let pieces = [
             "a", "7", " ", "#", "=", ",", "\"", "'", "\\", "[", "é", "🦭",
@@ -45,7 +45,7 @@ impl Generator {
         }
     }
 
-    /// Replaces a few random ranges of `text` with syntax of the formats.
+    /// Replaces a few random ranges of `text` with fragments of tag file or TOML syntax.
     pub(crate) fn corrupt(&mut self, text: &str) -> String {
         let pieces = [
             "", "\"", "'", "\\", "=", " #", "[", "]", "{", "}", ",", ".", "-", "\r", "\n",

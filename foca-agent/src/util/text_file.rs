@@ -1,4 +1,4 @@
-//! Size-limited reads of text, in the encodings that editors save.
+//! Size-limited reading of UTF-8 and UTF-16 text files.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -20,14 +20,14 @@ pub(crate) fn read_limited(source: impl Read, bytes_max: u64) -> io::Result<Vec<
     Ok(bytes)
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark. The result has no mark.
+/// Decodes UTF-8, or UTF-16 with a byte order mark, and strips the mark.
 pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
     let text = match bytes {
         [0xFF, 0xFE, utf16 @ ..] => decode_utf16(utf16, u16::from_le_bytes)?,
         [0xFE, 0xFF, utf16 @ ..] => decode_utf16(utf16, u16::from_be_bytes)?,
         _ => decode_utf8(bytes)?,
     };
-    // UTF-32, or UTF-16 without a mark.
+    // NUL characters indicate UTF-32, or UTF-16 without a byte order mark.
     if text.contains('\0') {
         return Err(invalid("it has zero bytes: save it as UTF-8"));
     }

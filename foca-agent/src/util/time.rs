@@ -1,10 +1,11 @@
-//! Times as people write and read them.
+//! Parsing and formatting of durations and timestamps.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1)];
 
-/// As many as `u64::MAX` has. With more, fractions can carry over and make humantime panic.
+/// Maximum number of digits in a duration, as in `u64::MAX`. With more, fractions can carry over
+/// and make humantime panic.
 const DIGITS_MAX: usize = 20;
 
 /// Parses a duration such as `500ms`, `10s`, `1m30s` or `1d`. A bare number is in seconds.
@@ -35,13 +36,13 @@ pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| invalid())
 }
 
-/// Whole seconds for the control API, where `500ms` must not become zero.
+/// Rounds up to whole seconds for the control API, where `500ms` must not become zero.
 pub(crate) fn seconds_rounded_up(duration: Duration) -> u64 {
     let fraction = u64::from(duration.subsec_nanos() > 0);
     duration.as_secs().saturating_add(fraction)
 }
 
-/// A time that has passed, in its largest unit, such as `3d`.
+/// Formats elapsed seconds in the largest unit that fits, such as `3d`.
 pub(crate) fn age(seconds: f64) -> String {
     let seconds = seconds.max(0.0) as u64;
     let (unit, of_unit) = UNITS
@@ -51,16 +52,16 @@ pub(crate) fn age(seconds: f64) -> String {
     format!("{}{unit}", seconds / of_unit)
 }
 
-/// Seconds since the Unix epoch.
+/// Returns the current time in seconds since the Unix epoch.
 pub(crate) fn now() -> f64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.unwrap_or_default().as_secs_f64()
 }
 
-/// A date and a time in UTC, such as `2026-09-21 14:13:20Z`.
+/// Formats a Unix timestamp as a UTC date and time, such as `2026-09-21 14:13:20Z`.
 pub(crate) fn date(unix_seconds: f64) -> String {
     let seconds = unix_seconds.max(0.0) as u64;
-    // Years begin in March here, so that a leap day is the last one. 400 of them have 146,097 days.
+    // Years start in March here, so that the leap day comes last. 400 years have 146,097 days.
     let days = seconds / 86_400 + 719_468;
     let day = days % 146_097;
     let year_of_era = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
@@ -77,7 +78,7 @@ pub(crate) fn date(unix_seconds: f64) -> String {
     format!("{year}-{month:02}-{day:02} {time}")
 }
 
-/// The time of a day in UTC, such as `14:13:20Z`.
+/// Formats the UTC time of day of a Unix timestamp, such as `14:13:20Z`.
 pub(crate) fn time_of_day(seconds: u64) -> String {
     let (hours, minutes) = (seconds / 3_600 % 24, seconds / 60 % 60);
     format!("{hours:02}:{minutes:02}:{:02}Z", seconds % 60)
@@ -102,7 +103,7 @@ mod tests {
 
     #[test]
     fn dates_are_those_of_the_calendar() {
-        // By `date --utc --date @...`.
+        // The expected values come from `date --utc --date @...`.
         for (seconds, expected) in [
             (0.0, "1970-01-01 00:00:00Z"),
             (951_782_400.0, "2000-02-29 00:00:00Z"),

@@ -1,4 +1,4 @@
-//! The members of the demonstration.
+//! The in-process cluster of the demo.
 
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,10 +13,10 @@ use crate::daemon::node::{Member, bind_to};
 use crate::daemon::tasks::spawn;
 use crate::tags::parse::Tags;
 
-/// Queued events of all members. A member waits when the queue is full.
+/// Capacity of the event queue that all members share. Forwarding blocks while it is full.
 const OBSERVATIONS_MAX: usize = 1_024;
 
-/// An event of one of the members.
+/// A membership event reported by one demo member.
 pub(crate) struct Observation {
     pub(crate) at: Instant,
     /// The index of the member that reported it.
@@ -24,7 +24,7 @@ pub(crate) struct Observation {
     pub(crate) event: Event<NodeId>,
 }
 
-/// All members, by index, including those that have ended.
+/// All demo members, by index, including those that have stopped.
 pub(crate) struct Cluster {
     places: Vec<Place>,
     name: String,
@@ -32,16 +32,16 @@ pub(crate) struct Cluster {
     observations: mpsc::Sender<Observation>,
 }
 
-/// One member, across its restarts.
+/// The slot of one member, which persists across its restarts.
 struct Place {
     addr: SocketAddr,
     process: ProcessState,
-    /// Kept after the member has ended, to ask what it knew.
+    /// Kept after the member has stopped, so that its last view can be read.
     handle: Handle,
     member: Option<Member>,
 }
 
-/// Datagrams of all members since they started.
+/// Datagram counters of one member since it started.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Traffic {
     pub(crate) sent: u64,
@@ -69,7 +69,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts a member again at its address, without its memory.
+    /// Restarts a member at the same address, with empty state.
     pub(crate) fn restart(&mut self, index: usize) -> Result<(), Failure> {
         let place = self.settle(index, self.places[index].addr)?;
         self.places[index] = place;
@@ -97,7 +97,7 @@ impl Cluster {
         })
     }
 
-    /// Ends a member without a goodbye, as when its process dies.
+    /// Stops a member without a graceful leave, to simulate a crash.
     pub(crate) async fn kill(&mut self, index: usize) {
         let place = &mut self.places[index];
         place.process = ProcessState::Killed;
@@ -106,7 +106,7 @@ impl Cluster {
         }
     }
 
-    /// Makes a member leave.
+    /// Starts the graceful leave of a member.
     pub(crate) fn leave(&mut self, index: usize) {
         self.places[index].process = ProcessState::Left;
         self.places[index].handle.leave();
@@ -122,13 +122,13 @@ impl Cluster {
             .position(|place| place.addr == id.socket_addr())
     }
 
-    /// Whether the process with exactly this identity is running.
+    /// Returns whether a member with exactly this identity is running.
     pub(crate) fn is_running(&self, id: &NodeId) -> bool {
         self.running()
             .any(|index| self.places[index].handle.identity() == *id)
     }
 
-    /// The indices of the active members.
+    /// Returns the indices of the running members.
     fn running(&self) -> impl Iterator<Item = usize> {
         let places = self.places.iter().enumerate();
         places
@@ -136,14 +136,14 @@ impl Cluster {
             .map(|(index, _)| index)
     }
 
-    /// Whether each active member lists exactly the active ones.
+    /// Returns whether every running member counts as many active members as are running.
     pub(crate) fn is_complete(&self) -> bool {
         let others = self.running().count().saturating_sub(1);
         self.running()
             .all(|index| self.places[index].handle.members_count() == others)
     }
 
-    /// Whether all other active members believe this of a member.
+    /// Returns whether all other running members list member `of` in the given state.
     pub(crate) fn all_believe(&self, of: usize, belief: Belief) -> bool {
         self.running()
             .filter(|observer| *observer != of)
@@ -165,7 +165,7 @@ impl Cluster {
         }
     }
 
-    /// The zone that a member tells about itself, as the first active one knows it.
+    /// Returns a member's `zone` tag as seen by the first running member.
     fn known_zone(&self, of: usize) -> Option<char> {
         let observer = self.running().next()?;
         let view = self.places[observer].handle.view();
@@ -184,7 +184,7 @@ impl Cluster {
         self.places.iter().map(of_place).collect()
     }
 
-    /// The table rows, without datagrams per second.
+    /// Returns one table row per member, without datagram rates.
     pub(crate) fn rows(&self) -> Vec<Row> {
         let row = |observer: usize| {
             let place = &self.places[observer];
@@ -219,14 +219,14 @@ async fn listen(observer: usize, handle: Handle, observations: mpsc::Sender<Obse
     }
 }
 
-/// The zones take turns.
+/// Assigns zones round-robin.
 const fn zone_of(index: usize) -> &'static str {
     ["a", "b", "c"][index % 3]
 }
 
-/// Unique, because another demonstration on this host may get a port that was ours.
+/// Returns a unique cluster name, because another demo on this host may reuse one of our ports.
 fn unique_name() -> String {
-    // The hash of nothing, under keys that the standard library draws at random.
+    // `RandomState` is randomly keyed, so even the hash of no input is random.
     let random = RandomState::new().build_hasher().finish();
     format!("demo {} {random}", std::process::id())
 }

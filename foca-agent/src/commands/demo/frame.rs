@@ -1,4 +1,4 @@
-//! Renders one frame of the demonstration for a terminal of a given size.
+//! Layout of one frame of the demo for a given terminal size.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use crate::commands::demo::story::{Step, Story, in_words};
 /// Width of the widest frame, with fifty members. Narrower terminals cut it off.
 const COLUMNS_WANTED: usize = 80;
 
-/// Columns of a table row before the beliefs.
+/// Width of a table row before the per-member state columns.
 const LEAD_COLUMNS: usize = 30;
 
-/// Maximum number of latest events shown.
+/// Maximum number of recent events shown.
 const EVENTS_MAX: usize = 8;
 
-/// Minimum number of latest events shown. The table shrinks to make room for them.
+/// Minimum number of recent events shown. The table shrinks to make room for them.
 const EVENTS_MIN: usize = 3;
 
 /// Renders the frame in at most `height` lines.
@@ -36,10 +36,10 @@ pub(crate) fn render(story: &Story, rows: &[Row], height: usize) -> Vec<Line> {
     lines
 }
 
-/// Lines of the table besides members: its head, its legend, and the count of those left out.
+/// Table lines other than member rows: the header, the legend and the count of omitted rows.
 const TABLE_EXTRA_LINES: usize = 3;
 
-/// Renders the members and their beliefs, at most `rows_max` of them.
+/// Renders the table of members and their views, with at most `rows_max` member rows.
 pub(crate) fn table(story: &Story, rows: &[Row], rows_max: usize) -> Vec<Line> {
     let shown = chosen(story, rows, rows_max);
     let mut lines = vec![head(rows.len())];
@@ -52,7 +52,7 @@ pub(crate) fn table(story: &Story, rows: &[Row], rows_max: usize) -> Vec<Line> {
     lines
 }
 
-/// Selects the members to show: first those that the script acts on, then from the first one on.
+/// Selects the rows to show: the killed and the leaving member first, then the others in order.
 fn chosen<'a>(story: &Story, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
     let mut order: Vec<usize> = vec![story.victim, story.leaver];
     order.extend((0..rows.len()).filter(|index| *index != story.victim && *index != story.leaver));
@@ -64,7 +64,7 @@ fn chosen<'a>(story: &Story, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
         .collect()
 }
 
-/// The title line.
+/// Returns the title of the demo.
 pub(crate) fn heading(story: &Story) -> String {
     format!(
         "foca demo: {} members in one process, UDP on 127.0.0.1",
@@ -81,7 +81,7 @@ fn title(story: &Story) -> Line {
         .and(Style::Plain, format!("{elapsed:>room$}"))
 }
 
-/// Describes the action of a step.
+/// Describes what the demo does in a step, such as `member 5 is killed`.
 pub(crate) fn action(story: &Story, step: Step) -> String {
     let (victim, leaver) = (story.victim + 1, story.leaver + 1);
     match step {
@@ -92,7 +92,7 @@ pub(crate) fn action(story: &Story, step: Step) -> String {
     }
 }
 
-/// Describes the outcome of a step; empty until there is one.
+/// Describes the measured outcome of a step, or returns an empty string if there is none yet.
 pub(crate) fn outcome(story: &Story, step: Step) -> String {
     let say = |what: &str, time: Option<Duration>| {
         time.map(|time| format!("{what} after {}", in_words(time)))
@@ -121,7 +121,7 @@ fn step_line(story: &Story, step: Step) -> Line {
         .and(Style::Good, outcome(story, step))
 }
 
-/// Separates the beliefs if there is room.
+/// Returns the separator of the state columns: a space if the table has room for it.
 const fn gap(members: usize) -> &'static str {
     if LEAD_COLUMNS + 2 * members <= COLUMNS_WANTED {
         " "

@@ -1,4 +1,4 @@
-//! The demonstration: real members with real sockets on loopback, in one process.
+//! `foca-agent demo`: a cluster on loopback UDP sockets, in one process.
 
 mod cluster;
 mod frame;

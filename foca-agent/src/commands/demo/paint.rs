@@ -1,8 +1,8 @@
-//! Lines of coloured text of known width.
+//! Styled terminal text that can be truncated to a width.
 
 use std::fmt::Write as _;
 
-/// The meaning of a piece of text, which decides its colour.
+/// The semantic style of a span of text, which determines its colour.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Style {
     Plain,
@@ -14,19 +14,19 @@ pub(crate) enum Style {
     Gone,
 }
 
-/// Whether colours are shown.
+/// Whether output uses ANSI colours.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Colours {
     Shown,
     Hidden,
 }
 
-/// One line of ASCII, so that a byte is a column.
+/// A line of styled spans. The text is ASCII, so each byte takes one column.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Line(Vec<(Style, String)>);
 
 impl Style {
-    /// The ANSI parameters of the style.
+    /// Returns the ANSI SGR parameters of the style.
     const fn code(self) -> &'static str {
         match self {
             Self::Plain => "",
@@ -50,7 +50,7 @@ impl Line {
         self
     }
 
-    /// Renders at most `columns` columns, and cuts off the rest.
+    /// Renders the line, truncated to `columns` columns.
     pub(crate) fn render(&self, columns: usize, colours: Colours) -> String {
         let mut rendered = String::new();
         let mut room = columns;

@@ -1,6 +1,6 @@
-//! What is shown of one member.
+//! Rows of the demo's member table.
 
-/// How a member's process is doing.
+/// The state of a member's simulated process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ProcessState {
     Running,
@@ -24,14 +24,14 @@ pub(crate) enum Belief {
 pub(crate) struct Row {
     pub(crate) number: usize,
     pub(crate) port: u16,
-    /// The tag `zone` that it gave itself, if the observer knows it.
+    /// The member's `zone` tag, once it has reached the first running member.
     pub(crate) zone: Option<char>,
     pub(crate) process: ProcessState,
     /// Number of members that it lists as active, itself included.
     pub(crate) active: usize,
-    /// Unknown until the first measurement.
+    /// Datagrams sent per second, or `None` before the first measurement.
     pub(crate) sent_per_s: Option<f64>,
     pub(crate) received_per_s: Option<f64>,
-    /// By index of the member that the belief is about.
+    /// The state in which this member lists each member, by index.
     pub(crate) beliefs: Vec<Belief>,
 }

@@ -1,4 +1,4 @@
-//! Output of the demonstration: a redrawn frame, or lines.
+//! Terminal output of the demo.
 
 use std::env;
 use std::fmt::Write as _;
@@ -20,9 +20,9 @@ const SHOW_CURSOR: &str = "\x1b[?25h";
 const ERASE_LINE: &str = "\x1b[2K";
 const ERASE_BELOW: &str = "\x1b[J";
 
-/// Output of the demonstration.
+/// The output mode of the demo.
 pub(crate) enum Screen {
-    /// Lines, one after the other.
+    /// Line-by-line output.
     Plain,
     /// A frame, redrawn in place.
     Frame(Frame),
@@ -51,14 +51,14 @@ impl Screen {
         })
     }
 
-    /// Prints a line that stays.
+    /// Prints a line that is never redrawn.
     pub(crate) fn print(&self, line: &str) -> Result<(), Failure> {
         put(&format!("{line}\n"))
     }
 }
 
 impl Frame {
-    /// Lines available to a frame: all but the line of the cursor.
+    /// Returns the number of lines available to a frame: all but the cursor's line.
     pub(crate) fn height() -> usize {
         usize::from(size().1).saturating_sub(1)
     }

@@ -1,4 +1,4 @@
-//! The script of the demonstration, step by step.
+//! The demo scenario: join, crash, restart and graceful leave.
 
 use std::time::Duration;
 
@@ -13,27 +13,27 @@ use crate::commands::demo::summary::summary;
 use crate::daemon::signals::Signals;
 use crate::{DemoOptions, Failure};
 
-/// Time-out for all members to join. Without loss it takes less than a second.
+/// Timeout for all members to join. Without packet loss it takes less than a second.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// Time-out for all members to detect the crash: some probe periods and the suspicion.
+/// Timeout for all members to detect the crash: a few probe periods plus the suspicion timeout.
 const DOWN_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// Time-out for all members to learn of a return or a goodbye.
+/// Timeout for all members to learn of a restart or a graceful leave.
 const NEWS_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// How long the quiet cluster is shown while its datagrams are counted.
+/// How long the traffic of the idle cluster is measured.
 const QUIET_TIME: Duration = Duration::from_secs(3);
 
 /// How long the outcome of a step is shown.
 const LOOK_TIME: Duration = Duration::from_secs(3);
 
-/// Runs the demonstration: a cluster forms, detects a crash, takes the member back, and sees
-/// another one leave.
+/// Runs the demo: a cluster forms, detects a crash, readmits the restarted member, and sees another
+/// member leave.
 ///
 /// # Errors
 ///
-/// If it was interrupted, or a step took too long.
+/// Fails if a signal interrupts the demo or a step times out.
 pub async fn demo(options: &DemoOptions) -> Result<(), Failure> {
     let signals = Signals::catch()
         .map_err(|error| Failure::Running(format!("cannot catch signals: {error}")))?;
@@ -67,7 +67,7 @@ async fn join(stage: &mut Stage) -> Result<(), Failure> {
     end(stage).await
 }
 
-/// Returns the datagrams per second that a member sends while nothing happens.
+/// Measures the datagrams per second that each member of the idle cluster sends.
 async fn stay_quiet(stage: &mut Stage) -> Result<f64, Failure> {
     let sent = |stage: &Stage| -> u64 {
         let traffic = stage.cluster.traffic();

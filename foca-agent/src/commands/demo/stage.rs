@@ -1,4 +1,4 @@
-//! Runs the cluster while the demonstration shows it.
+//! The demo's event loop, which collects cluster events and updates the screen.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use crate::daemon::signals::Signals;
 /// Time between two frames.
 const FRAME_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Time over which datagrams are averaged.
+/// Interval over which datagram rates are averaged.
 const TRAFFIC_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Maximum number of members in a table that is printed once.
+/// Maximum number of table rows in line-by-line output.
 const PRINTED_ROWS_MAX: usize = 10;
 
 pub(crate) struct Stage {
@@ -32,11 +32,11 @@ pub(crate) struct Stage {
     meter: Meter,
 }
 
-/// Turns counters into datagrams per second.
+/// Converts datagram counters into rates.
 struct Meter {
     read_at: Instant,
     read: Vec<Traffic>,
-    /// Sent and received per second, by index of the member.
+    /// Datagrams sent and received per second, by member index.
     per_s: Vec<(f64, f64)>,
 }
 
@@ -53,13 +53,13 @@ impl Stage {
         }
     }
 
-    /// Adds a line to the story.
+    /// Adds a line to the timeline and displays it.
     pub(crate) fn tell(&mut self, what: &str) -> Result<(), Failure> {
         let line = self.story.tell(what);
         self.show(&line)
     }
 
-    /// Prints the title, unless the frame shows it all the time.
+    /// Prints the title in line-by-line mode. A frame always includes it.
     pub(crate) fn introduce(&self) -> Result<(), Failure> {
         self.show(&heading(&self.story))
     }
@@ -69,7 +69,7 @@ impl Stage {
         lines.iter().try_for_each(|line| self.screen.print(line))
     }
 
-    /// Prints the table, unless the frame shows it all the time.
+    /// Prints the member table in line-by-line mode. A frame always includes it.
     pub(crate) fn print_table(&mut self) -> Result<(), Failure> {
         if !matches!(self.screen, Screen::Plain) {
             return Ok(());
@@ -82,18 +82,18 @@ impl Stage {
         Ok(())
     }
 
-    /// Waits, and shows what happens meanwhile.
+    /// Waits for `duration` while continuing to display events.
     pub(crate) async fn pause(&mut self, duration: Duration) -> Result<(), Failure> {
         let end = Instant::now() + duration;
         self.watch(end, |_| false).await?;
         Ok(())
     }
 
-    /// Waits until the cluster satisfies a condition.
+    /// Waits until the cluster satisfies a condition, and returns the time since the step's action.
     ///
     /// # Errors
     ///
-    /// If that takes longer than `time_max`, or the user interrupts.
+    /// Fails after `time_max`, or if a signal arrives.
     pub(crate) async fn until(
         &mut self,
         what: &str,
@@ -108,7 +108,8 @@ impl Stage {
         )))
     }
 
-    /// Shows what happens until `is_reached` or `end`. Returns whether the condition was reached.
+    /// Displays events until `is_reached` holds or `end` passes. Returns whether the condition was
+    /// met.
     async fn watch(
         &mut self,
         end: Instant,
@@ -118,7 +119,7 @@ impl Stage {
         frames.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             if is_reached(&self.cluster) {
-                // The events that led there belong to the story too.
+                // Record the queued events that led to this state.
                 self.observe_all()?;
                 self.draw()?;
                 return Ok(true);
@@ -158,7 +159,7 @@ impl Stage {
     fn show(&self, line: &str) -> Result<(), Failure> {
         match &self.screen {
             Screen::Plain => self.screen.print(line),
-            // The next frame has it.
+            // The next frame includes the line.
             Screen::Frame(_) => Ok(()),
         }
     }
@@ -228,7 +229,7 @@ mod tests {
             meter.read(traffic(20, 10));
             assert_eq!(meter.per_s, [(10.0, 5.0)]);
             tokio::time::advance(Duration::from_secs(1)).await;
-            // Restarted.
+            // The member has restarted, which resets its counters.
             meter.read(traffic(3, 30));
             assert_eq!(meter.per_s, [(0.0, 20.0)]);
         });

@@ -1,4 +1,4 @@
-//! The story so far: steps with their times, and the latest events.
+//! The demo's timeline: the current step, measured times and recent events.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -11,8 +11,8 @@ use crate::commands::demo::cluster::{Cluster, Observation};
 /// Maximum number of event lines kept.
 const LINES_MAX: usize = 64;
 
-/// Maximum number of lines about events of one kind within a step. In a cluster of fifty every
-/// event is reported fifty times.
+/// Maximum number of lines per event kind and step. In a cluster of fifty, every event is reported
+/// fifty times.
 pub(crate) const LINES_PER_KIND_MAX: usize = 5;
 
 /// The steps of the demonstration, in order.
@@ -28,7 +28,7 @@ impl Step {
     pub(crate) const ALL: [Self; 4] = [Self::Join, Self::Kill, Self::Restart, Self::Leave];
 }
 
-/// Measured times, each from the action of its step on.
+/// Convergence times, each measured from the action of its step.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Times {
     pub(crate) joined: Option<Duration>,
@@ -38,19 +38,19 @@ pub(crate) struct Times {
     pub(crate) left: Option<Duration>,
 }
 
-/// The whole story up to this moment.
+/// The progress of the demo and its recent events.
 pub(crate) struct Story {
     pub(crate) members: usize,
-    /// Index of the member that is killed and returns.
+    /// Index of the member that is killed and restarted.
     pub(crate) victim: usize,
     /// Index of the member that leaves.
     pub(crate) leaver: usize,
     pub(crate) step: Step,
     pub(crate) times: Times,
-    /// Suspicions and Down declarations of running members.
+    /// Number of times that a running member was suspected or declared down.
     pub(crate) false_alarms: u64,
     began: Instant,
-    /// When the action of this step was done.
+    /// The time of the current step's action, from which convergence is measured.
     action_at: Instant,
     lines: VecDeque<String>,
     /// The time of the latest line. Late events get this time, so that lines stay in order.
@@ -81,7 +81,7 @@ impl Story {
         self.began.elapsed()
     }
 
-    /// Begins a step, with its action under way.
+    /// Starts a step and its clock.
     pub(crate) fn begin(&mut self, step: Step) {
         self.step = step;
         self.kinds.clear();
@@ -97,13 +97,13 @@ impl Story {
         self.action_at.elapsed()
     }
 
-    /// The latest lines, oldest first, at most `count`.
+    /// Returns up to `count` of the most recent lines, oldest first.
     pub(crate) fn latest(&self, count: usize) -> impl Iterator<Item = &str> {
         let skipped = self.lines.len().saturating_sub(count);
         self.lines.iter().skip(skipped).map(String::as_str)
     }
 
-    /// Adds a line, and returns it with its time.
+    /// Appends a line, and returns it prefixed with its timestamp.
     pub(crate) fn tell(&mut self, what: &str) -> String {
         self.tell_at(self.elapsed(), what)
     }
@@ -118,7 +118,7 @@ impl Story {
         line
     }
 
-    /// Records an event. Returns its line, if it has one.
+    /// Records a membership event. Returns its log line, unless the event is omitted.
     pub(crate) fn observe(
         &mut self,
         observation: &Observation,
@@ -131,7 +131,7 @@ impl Story {
             Event::MemberDown(id) => ("down", Some(id)),
             Event::MemberLeft(id) => ("left", Some(id)),
             Event::Lost(_) => ("more than it can tell", None),
-            // Other events report the same.
+            // These duplicate the events above.
             Event::Renamed { .. }
             | Event::Conflict(_)
             | Event::Joined

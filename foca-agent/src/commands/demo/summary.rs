@@ -1,11 +1,10 @@
-//! The summary at the end.
+//! The summary printed at the end of the demo.
 
 use std::time::Duration;
 
 use crate::commands::demo::story::{Story, in_words};
 
-/// Renders the summary. `sent_per_s` is the number of datagrams that a member sent per second while
-/// nothing happened.
+/// Renders the summary. `sent_per_s` is the datagram rate of one member while the cluster was idle.
 pub(crate) fn summary(story: &Story, sent_per_s: f64) -> Vec<String> {
     let times = story.times;
     let (victim, leaver) = (story.victim + 1, story.leaver + 1);
