@@ -29,19 +29,19 @@ pub(crate) const RETENTION_DEFAULT: Duration = Duration::from_secs(24 * 3_600);
 
 const EXAMPLES: &str = "\
 Examples:
-  See a cluster form, lose a member and notice, in one terminal:
+  Watch a cluster form and detect a failure, in one terminal:
     foca-agent demo
 
-  A cluster of three, in three terminals; any running member will do to join through:
+  Run a cluster of three, in three terminals (any running member can be the seed):
     foca-agent run 127.0.0.1:8000
     foca-agent run 127.0.0.1:8001 -a 127.0.0.1:8000
     foca-agent run 127.0.0.1:8002 -a 127.0.0.1:8000
 
-  On a network, a secret that all agents have keeps strangers out:
+  On a network, encrypt and authenticate traffic with a shared secret:
     foca-agent secret secret.txt
     foca-agent run 192.0.2.7:8000 --secret-file secret.txt
 
-Try 'foca-agent run --help' for everything that can be set.";
+See 'foca-agent run --help' for all options of the agent.";
 
 /// Gossip-based cluster membership and failure detection.
 #[derive(Debug, Parser)]
@@ -303,7 +303,7 @@ pub(crate) struct SecretOptions {
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "Exit code 1 if a member does not answer, lacks a secret, or seals with another one than the first."
+    after_help = "Exits with 1 if a member does not respond, lacks a secret, or does not encrypt with the first one."
 )]
 pub(crate) struct KeysOptions {
     /// Members to check, as HOST:PORT. Every address of a host name is checked.

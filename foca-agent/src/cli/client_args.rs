@@ -65,7 +65,7 @@ pub(crate) struct InfoOptions {
 }
 
 #[derive(Args, Debug)]
-#[command(after_help = "Exit code 1 if a member does not answer.")]
+#[command(after_help = "Exits with 1 if a member does not respond.")]
 pub(crate) struct PingOptions {
     /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
@@ -76,7 +76,7 @@ pub(crate) struct PingOptions {
 }
 
 #[derive(Args, Debug)]
-#[command(after_help = "Exit code 1 if a member does not answer, or its handler fails.")]
+#[command(after_help = "Exits with 1 if a member does not respond or its handler fails.")]
 pub(crate) struct QueryOptions {
     /// Query name.
     #[arg(value_name = "NAME")]
@@ -149,7 +149,7 @@ pub(crate) struct TagsOptions {
 }
 
 #[derive(Args, Debug)]
-#[command(after_help = "Exit code 12 if the time is over, and 10 if no agent has answered.")]
+#[command(after_help = "Exits with 12 on timeout, or with 10 if no agent has responded.")]
 pub(crate) struct WaitOptions {
     /// Number of members that must be alive, including the agent itself, followed by optional
     /// filters. If omitted, waits until the agent is ready. An agent that gets no response from any

@@ -14,31 +14,32 @@ pub const MEMBERS_MAX: u8 = 50;
 
 const RUN_EXAMPLES: &str = "\
 Examples:
-  The first member, and another one that joins through it:
+  Start the first member, and a second one that joins through it:
     foca-agent run 127.0.0.1:8000
     foca-agent run 127.0.0.1:8001 -a 127.0.0.1:8000
 
-  On every interface of a host, with the list of members in a file:
+  Listen on all interfaces, and write the member list to a file:
     foca-agent run 0.0.0.0:8000 -i 192.0.2.7:8000 -a seed:8000 -f members --secret-file secret
 
-Log lines go to stderr; RUST_LOG=debug or RUST_LOG=warn makes them more or fewer. Ctrl-C, SIGTERM or
-closing its terminal says goodbye to the cluster and ends the agent; a second signal ends it at once.
-Otherwise SIGHUP reads the secret and the files of --config and --tags again.
+Logs go to stderr. Set the level with RUST_LOG, such as RUST_LOG=debug or RUST_LOG=warn.
+
+On Ctrl-C, SIGTERM or when its terminal closes, the agent leaves the cluster gracefully and exits.
+A second signal exits immediately. Any other SIGHUP reloads the secret, --config and --tags.
 
 Exit codes:
-  0  ended as asked, after saying goodbye
-  1  the socket failed, or something else broke while running
-  2  the command line or the file of --config cannot be parsed
-  3  an address on the command line cannot be understood
-  4  cannot bind to BIND_ADDR, --http or --control, for example because the port is in use
-  5  no host can have the name of a seed, or our socket cannot send to its address
-  6  other members could not send to us: -i is missing or wrong
-  7  the file of -f, --members-json or --state cannot be used, or is also the file of another option
+  0  stopped by a signal, after a graceful leave
+  1  socket error or other runtime failure
+  2  invalid command line or config file
+  3  invalid address on the command line
+  4  cannot bind BIND_ADDR, --http or --control, for example because the port is in use
+  5  a seed has an invalid host name, or an address that the socket cannot send to
+  6  peers could not reach the advertised address: -i is missing or wrong
+  7  the file of -f, --members-json or --state is unusable, or shared with another option
   8  the secret cannot be read, written or used
   9  the tags cannot be read or used
-  130 or 143  a second signal, SIGINT or SIGTERM, ended it before the goodbye was said
+  130 or 143  a second SIGINT or SIGTERM interrupted the graceful leave
 
-Without a secret, nothing is encrypted or authenticated. Close the port to hosts that you do not trust.";
+Without a secret, traffic is not encrypted or authenticated. Block the port for untrusted hosts.";
 
 /// A subset of the command line: `run` with its basic options, and `demo`.
 /// [`program`](crate::program()) supports all commands and options.
