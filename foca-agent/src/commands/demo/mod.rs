@@ -1,13 +1,13 @@
 //! `foca-agent demo`: a cluster on loopback UDP sockets, in one process.
 
 mod cluster;
-mod frame;
-mod paint;
+mod event_loop;
+mod layout;
 mod row;
-mod screen;
-mod script;
-mod stage;
-mod story;
+mod scenario;
+mod style;
 mod summary;
+mod terminal;
+mod timeline;
 
-pub use script::demo;
+pub use scenario::demo;

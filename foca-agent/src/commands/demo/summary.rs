@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::commands::demo::story::{Story, in_words};
+use crate::commands::demo::timeline::{Story, in_words};
 
 /// Renders the summary. `sent_per_s` is the datagram rate of one member while the cluster was idle.
 pub(crate) fn summary(story: &Story, sent_per_s: f64) -> Vec<String> {

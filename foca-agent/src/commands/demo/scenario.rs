@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::commands::demo::frame::{action, outcome};
+use crate::commands::demo::event_loop::Stage;
+use crate::commands::demo::layout::{action, outcome};
 use crate::commands::demo::row::Belief;
-use crate::commands::demo::screen::Screen;
-use crate::commands::demo::stage::Stage;
-use crate::commands::demo::story::{LINES_PER_KIND_MAX, Step};
 use crate::commands::demo::summary::summary;
+use crate::commands::demo::terminal::Screen;
+use crate::commands::demo::timeline::{LINES_PER_KIND_MAX, Step};
 use crate::daemon::signals::Signals;
 use crate::{DemoOptions, Failure};
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::commands::demo::paint::{Line, Style};
 use crate::commands::demo::row::{Belief, ProcessState, Row};
-use crate::commands::demo::story::{Step, Story, in_words};
+use crate::commands::demo::style::{Line, Style};
+use crate::commands::demo::timeline::{Step, Story, in_words};
 
 /// Width of the widest frame, with fifty members. Narrower terminals cut it off.
 const COLUMNS_WANTED: usize = 80;

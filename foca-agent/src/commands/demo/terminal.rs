@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal as _};
 
 use terminal_size::{Height, Width, terminal_size};
 
-use crate::commands::demo::paint::{Colours, Line};
+use crate::commands::demo::style::{Colours, Line};
 use crate::logging::wants_colour;
 use crate::util::stdout::put;
 use crate::{DemoOptions, Failure};

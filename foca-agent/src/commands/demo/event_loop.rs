@@ -7,11 +7,11 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::Failure;
 use crate::commands::demo::cluster::{Cluster, Observation, Traffic};
-use crate::commands::demo::frame::{heading, render, table};
-use crate::commands::demo::paint::Colours;
+use crate::commands::demo::layout::{heading, render, table};
 use crate::commands::demo::row::Row;
-use crate::commands::demo::screen::{Frame, Screen};
-use crate::commands::demo::story::Story;
+use crate::commands::demo::style::Colours;
+use crate::commands::demo::terminal::{Frame, Screen};
+use crate::commands::demo::timeline::Story;
 use crate::daemon::signals::Signals;
 
 /// Time between two frames.
