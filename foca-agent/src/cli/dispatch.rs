@@ -61,7 +61,7 @@ fn execute(action: Action) -> Result<(), Failure> {
         #[cfg(unix)]
         Action::Event(options) => commands::event::event(&options),
         #[cfg(unix)]
-        Action::Forget(options) => commands::event::forget(&options),
+        Action::Forget(options) => commands::forget::forget(&options),
         #[cfg(unix)]
         Action::Tags(options) => commands::tags::tags(&options),
         #[cfg(unix)]

@@ -3,30 +3,18 @@
 use std::io;
 
 use foca_http::Filter;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::Failure;
-use crate::cli::client_args::{Asked, EventOptions, ForgetOptions};
-use crate::client::connection::{Agent, parse};
-use crate::client::output::{note, print_json, warn};
-use crate::client::responses::Who;
-use crate::client::selector::Words;
-use crate::util::names::with_name;
+use crate::cli::client_args::EventOptions;
+use crate::client::connection::Agent;
+use crate::client::output::{print_json, warn};
 
 /// The payload argument that means "read from stdin".
 const STDIN: &str = "-";
 
 /// Size limit of a payload on stdin. The agent enforces the exact, lower limit of an event.
 const STDIN_BYTES_MAX: u64 = 64 * 1_024;
-
-#[derive(Deserialize)]
-struct Forgot {
-    listed: bool,
-    /// Absent in responses from 0.1.0 agents.
-    #[serde(default)]
-    members: Vec<Who>,
-}
 
 pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
     let payload = match &*options.payload {
@@ -48,7 +36,12 @@ pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
         ));
     }
     let body = json!({"name": options.name, "payload": payload});
-    command(&options.asked, "POST /v1/event", &body).map(drop)
+    let agent = Agent::find(&options.asked)?;
+    let response = agent.text("POST /v1/event", &body.to_string())?;
+    if options.asked.json {
+        print_json(&response)?;
+    }
+    Ok(())
 }
 
 fn looks_like_filter(payload: &str) -> bool {
@@ -59,43 +52,6 @@ fn looks_like_filter(payload: &str) -> bool {
             && payload.contains(|char: char| char.is_ascii_uppercase());
         filter.key().chars().all(is_key) && !is_base64
     })
-}
-
-pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
-    let words = Words::parse(&options.words)?;
-    let body = match words.names.first() {
-        None => json!({"tag": words.filter_texts(), "state": options.state}),
-        Some(member) if options.words.len() == 1 && options.state.is_none() => {
-            json!({"member": member})
-        }
-        Some(member) => {
-            return Err(Failure::Running(format!(
-                "a member cannot be combined with other members, filters or --state: run \
-                 `foca-agent forget {member}` alone, or use a filter such as name=NAME"
-            )));
-        }
-    };
-    let Forgot { listed, members } = parse(&command(&options.asked, "POST /v1/forget", &body)?)?;
-    for member in members {
-        note(format!("forgot {}", with_name(member.addr, &member.name)));
-    }
-    if !listed {
-        // The address may be misspelt.
-        note(format!(
-            "this agent does not list {}; the others were told to forget it",
-            options.words.join(" ")
-        ));
-    }
-    Ok(())
-}
-
-/// Sends a request to the agent and returns the response, which is also printed with `--json`.
-fn command(asked: &Asked, route: &str, body: &Value) -> Result<String, Failure> {
-    let done = Agent::find(asked)?.text(route, &body.to_string())?;
-    if asked.json {
-        print_json(&done)?;
-    }
-    Ok(done)
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@ pub(crate) mod demo;
 #[cfg(unix)]
 pub(crate) mod event;
 #[cfg(unix)]
+pub(crate) mod forget;
+#[cfg(unix)]
 pub(crate) mod info;
 #[cfg(unix)]
 pub(crate) mod info_member;
