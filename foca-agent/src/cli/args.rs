@@ -54,7 +54,7 @@ pub(crate) struct Arguments {
 impl Arguments {
     /// Parses a command line, merged with the config file that `--config` names.
     pub(crate) fn of(mut line: Vec<OsString>) -> clap::error::Result<Self> {
-        let file = add_file(&mut line)?;
+        let file = merge_config_file(&mut line)?;
         let mut command = Self::command();
         let mut matches = command.try_get_matches_from_mut(line).map_err(|error| {
             let missing = file
@@ -65,7 +65,7 @@ impl Arguments {
         let run = command
             .find_subcommand(RUN)
             .zip(matches.subcommand_matches(RUN));
-        let settings = run.map(|(command, run)| Settings::of(command, run));
+        let settings = run.map(|(command, run)| Settings::from_matches(command, run));
         let mut arguments = Self::from_arg_matches_mut(&mut matches)?;
         if let (Action::Run(options), Some(settings)) = (&mut arguments.action, settings) {
             options.settings = settings;
@@ -76,7 +76,7 @@ impl Arguments {
 }
 
 /// Inserts the config file's settings into the command line, if `--config` is given.
-fn add_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<ConfigFile>> {
+fn merge_config_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<ConfigFile>> {
     let mut command = lenient();
     let given = command.try_get_matches_from_mut(&*line)?;
     if let Some(run) = given.subcommand_matches(RUN)
@@ -329,10 +329,10 @@ mod tests {
     }
 
     #[test]
-    fn earlier_command_lines_mean_the_same() {
+    fn basic_run_options_still_parse() {
         let line = ["foca-agent", "run", "d:4", "-a", "a:1", "--cluster", "c"];
         let Action::Run(options) = Arguments::try_parse_from(line).expect("valid").action else {
-            panic!("not what was asked for");
+            panic!("expected the run command");
         };
         assert_eq!(
             (&*options.run.bind_addr, options.secret_file),

@@ -10,7 +10,7 @@ use crate::util::time::parse_time;
 
 /// Options shared by all client commands.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct ClientOptions {
     /// Control socket of the agent. Defaults to the FOCA_AGENT environment variable, then to the
     /// only agent on this host.
     #[arg(long, value_name = "PATH")]
@@ -25,21 +25,21 @@ pub(crate) struct Asked {
 pub(crate) struct MembersOptions {
     /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
-    pub(crate) words: Vec<String>,
+    pub(crate) selectors: Vec<String>,
 
     /// Include members that have left.
     #[arg(long)]
     pub(crate) all: bool,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct LogOptions {
     /// Select members by tag (role=web, role!=web), name or address.
     #[arg(value_name = "FILTER")]
-    pub(crate) words: Vec<String>,
+    pub(crate) selectors: Vec<String>,
 
     /// Show only events newer than this, such as 10m, 2h or 1d.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
@@ -50,7 +50,7 @@ pub(crate) struct LogOptions {
     pub(crate) follow: bool,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -61,7 +61,7 @@ pub(crate) struct InfoOptions {
     pub(crate) member: Option<String>,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -69,10 +69,10 @@ pub(crate) struct InfoOptions {
 pub(crate) struct PingOptions {
     /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
-    pub(crate) words: Vec<String>,
+    pub(crate) selectors: Vec<String>,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -84,7 +84,7 @@ pub(crate) struct QueryOptions {
 
     /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
     #[arg(value_name = "FILTER")]
-    pub(crate) words: Vec<String>,
+    pub(crate) selectors: Vec<String>,
 
     /// Payload to send with the query.
     #[arg(
@@ -104,7 +104,7 @@ pub(crate) struct QueryOptions {
     pub(crate) dry_run: bool,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -119,7 +119,7 @@ pub(crate) struct EventOptions {
     pub(crate) payload: String,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -127,14 +127,14 @@ pub(crate) struct ForgetOptions {
     /// Name or address of a member that is down or has left, or filters such as role=worker to
     /// select all such members that match.
     #[arg(value_name = "MEMBER|FILTER", required_unless_present = "state")]
-    pub(crate) words: Vec<String>,
+    pub(crate) selectors: Vec<String>,
 
     /// Forget all members in this state that match the filters.
     #[arg(long, value_name = "STATE", value_parser = ["down", "left"])]
     pub(crate) state: Option<String>,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -145,7 +145,7 @@ pub(crate) struct TagsOptions {
     pub(crate) tags: Vec<(String, String)>,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }
 
 #[derive(Args, Debug)]
@@ -155,12 +155,12 @@ pub(crate) struct WaitOptions {
     /// filters. If omitted, waits until the agent is ready. An agent that gets no response from any
     /// peer for ten seconds counts as ready.
     #[arg(value_name = "COUNT|FILTER")]
-    pub(crate) words: Vec<String>,
+    pub(crate) selectors: Vec<String>,
 
     /// How long to wait, such as 10s or 5m.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) timeout: Option<Duration>,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) client: ClientOptions,
 }

@@ -144,7 +144,7 @@ mod tests {
         let command_line = ["foca-agent", "run"].iter().chain(arguments);
         match Cli::try_parse_from(command_line).expect("valid").command {
             Command::Run(options) => options,
-            Command::Demo(_) => panic!("not what was asked for"),
+            Command::Demo(_) => panic!("expected the run command"),
         }
     }
 

@@ -19,7 +19,7 @@ use crate::util::text_file;
 const CONFIG_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
 /// Options that are only valid on the command line.
-const NOT_IN_FILES: [&str; 3] = ["config", "check", "help"];
+const COMMAND_LINE_ONLY: [&str; 3] = ["config", "check", "help"];
 
 /// Options that are an error under `[tag]`, because they are implausible as tags. The same goes for
 /// all options with a hyphen.
@@ -63,19 +63,19 @@ impl ConfigFile {
 }
 
 /// A config file error or warning, with the byte offset that it refers to.
-struct Fault {
+struct Diagnostic {
     start: usize,
     problem: String,
 }
 
-impl Fault {
-    fn at(start: usize, problem: impl Into<String>) -> Self {
+impl Diagnostic {
+    fn new(start: usize, problem: impl Into<String>) -> Self {
         let problem = problem.into();
         Self { start, problem }
     }
 
     fn describe(&self, path: &Path, text: &str) -> String {
-        let (line, column) = place(text, self.start);
+        let (line, column) = line_and_column(text, self.start);
         let path = path.display();
         format!("{path}, line {line}, column {column}: {}", self.problem)
     }
@@ -99,11 +99,11 @@ fn parse(
     given: &ArgMatches,
     command: &Command,
 ) -> Result<ConfigFile, String> {
-    let describe = |fault: Fault| fault.describe(path, text);
+    let describe = |diagnostic: Diagnostic| diagnostic.describe(path, text);
     let root = DeTable::parse(text).map_err(|error| {
         let start = error.span().map_or(0, |span| span.start);
         let hint = hint(text, start).map_or_else(String::new, |hint| format!(": {hint}"));
-        describe(Fault::at(start, format!("{}{hint}", error.message())))
+        describe(Diagnostic::new(start, format!("{}{hint}", error.message())))
     })?;
     let mut parser = Parser {
         text,
@@ -139,29 +139,29 @@ struct Parser<'a> {
     root: &'a DeTable<'a>,
     command: &'a Command,
     given: &'a ArgMatches,
-    warnings: Vec<Fault>,
+    warnings: Vec<Diagnostic>,
 }
 
 impl<'a> Parser<'a> {
-    fn arguments(&mut self) -> Result<Vec<OsString>, Fault> {
+    fn arguments(&mut self) -> Result<Vec<OsString>, Diagnostic> {
         let mut entries: Vec<_> = self.root.iter().collect();
         entries.sort_by_key(|(key, _)| key.span().start);
         let mut seen = BTreeSet::new();
         let mut arguments = Vec::new();
         for (key, value) in entries {
             let name = normalize(key.get_ref());
-            let fault = |problem| Fault::at(key.span().start, problem);
-            if NOT_IN_FILES.contains(&&*name) {
-                return Err(fault(format!("{name} belongs on the command line")));
+            let diagnostic = |problem| Diagnostic::new(key.span().start, problem);
+            if COMMAND_LINE_ONLY.contains(&&*name) {
+                return Err(diagnostic(format!("{name} belongs on the command line")));
             }
             let Some(option) = self.option(&name) else {
-                return Err(fault(self.unknown_key(&name, value)));
+                return Err(diagnostic(self.unknown_key(&name, value)));
             };
             if !seen.insert(name.clone()) {
-                return Err(fault(format!("{name} is there twice")));
+                return Err(diagnostic(format!("{name} is there twice")));
             }
             let mut values = self.values(&name, option, key, value)?;
-            self.validate(&name, &values).map_err(fault)?;
+            self.validate(&name, &values).map_err(diagnostic)?;
             self.remove_overridden(&name, option, key, &mut values);
             arguments.extend(values.iter().map(|value| argument(&name, value).into()));
         }
@@ -183,7 +183,7 @@ impl<'a> Parser<'a> {
         let letters = normalize(key.get_ref()).replace('-', "");
         let names = self.options().filter_map(settings::key);
         names
-            .filter(|name| !NOT_IN_FILES.contains(name))
+            .filter(|name| !COMMAND_LINE_ONLY.contains(name))
             .find(|name| name.replace('-', "") == letters)
     }
 
@@ -216,7 +216,7 @@ impl<'a> Parser<'a> {
         option: &Arg,
         key: &Key<'_>,
         value: &Value<'_>,
-    ) -> Result<Vec<String>, Fault> {
+    ) -> Result<Vec<String>, Diagnostic> {
         if let (TAG, DeValue::Table(table)) = (name, value.get_ref()) {
             // Only a `[tag]` header captures the lines that are appended to the file.
             let before = self.text.get(..key.span().start).unwrap_or_default();
@@ -242,7 +242,7 @@ impl<'a> Parser<'a> {
         name: &str,
         option: &Arg,
         value: &Value<'_>,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, Diagnostic> {
         let is_path = option.get_value_parser().type_id() == value_parser!(PathBuf).type_id();
         let disable = match name {
             "control" => "write control = \"none\" to disable it",
@@ -255,32 +255,37 @@ impl<'a> Parser<'a> {
                 TAG => "tag must be a single table: write [tag], not [[tag]]".to_owned(),
                 _ => format!("{name} cannot be a table or a nested list: write {name} = \"...\""),
             };
-            return Err(Fault::at(start, problem));
+            return Err(Diagnostic::new(start, problem));
         };
         if value.get_ref().is_bool() || (is_path && !value.get_ref().is_str()) {
             let kind = if is_path { "a path" } else { "a string" };
             let problem = format!("{name} must be {kind} in quotes, not {text}; {disable}");
-            return Err(Fault::at(start, problem));
+            return Err(Diagnostic::new(start, problem));
         }
         if name == BIND && text.starts_with('-') {
-            return Err(Fault::at(
+            return Err(Diagnostic::new(
                 start,
                 "bind must be IP:PORT, such as \"0.0.0.0:7946\"",
             ));
         }
         if is_path && DISABLING.contains(&&*text) && (name, &*text) != ("control", "none") {
             let problem = format!("{name} names a file called {text:?}; {disable}");
-            self.warnings.push(Fault::at(start, problem));
+            self.warnings.push(Diagnostic::new(start, problem));
         }
         Ok(text)
     }
 
-    fn tag(&mut self, key: &Key<'_>, value: &Value<'_>, is_section: bool) -> Result<String, Fault> {
+    fn tag(
+        &mut self,
+        key: &Key<'_>,
+        value: &Value<'_>,
+        is_section: bool,
+    ) -> Result<String, Diagnostic> {
         let name = key.get_ref();
-        let fault = |problem| Fault::at(key.span().start, problem);
+        let diagnostic = |problem| Diagnostic::new(key.span().start, problem);
         let text = self.scalar(value);
         if is_section && let Some(option) = self.misplaced_option(key) {
-            let misplaced = fault(format!(
+            let misplaced = diagnostic(format!(
                 "{name} is below [tag], which makes it a tag: move the option above the first \
                  table, or write tags as tag = {{ {name} = \"...\" }}"
             ));
@@ -298,24 +303,24 @@ impl<'a> Parser<'a> {
             }
         }
         match text {
-            _ if name.contains('=') => {
-                Err(fault(format!("the tag key {name:?} cannot contain `=`")))
-            }
+            _ if name.contains('=') => Err(diagnostic(format!(
+                "the tag key {name:?} cannot contain `=`"
+            ))),
             Some(text) => Ok(format!("{name}={text}")),
-            None => Err(fault(format!(
+            None => Err(diagnostic(format!(
                 "the tag {name} must be a string: join a list with commas, and quote a key with dots"
             ))),
         }
     }
 
     /// Encodes a `[[handler]]` table as JSON, so that it fits one `--handler` argument.
-    fn handler(&self, table: &DeTable<'_>) -> Result<String, Fault> {
+    fn handler(&self, table: &DeTable<'_>) -> Result<String, Diagnostic> {
         let mut fields = serde_json::Map::new();
         for (key, value) in table {
             let name = key.get_ref();
-            let fault = |problem| Fault::at(key.span().start, problem);
+            let diagnostic = |problem| Diagnostic::new(key.span().start, problem);
             if self.misplaced_option(key).is_some() {
-                return Err(fault(format!(
+                return Err(diagnostic(format!(
                     "{name} is inside a handler: move the option above the first table"
                 )));
             }
@@ -324,7 +329,7 @@ impl<'a> Parser<'a> {
                 None => self.scalar(value).map(Into::into),
             };
             let field = field.ok_or_else(|| {
-                fault(format!(
+                diagnostic(format!(
                     "{name} of a handler must be a string or a list of strings, as in where = [\"role=web\"]"
                 ))
             })?;
@@ -392,7 +397,8 @@ impl<'a> Parser<'a> {
                 && values.iter().any(|value| value.trim() != given)
             {
                 let problem = format!("name is overridden by --name {given}: remove one of them");
-                self.warnings.push(Fault::at(key.span().start, problem));
+                self.warnings
+                    .push(Diagnostic::new(key.span().start, problem));
             }
             values.clear();
         }
@@ -440,7 +446,7 @@ pub(crate) fn in_one_line(error: &clap::Error) -> String {
 }
 
 /// Returns the 1-based line and column of a byte offset.
-fn place(text: &str, start: usize) -> (usize, usize) {
+fn line_and_column(text: &str, start: usize) -> (usize, usize) {
     let before = text.get(..start).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
     let column = line.trim_start_matches('\u{feff}').chars().count() + 1;
@@ -501,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_have_a_place_and_a_cause() {
+    fn errors_have_a_position_and_a_cause() {
         let cases = [
             (
                 "\nbind\u{a0}= '1'",
@@ -534,7 +540,10 @@ mod tests {
             ("bind = ['a', 'b']", "1:1: bind takes one value, not a list"),
         ];
         let found = cases.map(|(text, _)| (text, read(text, &[]).expect_err(text)));
-        assert_eq!(found, cases.map(|(text, fault)| (text, fault.to_owned())));
+        assert_eq!(
+            found,
+            cases.map(|(text, diagnostic)| (text, diagnostic.to_owned()))
+        );
     }
     #[test]
     fn files_in_the_documentation_are_valid() {
@@ -632,7 +641,7 @@ mod tests {
                 "--profile=lan".to_owned(),
             ];
             let matches = run.clone().get_matches_from(["run", &expected[0]]);
-            let text = Settings::of(run, &matches).to_toml(&tags);
+            let text = Settings::from_matches(run, &matches).to_toml(&tags);
             expected.extend(
                 tags.iter()
                     .map(|(key, value)| format!("--tag={key}={value}")),

@@ -18,7 +18,7 @@ use crate::{Failure, demo};
 
 /// Keep-alive of idle threads in tokio's blocking pool. It is shorter than the interval of the
 /// periodic file checks: each check wakes the longest-idle thread, so otherwise none would exit.
-const IDLE_MAX: Duration = Duration::from_millis(500);
+const BLOCKING_THREAD_KEEP_ALIVE: Duration = Duration::from_millis(500);
 
 /// Runs `foca-agent` with the arguments of the current process, and returns its exit code.
 #[must_use]
@@ -38,11 +38,11 @@ fn execute(action: Action) -> Result<(), Failure> {
     match action {
         Action::Run(options) if options.check => {
             log_warnings();
-            within(Builder::new_current_thread(), check(&options))
+            block_on(Builder::new_current_thread(), check(&options))
         }
         Action::Run(options) => {
             log_as(options.log);
-            within(Builder::new_current_thread(), async {
+            block_on(Builder::new_current_thread(), async {
                 #[cfg(target_os = "linux")]
                 crate::daemon::tasks::spawn(crate::handlers::reap_orphans());
                 take_part(&options).await
@@ -69,25 +69,25 @@ fn execute(action: Action) -> Result<(), Failure> {
         Action::Secret(options) => new_secret(options.file.as_deref()),
         Action::Keys(options) => {
             log_warnings();
-            within(Builder::new_current_thread(), keys(&options))
+            block_on(Builder::new_current_thread(), keys(&options))
         }
         Action::Demo(options) => {
             log_if_asked();
             // Use two threads, so that a slow terminal does not delay the members' acks.
             let mut builder = Builder::new_multi_thread();
             builder.worker_threads(2);
-            within(builder, demo(&options))
+            block_on(builder, demo(&options))
         }
     }
 }
 
-fn within(
+fn block_on(
     mut builder: Builder,
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
     let runtime: Runtime = builder
         .enable_all()
-        .thread_keep_alive(IDLE_MAX)
+        .thread_keep_alive(BLOCKING_THREAD_KEEP_ALIVE)
         .build()
         .map_err(|error| Failure::Running(format!("cannot start: {error}")))?;
     let outcome = runtime.block_on(work);

@@ -26,10 +26,10 @@ struct Setting {
 
 impl Settings {
     /// Collects the settings from the parsed arguments of `run`.
-    pub(crate) fn of(command: &Command, run: &ArgMatches) -> Self {
+    pub(crate) fn from_matches(command: &Command, run: &ArgMatches) -> Self {
         let options = command
             .get_arguments()
-            .filter(|it| it.get_action().takes_values());
+            .filter(|setting| setting.get_action().takes_values());
         let settings = options.filter_map(|option| {
             let id = option.get_id().as_str();
             let key = key(option)?;
@@ -47,10 +47,10 @@ impl Settings {
 
     /// Returns the sorted keys whose values differ from those in `other`.
     pub(crate) fn changed<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
-        let lacks = |settings: &Self, it: &Setting| !settings.0.contains(it);
-        let ours = self.0.iter().filter(|it| lacks(other, it));
-        let theirs = other.0.iter().filter(|it| lacks(self, it));
-        let mut keys: Vec<&str> = ours.chain(theirs).map(|it| &*it.key).collect();
+        let lacks = |settings: &Self, setting: &Setting| !settings.0.contains(setting);
+        let ours = self.0.iter().filter(|setting| lacks(other, setting));
+        let theirs = other.0.iter().filter(|setting| lacks(self, setting));
+        let mut keys: Vec<&str> = ours.chain(theirs).map(|setting| &*setting.key).collect();
         keys.sort_unstable();
         keys.dedup();
         keys
@@ -70,7 +70,7 @@ impl Settings {
                 continue;
             }
             let written = |text: &String| match serde_json::from_str(text) {
-                Ok(Value::Object(table)) if key == HANDLER => in_toml(&table),
+                Ok(Value::Object(table)) if key == HANDLER => inline_table(&table),
                 _ => quoted(text),
             };
             let values: Vec<String> = values.iter().map(written).collect();
@@ -86,7 +86,7 @@ impl Settings {
         let tags: Map<String, Value> = tags.collect();
         match tags.is_empty() {
             true => lines,
-            false => lines + &format!("{TAG} = {}\n", in_toml(&tags)),
+            false => lines + &format!("{TAG} = {}\n", inline_table(&tags)),
         }
     }
 }
@@ -100,7 +100,7 @@ pub(crate) fn key(option: &Arg) -> Option<&str> {
 }
 
 /// Renders a JSON object as a TOML inline table.
-fn in_toml(table: &Map<String, Value>) -> String {
+fn inline_table(table: &Map<String, Value>) -> String {
     let entries = table
         .iter()
         .map(|(key, value)| format!("{} = {value}", Value::from(&**key)));

@@ -8,14 +8,14 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::cli::client_args::Asked;
+use crate::cli::client_args::ClientOptions;
 use crate::{Failure, control};
 
 /// The environment variable that names the control socket.
-const VARIABLE: &str = "FOCA_AGENT";
+const AGENT_ENV_VAR: &str = "FOCA_AGENT";
 
 /// Default read timeout. An agent writes to an open stream at least every 15 s.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time for the agent to respond, in addition to the timeout of a command.
 const GRACE: Duration = Duration::from_secs(3);
@@ -26,38 +26,41 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_millis(100);
 /// A client for the control socket of one agent.
 pub(crate) struct Agent {
     path: PathBuf,
-    silence_max: Duration,
+    read_timeout: Duration,
 }
 
 impl Agent {
     /// Finds the agent named by `--agent` or `FOCA_AGENT`, or else the only one on this host.
-    pub(crate) fn find(asked: &Asked) -> Result<Self, Failure> {
-        let named = asked.agent.clone();
-        let named = named.or_else(|| std::env::var_os(VARIABLE).map(PathBuf::from));
-        if let Some(path) = named {
-            return Ok(Self::at(path));
+    pub(crate) fn find(options: &ClientOptions) -> Result<Self, Failure> {
+        let explicit = options.agent.clone();
+        let explicit = explicit.or_else(|| std::env::var_os(AGENT_ENV_VAR).map(PathBuf::from));
+        if let Some(path) = explicit {
+            return Ok(Self::new(path));
         }
-        let mut search = Search::default();
-        let mut places = Vec::new();
-        for folder in control::folders() {
-            places.push(match search.scan(&folder) {
+        let mut found = SocketScan::default();
+        let mut searched = Vec::new();
+        for directory in control::folders() {
+            searched.push(match found.scan(&directory) {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
-                    format!("{} ({error})", folder.display())
+                    format!("{} ({error})", directory.display())
                 }
-                _ => folder.display().to_string(),
+                _ => directory.display().to_string(),
             });
         }
-        let Search { mut living, denied } = search;
-        living.sort();
-        match (living.pop(), &living[..]) {
+        let SocketScan {
+            mut listening,
+            denied,
+        } = found;
+        listening.sort();
+        match (listening.pop(), &listening[..]) {
             (None, _) => Err(match denied {
                 Some(path) => permission_denied(&path),
                 None => Failure::NoAgent(format!(
                     "no agent answers on this host; --agent names its socket if it is elsewhere than in {}",
-                    places.join(", ")
+                    searched.join(", ")
                 )),
             }),
-            (Some(only), []) => Ok(Self::at(only)),
+            (Some(only), []) => Ok(Self::new(only)),
             (Some(last), others) => {
                 let paths = others
                     .iter()
@@ -65,64 +68,68 @@ impl Agent {
                     .map(|path| path.display().to_string());
                 let paths: Vec<String> = paths.collect();
                 Err(Failure::NoAgent(format!(
-                    "choose one of several agents with --agent or {VARIABLE}: {}",
+                    "choose one of several agents with --agent or {AGENT_ENV_VAR}: {}",
                     paths.join(", ")
                 )))
             }
         }
     }
 
-    const fn at(path: PathBuf) -> Self {
+    const fn new(path: PathBuf) -> Self {
         Self {
             path,
-            silence_max: SILENCE_MAX,
+            read_timeout: READ_TIMEOUT,
         }
     }
 
     /// Returns a client for the same agent whose reads time out after `timeout` plus [`GRACE`].
-    pub(crate) fn patient(&self, timeout: Duration) -> Self {
+    pub(crate) fn with_timeout(&self, timeout: Duration) -> Self {
         Self {
             path: self.path.clone(),
-            silence_max: timeout.saturating_add(GRACE),
+            read_timeout: timeout.saturating_add(GRACE),
         }
     }
 
     /// Sends a request, such as `GET /v1/members`, and returns a reader for the response body.
-    pub(crate) fn ask(&self, request: &str, body: &str) -> Result<impl BufRead + use<>, Failure> {
+    pub(crate) fn request(
+        &self,
+        request: &str,
+        body: &str,
+    ) -> Result<impl BufRead + use<>, Failure> {
         // Only the body of a response waits for peers.
-        let head_timeout = self.silence_max.min(SILENCE_MAX);
-        let silent = |error| unreachable(&self.path, explain_timeout(error, head_timeout));
-        let mut stream = control::connect(&self.path, head_timeout).map_err(silent)?;
+        let head_timeout = self.read_timeout.min(READ_TIMEOUT);
+        let io_failure = |error| unreachable(&self.path, explain_timeout(error, head_timeout));
+        let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
         let length = body.len();
         write!(
             stream,
             "{request} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}"
         )
-        .map_err(silent)?;
+        .map_err(io_failure)?;
         let mut reader = BufReader::new(TimeoutReader {
             stream,
             timeout: head_timeout,
         });
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
-            if reader.read_line(&mut head).map_err(silent)? == 0 {
-                return Err(silent(ErrorKind::UnexpectedEof.into()));
+            if reader.read_line(&mut head).map_err(io_failure)? == 0 {
+                return Err(io_failure(ErrorKind::UnexpectedEof.into()));
             }
         }
-        reader.get_mut().timeout = self.silence_max;
+        reader.get_mut().timeout = self.read_timeout;
         let status = head.split(' ').nth(1).unwrap_or_default();
         if status.starts_with('2') {
             return Ok(reader);
         }
         let mut text = String::new();
-        reader.read_to_string(&mut text).map_err(silent)?;
-        Err(refused(&text))
+        reader.read_to_string(&mut text).map_err(io_failure)?;
+        Err(error_from_response(&text))
     }
 
     /// Sends a request and returns the whole response body.
-    pub(crate) fn text(&self, request: &str, body: &str) -> Result<String, Failure> {
+    pub(crate) fn request_text(&self, request: &str, body: &str) -> Result<String, Failure> {
         let mut text = String::new();
-        let read = self.ask(request, body)?.read_to_string(&mut text);
+        let read = self.request(request, body)?.read_to_string(&mut text);
         read.map_err(|error| {
             Failure::NoAgent(format!("the agent stopped in the middle: {error}"))
         })?;
@@ -171,14 +178,14 @@ fn permission_denied(path: &Path) -> Failure {
 
 /// The result of scanning directories for control sockets.
 #[derive(Default)]
-struct Search {
+struct SocketScan {
     /// Sockets with a listening process.
-    living: Vec<PathBuf>,
+    listening: Vec<PathBuf>,
     /// The first socket or directory that this user may not open.
     denied: Option<PathBuf>,
 }
 
-impl Search {
+impl SocketScan {
     fn scan(&mut self, directory: &Path) -> io::Result<()> {
         let entries = directory
             .read_dir()
@@ -192,7 +199,7 @@ impl Search {
                 Err(error) if error.kind() != ErrorKind::WouldBlock => {
                     self.record_error(&path, &error);
                 }
-                _ => self.living.push(path),
+                _ => self.listening.push(path),
             }
         }
         Ok(())
@@ -206,19 +213,19 @@ impl Search {
 }
 
 #[derive(Deserialize)]
-struct Refused {
-    error: Problem,
+struct ErrorResponse {
+    error: ErrorDetail,
 }
 
 #[derive(Deserialize)]
-struct Problem {
+struct ErrorDetail {
     code: String,
     message: String,
 }
 
-fn refused(text: &str) -> Failure {
+fn error_from_response(text: &str) -> Failure {
     match serde_json::from_str(text) {
-        Ok(Refused { error }) => match &*error.code {
+        Ok(ErrorResponse { error }) => match &*error.code {
             "no_route" | "read_only" => Failure::Running(
                 "the running agent is of another version, which does not know this command"
                     .to_owned(),

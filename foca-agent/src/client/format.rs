@@ -12,11 +12,9 @@ pub(crate) fn times(number: u64) -> String {
 
 /// Formats tags as space-separated `key=value` pairs, omitting the `name` tag.
 pub(crate) fn tags(tags: &BTreeMap<String, String>) -> String {
-    let others = tags.iter().filter(|(key, _)| *key != "name");
-    let others: Vec<String> = others
-        .map(|(key, value)| format!("{key}={value}"))
-        .collect();
-    others.join(" ")
+    let pairs = tags.iter().filter(|(key, _)| *key != "name");
+    let pairs: Vec<String> = pairs.map(|(key, value)| format!("{key}={value}")).collect();
+    pairs.join(" ")
 }
 
 #[cfg(test)]
@@ -24,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_words() {
+    fn formats_counts() {
         assert_eq!([times(1), times(2)], ["once", "2 times"]);
     }
 }

@@ -4,82 +4,83 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::client::responses::Who;
+use crate::client::responses::MemberRef;
 use crate::daemon::status::{Silent, Status};
 
 /// Age in seconds below which a probe failure counts as recent.
 pub(crate) const HOUR: u64 = 3_600;
 
 #[derive(Default)]
-pub(crate) struct Gaps {
+pub(crate) struct FailureReports {
     /// The status that each member reported, by address.
-    pub(crate) said: BTreeMap<String, Status>,
+    pub(crate) statuses: BTreeMap<String, Status>,
     /// Member names, by address.
     pub(crate) names: BTreeMap<String, String>,
     /// Uptime in seconds of each alive member, by address.
-    pub(crate) alive: BTreeMap<String, u64>,
+    pub(crate) uptimes: BTreeMap<String, u64>,
 }
 
 /// Failed probes to or from one member.
 #[derive(Debug, PartialEq, Serialize)]
-pub(crate) struct Gap {
-    pub(crate) member: Who,
+pub(crate) struct ProbeFailure {
+    pub(crate) member: MemberRef,
     pub(crate) times: u64,
     /// Seconds since the latest failure.
     pub(crate) ago: u64,
 }
 
-impl Gaps {
+impl FailureReports {
     /// Returns the members that failed to probe `addr`, most recent first.
-    pub(crate) fn to(&self, addr: &str) -> Vec<Gap> {
-        let mut gaps: Vec<Gap> = self
-            .silences()
+    pub(crate) fn to(&self, addr: &str) -> Vec<ProbeFailure> {
+        let mut failures: Vec<ProbeFailure> = self
+            .all_failures()
             .filter(|(_, silent)| silent.0.to_string() == addr)
-            .map(|(from, silent)| self.gap(from, silent))
+            .map(|(from, silent)| self.failure(from, silent))
             .collect();
-        gaps.sort_by_key(|gap| gap.ago);
-        gaps
+        failures.sort_by_key(|failure| failure.ago);
+        failures
     }
 
     /// Returns the members that `addr` failed to probe, most recent first.
-    pub(crate) fn from(&self, addr: &str) -> Vec<Gap> {
-        let own = self.silences().filter(|(from, _)| *from == addr);
-        own.map(|(_, silent)| self.gap(&silent.0.to_string(), silent))
+    pub(crate) fn from(&self, addr: &str) -> Vec<ProbeFailure> {
+        let own = self.all_failures().filter(|(from, _)| *from == addr);
+        own.map(|(_, silent)| self.failure(&silent.0.to_string(), silent))
             .collect()
     }
 
     /// Returns the names of the alive members that only `addr` recently failed to probe. Such
     /// failures suggest that the fault is at `addr`.
-    pub(crate) fn to_nobody_but(&self, addr: &str) -> Vec<String> {
+    pub(crate) fn unreachable_only_from(&self, addr: &str) -> Vec<String> {
         // Ignore departed members and failures from before a restart. Often only one peer fails to
         // probe a crashed member, because the others stop probing once they are notified.
-        let runs = |silent: &Silent| self.alive.get(&silent.0.to_string());
-        let is_late = |silent: &Silent| runs(silent).is_some_and(|runs| silent.2 < HOUR.min(*runs));
-        let lately = || self.silences().filter(|(_, silent)| is_late(silent));
-        let own = lately().filter(|(from, _)| *from == addr);
-        let is_alone =
-            |silent: &Silent| !lately().any(|(from, other)| from != addr && other.0 == silent.0);
-        own.filter(|(_, silent)| is_alone(silent))
-            .map(|(_, silent)| self.who(&silent.0.to_string()).called().to_owned())
+        let uptime = |silent: &Silent| self.uptimes.get(&silent.0.to_string());
+        let is_recent =
+            |silent: &Silent| uptime(silent).is_some_and(|uptime| silent.2 < HOUR.min(*uptime));
+        let recent = || self.all_failures().filter(|(_, silent)| is_recent(silent));
+        let own = recent().filter(|(from, _)| *from == addr);
+        let is_only_reporter =
+            |silent: &Silent| !recent().any(|(from, other)| from != addr && other.0 == silent.0);
+        own.filter(|(_, silent)| is_only_reporter(silent))
+            .map(|(_, silent)| self.member_ref(&silent.0.to_string()).label().to_owned())
             .collect()
     }
 
     /// Iterates over all probe failures, each with the address of the member that reported it.
-    fn silences(&self) -> impl Iterator<Item = (&str, &Silent)> {
-        let all = self.said.iter();
-        all.flat_map(|(from, status)| status.silent.iter().map(move |it| (&**from, it)))
+    fn all_failures(&self) -> impl Iterator<Item = (&str, &Silent)> {
+        let all = self.statuses.iter();
+        all.flat_map(|(from, status)| status.silent.iter().map(move |failure| (&**from, failure)))
     }
 
-    fn gap(&self, addr: &str, silent: &Silent) -> Gap {
-        Gap {
-            member: self.who(addr),
+    fn failure(&self, addr: &str, silent: &Silent) -> ProbeFailure {
+        ProbeFailure {
+            member: self.member_ref(addr),
             times: silent.1,
             ago: silent.2,
         }
     }
 
-    fn who(&self, addr: &str) -> Who {
-        Who {
+    fn member_ref(&self, addr: &str) -> MemberRef {
+        MemberRef {
             addr: addr.to_owned(),
             name: self.names.get(addr).cloned().unwrap_or_default(),
         }
@@ -91,9 +92,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn member_with_a_fault_is_found() {
+    fn finds_the_faulty_member() {
         let addr = |n: u16| format!("10.0.0.{n}:7946");
-        let mut gaps = Gaps::default();
+        let mut failures = FailureReports::default();
         // Member 4 cannot reach its peers, and member 2 crashed a while ago. Only member 4 noticed
         // that member 6 is down and that member 7 restarted.
         for (from, silent) in [
@@ -118,24 +119,24 @@ mod tests {
                 silent: silent.collect(),
                 ..Status::default()
             };
-            gaps.said.insert(addr(from), status);
-            gaps.names.insert(addr(from), format!("db{from}"));
+            failures.statuses.insert(addr(from), status);
+            failures.names.insert(addr(from), format!("db{from}"));
         }
-        gaps.alive = [1, 2, 3, 4, 5].map(|n| (addr(n), 2 * HOUR)).into();
-        gaps.alive.insert(addr(7), 5);
-        let named = |gaps: Vec<Gap>| -> Vec<(String, u64)> {
-            let named = gaps.into_iter();
+        failures.uptimes = [1, 2, 3, 4, 5].map(|n| (addr(n), 2 * HOUR)).into();
+        failures.uptimes.insert(addr(7), 5);
+        let named = |failures: Vec<ProbeFailure>| -> Vec<(String, u64)> {
+            let named = failures.into_iter();
             named
-                .map(|it| (it.member.called().to_owned(), it.times))
+                .map(|failure| (failure.member.label().to_owned(), failure.times))
                 .collect()
         };
         let expected = [("db4", 3), ("db3", 1), ("db1", 1)];
         assert_eq!(
-            named(gaps.to(&addr(2))),
+            named(failures.to(&addr(2))),
             expected.map(|(name, times)| (name.to_owned(), times))
         );
-        assert_eq!(named(gaps.from(&addr(1))), [(addr(2), 1)]);
-        assert_eq!(gaps.to_nobody_but(&addr(4)), ["db1", "db3"]);
-        assert!(gaps.to_nobody_but(&addr(1)).is_empty());
+        assert_eq!(named(failures.from(&addr(1))), [(addr(2), 1)]);
+        assert_eq!(failures.unreachable_only_from(&addr(4)), ["db1", "db3"]);
+        assert!(failures.unreachable_only_from(&addr(1)).is_empty());
     }
 }

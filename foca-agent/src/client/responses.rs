@@ -10,65 +10,67 @@ use serde_json::{Value, json};
 use crate::Failure;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::warn;
-use crate::client::selector::{Words, reject_split_filter};
+use crate::client::selector::{Selector, reject_split_filter};
 use crate::commands::members::{Member, present};
 use crate::util::names::{called, few, with_name};
 
-pub(crate) struct Question<'a> {
+pub(crate) struct Query<'a> {
     pub(crate) name: &'a str,
     pub(crate) payload: &'a str,
     /// Tag filters, names and addresses that select the target members.
-    pub(crate) words: &'a [String],
+    pub(crate) selectors: &'a [String],
     pub(crate) timeout: Duration,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Answer {
-    pub(crate) member: Who,
+pub(crate) struct Response {
+    pub(crate) member: MemberRef,
     /// Total number of members that the query targets.
-    of: usize,
+    #[serde(rename = "of")]
+    total: usize,
     pub(crate) seconds: f64,
     /// The exit code of the remote handler.
     pub(crate) code: Option<u8>,
-    pub(crate) answer: Option<String>,
+    #[serde(rename = "answer")]
+    pub(crate) output: Option<String>,
     /// Machine-readable reason for a missing response. `message` is the human-readable one.
     error: Option<String>,
     pub(crate) message: Option<String>,
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn is_down(&self) -> bool {
         self.error.as_deref() == Some("down")
     }
 }
 
 #[derive(Debug, Deserialize, PartialEq, Serialize)]
-pub(crate) struct Who {
+pub(crate) struct MemberRef {
     pub(crate) addr: String,
     pub(crate) name: String,
 }
 
-impl Who {
-    pub(crate) fn called(&self) -> &str {
+impl MemberRef {
+    pub(crate) fn label(&self) -> &str {
         called(&self.name, &self.addr)
     }
 }
 
 /// The outcome of a query: the number of targets, and those that failed or did not respond.
 #[derive(Default)]
-pub(crate) struct Tally {
-    of: usize,
-    silent: Vec<String>,
+pub(crate) struct QueryOutcome {
+    total: usize,
+    unresponsive: Vec<String>,
     failed: Vec<String>,
 }
 
-impl Question<'_> {
+impl Query<'_> {
     /// Checks the filters against the members, and returns the body of the request.
-    fn request(&self, members: &[Member]) -> Result<Value, Failure> {
-        let words = Words::parse(self.words)?;
-        reject_split_filter(self.words, members)?;
+    fn request_body(&self, members: &[Member]) -> Result<Value, Failure> {
+        let selector = Selector::parse(self.selectors)?;
+        reject_split_filter(self.selectors, members)?;
         // The agent checks too, but it may be older than this command.
-        for finding in words.check_filters(members) {
+        for finding in selector.check_filters(members) {
             if finding.is_error() {
                 return Err(Failure::Running(finding.to_string()));
             }
@@ -77,66 +79,73 @@ impl Question<'_> {
         Ok(json!({
             "name": self.name,
             "payload": self.payload,
-            "tag": words.filter_texts(),
-            "member": words.names,
+            "tag": selector.filter_texts(),
+            "member": selector.names,
             "timeout": crate::util::time::seconds_rounded_up(self.timeout),
         }))
     }
 
     /// Returns one line of JSON per target, without sending the query.
     pub(crate) fn dry_run(&self, agent: &Agent) -> Result<String, Failure> {
-        let mut body = self.request(&present(agent)?)?;
+        let mut body = self.request_body(&present(agent)?)?;
         // An agent that does not know this field rejects the request.
         body["dry_run"] = true.into();
-        agent.text("POST /v1/query", &body.to_string())
+        agent.request_text("POST /v1/query", &body.to_string())
     }
 
-    /// Sends the query, and calls `hear` with each response, both as raw JSON and parsed.
-    pub(crate) fn ask(
+    /// Sends the query, and calls `on_response` with each response, both as raw JSON and parsed.
+    pub(crate) fn send(
         &self,
         agent: &Agent,
-        mut hear: impl FnMut(&str, &Answer) -> Result<(), Failure>,
-    ) -> Result<Tally, Failure> {
+        mut on_response: impl FnMut(&str, &Response) -> Result<(), Failure>,
+    ) -> Result<QueryOutcome, Failure> {
         let members = present(agent)?;
-        let body = self.request(&members)?;
+        let body = self.request_body(&members)?;
         let stopped = |error| Failure::NoAgent(format!("the agent stopped in the middle: {error}"));
-        let is_shared = |name: &str| members.iter().filter(|it| it.name == name).count() > 1;
-        let agent = agent.patient(self.timeout);
-        let (mut tally, mut heard) = (Tally::default(), 0);
-        for line in agent.ask("POST /v1/query", &body.to_string())?.lines() {
+        let is_shared =
+            |name: &str| members.iter().filter(|member| member.name == name).count() > 1;
+        let agent = agent.with_timeout(self.timeout);
+        let mut outcome = QueryOutcome::default();
+        let mut received = 0;
+        for line in agent.request("POST /v1/query", &body.to_string())?.lines() {
             let line = line.map_err(stopped)?;
-            let mut answer: Answer = parse(&line)?;
-            let Who { addr, name } = &mut answer.member;
+            let mut response: Response = parse(&line)?;
+            let MemberRef { addr, name } = &mut response.member;
             if !name.is_empty() && is_shared(name) {
                 *name = with_name(&addr, name);
             }
-            hear(&line, &answer)?;
-            heard += 1;
-            tally.of = answer.of;
-            let called = || sanitize(answer.member.called());
-            match answer.code {
-                None => tally.silent.push(called()),
+            on_response(&line, &response)?;
+            received += 1;
+            outcome.total = response.total;
+            let label = || sanitize(response.member.label());
+            match response.code {
+                None => outcome.unresponsive.push(label()),
                 Some(0) => {}
-                Some(_) => tally.failed.push(called()),
+                Some(_) => outcome.failed.push(label()),
             }
         }
         // Every query has at least one target, so an empty stream was cut short.
-        match heard > 0 && heard == tally.of {
-            true => Ok(tally),
+        match received > 0 && received == outcome.total {
+            true => Ok(outcome),
             false => Err(stopped(io::ErrorKind::UnexpectedEof.into())),
         }
     }
 }
 
-impl Tally {
+impl QueryOutcome {
     /// Returns an error unless every target responded successfully.
     pub(crate) fn check(&self) -> Result<(), Failure> {
-        let groups = [(&self.silent, "did not answer"), (&self.failed, "failed")];
+        let groups = [
+            (&self.unresponsive, "did not answer"),
+            (&self.failed, "failed"),
+        ];
         let groups = groups.into_iter().filter(|(names, _)| !names.is_empty());
         let problems: Vec<String> = groups
             .map(|(names, what)| {
-                let (number, of, names) = (names.len(), self.of, few(names, ", "));
-                format!("{number} of {of} members {what}: {names}")
+                let count = names.len();
+                let total = self.total;
+                let names = few(names, ", ");
+                format!("{count} of {total} members {what}: {names}")
             })
             .collect();
         match problems.is_empty() {

@@ -10,15 +10,15 @@ use crate::commands::members::Member;
 use crate::control::filter_check::{Finding, check_filters};
 use crate::util::names::is_name_of;
 
-pub(crate) struct Words<'a> {
+pub(crate) struct Selector<'a> {
     pub(crate) filters: Vec<Filter>,
     pub(crate) names: BTreeSet<&'a str>,
 }
 
-impl<'a> Words<'a> {
-    pub(crate) fn parse(words: &'a [String]) -> Result<Self, Failure> {
-        let words = words.iter().map(String::as_str);
-        let (filters, names): (Vec<&str>, Vec<&str>) = words.partition(|word| word.contains('='));
+impl<'a> Selector<'a> {
+    pub(crate) fn parse(args: &'a [String]) -> Result<Self, Failure> {
+        let args = args.iter().map(String::as_str);
+        let (filters, names): (Vec<&str>, Vec<&str>) = args.partition(|arg| arg.contains('='));
         let filters: Result<_, _> = filters.into_iter().map(Filter::read).collect();
         Ok(Self {
             filters: filters.map_err(Failure::Running)?,
@@ -48,34 +48,34 @@ impl<'a> Words<'a> {
     }
 
     /// Returns whether a member matches one of the names or addresses, or none were given.
-    pub(crate) fn choose(&self, name: &str, addr: &str) -> bool {
-        self.names.is_empty() || self.names.iter().any(|word| is_name_of(word, name, addr))
+    pub(crate) fn matches_name(&self, name: &str, addr: &str) -> bool {
+        self.names.is_empty() || self.names.iter().any(|arg| is_name_of(arg, name, addr))
     }
 
     /// Returns the first name or address that matches none of `members`.
-    pub(crate) fn unknown<'m>(
+    pub(crate) fn first_unknown_name<'m>(
         &self,
         members: impl Iterator<Item = (&'m str, &'m str)> + Clone,
     ) -> Option<&'a str> {
-        let is_known = |word: &str| {
+        let is_known = |arg: &str| {
             let mut members = members.clone();
-            members.any(|(name, addr)| is_name_of(word, name, addr))
+            members.any(|(name, addr)| is_name_of(arg, name, addr))
         };
-        self.names.iter().copied().find(|word| !is_known(word))
+        self.names.iter().copied().find(|arg| !is_known(arg))
     }
 }
 
 /// Rejects an unquoted `role!= db`, which would select the member `db` instead of excluding it.
-pub(crate) fn reject_split_filter(words: &[String], members: &[Member]) -> Result<(), Failure> {
-    for (word, next) in words.iter().zip(words.iter().skip(1)) {
-        if let Some(key) = word.strip_suffix("!=")
+pub(crate) fn reject_split_filter(args: &[String], members: &[Member]) -> Result<(), Failure> {
+    for (arg, next) in args.iter().zip(args.iter().skip(1)) {
+        if let Some(key) = arg.strip_suffix("!=")
             && members
                 .iter()
                 .any(|member| member.tags.get(key) == Some(next))
         {
             return Err(Failure::Running(format!(
-                "`{word} {next}` is ambiguous: write `{word}{next}` to exclude that value, or \
-                 `{next} {word}` to select that member"
+                "`{arg} {next}` is ambiguous: write `{arg}{next}` to exclude that value, or \
+                 `{next} {arg}` to select that member"
             )));
         }
     }

@@ -36,9 +36,9 @@ pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {
         ));
     }
     let body = json!({"name": options.name, "payload": payload});
-    let agent = Agent::find(&options.asked)?;
-    let response = agent.text("POST /v1/event", &body.to_string())?;
-    if options.asked.json {
+    let agent = Agent::find(&options.client)?;
+    let response = agent.request_text("POST /v1/event", &body.to_string())?;
+    if options.client.json {
         print_json(&response)?;
     }
     Ok(())
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn filters_are_told_apart_from_other_payloads() {
+    fn detects_payloads_that_look_like_filters() {
         for payload in ["role=web", "role != db", "drain=", "app.io/tier=a"] {
             assert!(looks_like_filter(payload), "{payload}");
         }

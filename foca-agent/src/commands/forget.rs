@@ -7,23 +7,23 @@ use crate::Failure;
 use crate::cli::client_args::ForgetOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{note, print_json};
-use crate::client::responses::Who;
-use crate::client::selector::Words;
+use crate::client::responses::MemberRef;
+use crate::client::selector::Selector;
 use crate::util::names::with_name;
 
 #[derive(Deserialize)]
-struct Forgot {
+struct ForgetResponse {
     listed: bool,
     /// Absent in responses from 0.1.0 agents.
     #[serde(default)]
-    members: Vec<Who>,
+    members: Vec<MemberRef>,
 }
 
 pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
-    let words = Words::parse(&options.words)?;
-    let body = match words.names.first() {
-        None => json!({"tag": words.filter_texts(), "state": options.state}),
-        Some(member) if options.words.len() == 1 && options.state.is_none() => {
+    let selector = Selector::parse(&options.selectors)?;
+    let body = match selector.names.first() {
+        None => json!({"tag": selector.filter_texts(), "state": options.state}),
+        Some(member) if options.selectors.len() == 1 && options.state.is_none() => {
             json!({"member": member})
         }
         Some(member) => {
@@ -33,12 +33,12 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
             )));
         }
     };
-    let agent = Agent::find(&options.asked)?;
-    let response = agent.text("POST /v1/forget", &body.to_string())?;
-    if options.asked.json {
+    let agent = Agent::find(&options.client)?;
+    let response = agent.request_text("POST /v1/forget", &body.to_string())?;
+    if options.client.json {
         print_json(&response)?;
     }
-    let Forgot { listed, members } = parse(&response)?;
+    let ForgetResponse { listed, members } = parse(&response)?;
     for member in members {
         note(format!("forgot {}", with_name(member.addr, &member.name)));
     }
@@ -46,7 +46,7 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
         // The address may be misspelt.
         note(format!(
             "this agent does not list {}; the others were told to forget it",
-            options.words.join(" ")
+            options.selectors.join(" ")
         ));
     }
     Ok(())

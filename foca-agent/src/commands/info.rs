@@ -7,7 +7,7 @@ use crate::cli::client_args::InfoOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::times;
 use crate::client::output::{print_json, print_text};
-use crate::commands::info_member::about;
+use crate::commands::info_member::diagnose;
 use crate::util::time::{age, now};
 
 #[derive(Deserialize)]
@@ -54,17 +54,17 @@ struct Counts {
 }
 
 pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
-    let agent = Agent::find(&options.asked)?;
+    let agent = Agent::find(&options.client)?;
     if let Some(word) = &options.member {
-        let about = about(&agent, word)?;
-        return match options.asked.json {
+        let diagnosis = diagnose(&agent, word)?;
+        return match options.client.json {
             // Serializing numbers and strings cannot fail.
-            true => print_json(&(serde_json::to_string(&about).unwrap_or_default() + "\n")),
-            false => print_text(&about.describe(now())),
+            true => print_json(&(serde_json::to_string(&diagnosis).unwrap_or_default() + "\n")),
+            false => print_text(&diagnosis.describe(now())),
         };
     }
-    let text = agent.text("GET /v1/info", "")?;
-    match options.asked.json {
+    let text = agent.request_text("GET /v1/info", "")?;
+    match options.client.json {
         true => print_json(&text),
         false => print_text(&describe(&parse(&text)?, now())),
     }
@@ -87,7 +87,7 @@ fn describe(info: &Info, now: f64) -> String {
         cluster => format!("cluster {cluster}"),
     };
     let ready = match (&info.not_ready, &info.unanswered, info.agreed) {
-        (Some(why), ..) => format!("not ready: {why}"),
+        (Some(reason), ..) => format!("not ready: {reason}"),
         (None, Some(seeds), _) => {
             format!(
                 "ready, but alone: this is the first member or cut off, with no answer yet from {seeds}"
@@ -107,7 +107,7 @@ fn describe(info: &Info, now: f64) -> String {
     };
     let stalled = match info.stalled {
         0 => String::new(),
-        often => format!("this process stood still {}\n", times(often)),
+        count => format!("this process stood still {}\n", times(count)),
     };
     let handlers: String = info.handlers.iter().filter_map(Handler::describe).collect();
     format!(
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agent_without_an_answer_is_not_taken_for_a_healthy_one() {
+    fn isolated_agent_is_reported_as_alone() {
         let ready = |more: &str| {
             let info = format!(
                 r#"{{"addr":"10.0.0.1:7946","name":"db1","cluster":"prod","version":"0.1.0","started":0,{more}

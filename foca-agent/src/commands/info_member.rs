@@ -7,17 +7,17 @@ use serde::{Deserialize, Serialize};
 use crate::Failure;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::{tags, times};
-use crate::client::probe_failures::{Gap, Gaps, HOUR};
-use crate::client::responses::Question;
+use crate::client::probe_failures::{FailureReports, HOUR, ProbeFailure};
+use crate::client::responses::Query;
 use crate::commands::log;
 use crate::commands::members::{List, Member};
-use crate::commands::ping::PATIENCE;
+use crate::commands::ping::STATUS_TIMEOUT;
 use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{called, few, is_name_of, nobody};
 use crate::util::time::{age, now};
 
 /// Events that indicate a problem with a member, as pairs of event name and display label.
-const TROUBLES: [(&str, &str); 4] = [
+const PROBLEM_EVENTS: [(&str, &str); 4] = [
     ("suspect", "suspected"),
     ("down", "down"),
     ("restarted", "restarted"),
@@ -30,16 +30,16 @@ struct Info {
 }
 
 #[derive(Serialize)]
-pub(crate) struct About {
+pub(crate) struct Diagnosis {
     member: Member,
     /// Start time of the local agent, which has no history from before it.
     agent_started: f64,
     /// Number of problem events for the member in the local agent's history, by event name.
     last_hour: BTreeMap<String, u64>,
     /// Peers that failed to probe the member.
-    no_answer_to: Vec<Gap>,
+    no_answer_to: Vec<ProbeFailure>,
     /// Peers that the member failed to probe.
-    no_answer_from: Vec<Gap>,
+    no_answer_from: Vec<ProbeFailure>,
     /// Number of process stalls that the member reported, if it responded.
     stalls: Option<u64>,
     /// Peers in `no_answer_to` that may be at fault themselves, each with the members that only
@@ -49,42 +49,44 @@ pub(crate) struct About {
     unknown: Vec<String>,
 }
 
-pub(crate) fn about(agent: &Agent, word: &str) -> Result<About, Failure> {
-    let member = only(list(agent)?, word)?;
+pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> {
+    let member = find_unique(list(agent)?, word)?;
     let addr = member.addr.clone();
-    let mut said = BTreeMap::new();
-    let unknown = ask(agent, &addr, &mut said)?;
+    let mut statuses = BTreeMap::new();
+    let unknown = collect_statuses(agent, &addr, &mut statuses)?;
     let last_hour = last_hour(agent, &addr)?;
-    let Info { started } = parse(&agent.text("GET /v1/info", "")?)?;
+    let Info { started } = parse(&agent.request_text("GET /v1/info", "")?)?;
     // Fetch the list again, because members may have departed during the query.
     let members = list(agent)?;
-    let names = members.iter().map(|it| (it.addr.clone(), it.name.clone()));
-    let alive = members.iter().filter(|it| it.state == "alive");
-    let alive = alive.map(|it| {
-        let started = it.generation / 1_000;
-        (it.addr.clone(), (now() as u64).saturating_sub(started))
+    let names = members
+        .iter()
+        .map(|member| (member.addr.clone(), member.name.clone()));
+    let alive = members.iter().filter(|member| member.state == "alive");
+    let alive = alive.map(|member| {
+        let started = member.generation / 1_000;
+        (member.addr.clone(), (now() as u64).saturating_sub(started))
     });
-    let gaps = Gaps {
-        said,
+    let reports = FailureReports {
+        statuses,
         names: names.collect(),
-        alive: alive.collect(),
+        uptimes: alive.collect(),
     };
     // Match the address too, because the member may have rejoined at another one.
     let member = members
         .into_iter()
         .find(|other| other.addr == addr && other.name == member.name)
         .unwrap_or(member);
-    let no_answer_to = gaps.to(&addr);
-    let look_at = no_answer_to.iter().filter_map(|gap| {
-        let mut others = gaps.to_nobody_but(&gap.member.addr);
+    let no_answer_to = reports.to(&addr);
+    let look_at = no_answer_to.iter().filter_map(|failure| {
+        let mut others = reports.unreachable_only_from(&failure.member.addr);
         others.retain(|name| name != called(&member.name, &member.addr));
-        (!others.is_empty()).then(|| (gap.member.called().to_owned(), others))
+        (!others.is_empty()).then(|| (failure.member.label().to_owned(), others))
     });
-    Ok(About {
+    Ok(Diagnosis {
         agent_started: started,
         last_hour,
-        no_answer_from: gaps.from(&addr),
-        stalls: gaps.said.get(&addr).map(|it| it.stalls),
+        no_answer_from: reports.from(&addr),
+        stalls: reports.statuses.get(&addr).map(|status| status.stalls),
         look_at: look_at.collect(),
         no_answer_to,
         member,
@@ -93,43 +95,44 @@ pub(crate) fn about(agent: &Agent, word: &str) -> Result<About, Failure> {
 }
 
 fn list(agent: &Agent) -> Result<Vec<Member>, Failure> {
-    let List { members } = parse(&agent.text("GET /v1/members", "")?)?;
+    let List { members } = parse(&agent.request_text("GET /v1/members", "")?)?;
     Ok(members)
 }
 
-fn only(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
-    members.retain(|it| is_name_of(word, &it.name, &it.addr));
-    let addrs: Vec<&str> = members.iter().map(|it| &*it.addr).collect();
-    let why = match addrs.is_empty() {
+fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
+    members.retain(|member| is_name_of(word, &member.name, &member.addr));
+    let addrs: Vec<&str> = members.iter().map(|member| &*member.addr).collect();
+    let message = match addrs.is_empty() {
         true => nobody(word),
         false => format!("several members are called {word}: {}", addrs.join(", ")),
     };
     match (members.pop(), &members[..]) {
-        (Some(only), []) => Ok(only),
-        _ => Err(Failure::WhichMember(why)),
+        (Some(member), []) => Ok(member),
+        _ => Err(Failure::WhichMember(message)),
     }
 }
 
-/// Queries the status of all members into `said`. Returns the names of those that did not report
+/// Queries the status of all members into `statuses`. Returns the names of those that did not report
 /// one, except `addr` and members that are down.
-fn ask(
+fn collect_statuses(
     agent: &Agent,
     addr: &str,
-    said: &mut BTreeMap<String, Status>,
+    statuses: &mut BTreeMap<String, Status>,
 ) -> Result<Vec<String>, Failure> {
     let mut unknown = Vec::new();
-    let question = Question {
+    let query = Query {
         name: STATUS,
         payload: "",
-        words: &[],
-        timeout: PATIENCE,
+        selectors: &[],
+        timeout: STATUS_TIMEOUT,
     };
-    question.ask(agent, |_, answer| {
-        let (who, text) = (&answer.member, answer.answer.as_deref());
-        if let Some(status) = text.and_then(|it| serde_json::from_str(it).ok()) {
-            said.insert(who.addr.clone(), status);
-        } else if who.addr != addr && !answer.is_down() {
-            unknown.push(who.called().to_owned());
+    query.send(agent, |_, response| {
+        let member_ref = &response.member;
+        let text = response.output.as_deref();
+        if let Some(status) = text.and_then(|text| serde_json::from_str(text).ok()) {
+            statuses.insert(member_ref.addr.clone(), status);
+        } else if member_ref.addr != addr && !response.is_down() {
+            unknown.push(member_ref.label().to_owned());
         }
         Ok(())
     })?;
@@ -142,8 +145,15 @@ fn last_hour(agent: &Agent, addr: &str) -> Result<BTreeMap<String, u64>, Failure
         agent,
         "GET /v1/events?since=3600&follow=false",
         |_, entry| {
-            let is_its = entry.member.as_ref().is_some_and(|it| it.addr == addr);
-            if is_its && TROUBLES.iter().any(|(event, _)| *event == entry.event) {
+            let is_subject = entry
+                .member
+                .as_ref()
+                .is_some_and(|member| member.addr == addr);
+            if is_subject
+                && PROBLEM_EVENTS
+                    .iter()
+                    .any(|(event, _)| *event == entry.event)
+            {
                 *events.entry(entry.event.clone()).or_default() += 1;
             }
             Ok(())
@@ -152,7 +162,7 @@ fn last_hour(agent: &Agent, addr: &str) -> Result<BTreeMap<String, u64>, Failure
     Ok(events)
 }
 
-impl About {
+impl Diagnosis {
     pub(crate) fn describe(&self, now: f64) -> String {
         let member = &self.member;
         let mut first = vec![member.addr.clone()];
@@ -163,29 +173,29 @@ impl About {
         first.extend(Some(tags(&member.tags)).filter(|tags| !tags.is_empty()));
         let mut lines = vec![first.join(", ")];
 
-        let happened = TROUBLES.iter().filter_map(|(event, word)| {
-            let often = self.last_hour.get(*event)?;
-            Some(format!("{word} {}", times(*often)))
+        let problems = PROBLEM_EVENTS.iter().filter_map(|(event, word)| {
+            let count = self.last_hour.get(*event)?;
+            Some(format!("{word} {}", times(*count)))
         });
-        let happened: Vec<String> = happened.collect();
-        let runs = now - self.agent_started;
-        let when = match runs < HOUR as f64 {
-            true => format!("since this agent started, {} ago", age(runs)),
+        let problems: Vec<String> = problems.collect();
+        let uptime = now - self.agent_started;
+        let when = match uptime < HOUR as f64 {
+            true => format!("since this agent started, {} ago", age(uptime)),
             false => "last hour".to_owned(),
         };
         // Only an alive member gets the all-clear, because a failure may predate the history.
-        if !happened.is_empty() {
-            lines.push(format!("{when}: {}", happened.join(", ")));
+        if !problems.is_empty() {
+            lines.push(format!("{when}: {}", problems.join(", ")));
         } else if member.state == "alive" {
             lines.push(format!("{when}: no trouble"));
         }
         if self.no_answer_to.is_empty() && member.state == "alive" {
             lines.push("all who say what they know got answers from it".to_owned());
         }
-        for (what, gaps) in [("to", &self.no_answer_to), ("from", &self.no_answer_from)] {
-            if !gaps.is_empty() {
-                let gaps: Vec<String> = gaps.iter().map(describe_gap).collect();
-                lines.push(format!("no answer {what}: {}", few(&gaps, "; ")));
+        for (what, failures) in [("to", &self.no_answer_to), ("from", &self.no_answer_from)] {
+            if !failures.is_empty() {
+                let failures: Vec<String> = failures.iter().map(describe_failure).collect();
+                lines.push(format!("no answer {what}: {}", few(&failures, "; ")));
             }
         }
         if let Some(stalls @ 1..) = self.stalls {
@@ -208,21 +218,22 @@ impl About {
 }
 
 /// Formats probe failures, such as `web1 6 times, last 2m ago`.
-fn describe_gap(gap: &Gap) -> String {
-    let last = if gap.times > 1 { "last " } else { "" };
-    let (name, often) = (gap.member.called(), times(gap.times));
-    format!("{name} {often}, {last}{} ago", age(gap.ago as f64))
+fn describe_failure(failure: &ProbeFailure) -> String {
+    let last = if failure.times > 1 { "last " } else { "" };
+    let name = failure.member.label();
+    let count = times(failure.times);
+    format!("{name} {count}, {last}{} ago", age(failure.ago as f64))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::responses::Who;
+    use crate::client::responses::MemberRef;
 
     #[test]
-    fn operator_reads_who_is_to_blame() {
-        let gap = |name: &str, times, ago| Gap {
-            member: Who {
+    fn diagnosis_names_the_peer_at_fault() {
+        let failure = |name: &str, times, ago| ProbeFailure {
+            member: MemberRef {
                 addr: "10.0.0.1:7946".to_owned(),
                 name: name.to_owned(),
             },
@@ -231,11 +242,11 @@ mod tests {
         };
         let member = r#"{"addr":"10.0.0.3:7946","generation":0,"name":"db3","state":"down","since":0,
             "tags":{"name":"db3","role":"db"}}"#;
-        let mut about = About {
+        let mut diagnosis = Diagnosis {
             member: parse(member).expect("valid"),
             agent_started: -3_600.0,
             last_hour: [("down".to_owned(), 3), ("suspect".to_owned(), 7)].into(),
-            no_answer_to: vec![gap("web1", 6, 120), gap("db1", 1, 500)],
+            no_answer_to: vec![failure("web1", 6, 120), failure("db1", 1, 500)],
             no_answer_from: vec![],
             stalls: Some(2),
             look_at: [("web1".to_owned(), vec!["db1".to_owned(), "db2".to_owned()])].into(),
@@ -247,13 +258,13 @@ mod tests {
             its process stood still 2 times\n\
             look at web1: it got no answer from db1, db2 either\n\
             do not say what they know: old1\n";
-        assert_eq!(about.describe(130.0), expected);
-        about.last_hour.clear();
-        assert!(!about.describe(130.0).contains("no trouble"));
-        about.member.state = "alive".to_owned();
-        assert!(about.describe(130.0).contains("last hour: no trouble"));
-        about.agent_started = 125.0;
+        assert_eq!(diagnosis.describe(130.0), expected);
+        diagnosis.last_hour.clear();
+        assert!(!diagnosis.describe(130.0).contains("no trouble"));
+        diagnosis.member.state = "alive".to_owned();
+        assert!(diagnosis.describe(130.0).contains("last hour: no trouble"));
+        diagnosis.agent_started = 125.0;
         let short = "since this agent started, 5s ago: no trouble";
-        assert!(about.describe(130.0).contains(short));
+        assert!(diagnosis.describe(130.0).contains(short));
     }
 }

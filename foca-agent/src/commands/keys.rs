@@ -29,16 +29,17 @@ use crate::util::stdout::put;
 
 /// Number of attempts per key, because datagrams can be lost.
 const ATTEMPTS: u32 = 3;
-const PATIENCE: Duration = Duration::from_millis(500);
+/// Time to wait for a response to each attempt.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Limits how many members are checked concurrently, because each check needs sockets.
-static TURNS: Semaphore = Semaphore::const_new(32);
+static PERMITS: Semaphore = Semaphore::const_new(32);
 
 /// Size of the receive buffer for a member's response.
-const ANSWER_BYTES_MAX: usize = 2_048;
+const RECV_BUFFER_BYTES: usize = 2_048;
 
 /// The key that a datagram is sealed with, or `None` for plaintext.
-type Under = Option<KeyId>;
+type SealedWith = Option<KeyId>;
 
 /// Prints the keys that each member accepts and uses. Fails unless every member accepts all
 /// configured keys and seals with none but the first.
@@ -52,63 +53,67 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
         address::seed("ADDR", member)?;
     }
 
-    let asked = options.members.iter().map(|member| {
+    let tasks = options.members.iter().map(|member| {
         let keys = Arc::clone(&keys);
-        spawn(ask_member(member.clone(), keys, cluster))
+        spawn(check_host(member.clone(), keys, cluster))
     });
     // Spawn all checks before awaiting the first.
-    let asked: Vec<_> = asked.collect();
-    let (mut incomplete, mut lines) = (0, 0);
-    for found in asked {
-        let found = found.await.map_err(running)?;
-        for found in found {
+    let tasks: Vec<_> = tasks.collect();
+    let mut incomplete = 0;
+    let mut lines = 0;
+    for task in tasks {
+        for report in task.await.map_err(runtime_failure)? {
             lines += 1;
-            incomplete += usize::from(!found.is_ready(&keys));
-            put(&format!("{found}\n"))?;
+            incomplete += usize::from(!report.is_ready(&keys));
+            put(&format!("{report}\n"))?;
         }
     }
     match incomplete {
         0 => Ok(()),
-        _ => Err(running(format!(
+        _ => Err(runtime_failure(format!(
             "{incomplete} of {lines} members did not answer, lack a secret, or seal with another one than the first of {source}"
         ))),
     }
 }
 
-fn running(problem: impl ToString) -> Failure {
+fn runtime_failure(problem: impl ToString) -> Failure {
     Failure::Running(problem.to_string())
 }
 
 /// Checks every address that a host name resolves to, because each may be a different member.
-async fn ask_member(member: String, keys: Arc<Vec<SealingKey>>, cluster: ClusterTag) -> Vec<Found> {
-    let addrs = match addrs_of(&member).await {
+async fn check_host(
+    member: String,
+    keys: Arc<Vec<SealingKey>>,
+    cluster: ClusterTag,
+) -> Vec<KeyReport> {
+    let addrs = match resolve(&member).await {
         Ok(addrs) => addrs,
-        Err(error) => return vec![Found::nothing(member, Some(error))],
+        Err(error) => return vec![KeyReport::empty(member, Some(error))],
     };
-    let asked = addrs.into_iter().map(|addr| {
-        let (member, keys) = (member.clone(), Arc::clone(&keys));
-        (addr, spawn(Found::ask(member, addr, keys, cluster)))
+    let tasks = addrs.into_iter().map(|addr| {
+        let check = KeyReport::check(member.clone(), addr, Arc::clone(&keys), cluster);
+        (addr, spawn(check))
     });
-    let asked: Vec<_> = asked.collect();
-    let mut found = Vec::new();
-    for (addr, asked) in asked {
-        let answer = asked.await;
-        let answer =
-            answer.unwrap_or_else(|error| Found::nothing(member.clone(), Some(error.into())));
-        found.push((addr, answer));
+    let tasks: Vec<_> = tasks.collect();
+    let mut reports = Vec::new();
+    for (addr, task) in tasks {
+        let report = task
+            .await
+            .unwrap_or_else(|error| KeyReport::empty(member.clone(), Some(error.into())));
+        reports.push((addr, report));
     }
-    if found.iter().any(|(_, it)| !it.accepts.is_empty()) {
-        found.retain(|(addr, it)| !it.is_nobody(*addr));
+    if reports.iter().any(|(_, report)| !report.accepts.is_empty()) {
+        reports.retain(|(addr, report)| !report.is_absent(*addr));
     }
-    if found.len() > 1 {
-        for (addr, found) in &mut found {
-            found.member = format!("{member} at {addr}");
+    if reports.len() > 1 {
+        for (addr, report) in &mut reports {
+            report.member = format!("{member} at {addr}");
         }
     }
-    found.into_iter().map(|(_, found)| found).collect()
+    reports.into_iter().map(|(_, report)| report).collect()
 }
 
-async fn addrs_of(member: &str) -> io::Result<BTreeSet<SocketAddr>> {
+async fn resolve(member: &str) -> io::Result<BTreeSet<SocketAddr>> {
     let addrs: BTreeSet<SocketAddr> = lookup_host(member).await?.collect();
     if addrs.is_empty() {
         return Err(io::Error::other("the name has no address"));
@@ -117,15 +122,15 @@ async fn addrs_of(member: &str) -> io::Result<BTreeSet<SocketAddr>> {
 }
 
 /// The keys that one member was found to accept and use.
-struct Found {
+struct KeyReport {
     member: String,
-    accepts: Vec<Under>,
-    seals: BTreeSet<Under>,
+    accepts: Vec<SealedWith>,
+    seals: BTreeSet<SealedWith>,
     problem: Option<io::Error>,
 }
 
-impl Found {
-    const fn nothing(member: String, problem: Option<io::Error>) -> Self {
+impl KeyReport {
+    const fn empty(member: String, problem: Option<io::Error>) -> Self {
         Self {
             member,
             accepts: Vec::new(),
@@ -134,35 +139,35 @@ impl Found {
         }
     }
 
-    async fn ask(
+    async fn check(
         member: String,
         addr: SocketAddr,
         keys: Arc<Vec<SealingKey>>,
         cluster: ClusterTag,
     ) -> Self {
-        let _turn = TURNS.acquire().await;
-        let mut found = Self::nothing(member, None);
+        let _permit = PERMITS.acquire().await;
+        let mut report = Self::empty(member, None);
         for key in keys.iter() {
-            found.try_key(addr, Some(key.id()), &keys, cluster).await;
+            report.try_key(addr, Some(key.id()), &keys, cluster).await;
         }
-        if found.accepts.is_empty() {
+        if report.accepts.is_empty() {
             // Try plaintext only as a last resort, because members with a secret log the attempt.
-            found.try_key(addr, None, &keys, cluster).await;
+            report.try_key(addr, None, &keys, cluster).await;
         }
-        found
+        report
     }
 
     async fn try_key(
         &mut self,
         addr: SocketAddr,
-        under: Under,
+        key_id: SealedWith,
         keys: &[SealingKey],
         cluster: ClusterTag,
     ) {
-        match ask(addr, under, keys, cluster).await {
+        match probe_key(addr, key_id, keys, cluster).await {
             Ok(None) => {}
             Ok(Some(sealed_with)) => {
-                self.accepts.push(under);
+                self.accepts.push(key_id);
                 self.seals.insert(sealed_with);
             }
             Err(error) => self.problem = Some(error),
@@ -171,10 +176,10 @@ impl Found {
 
     /// Returns whether the OS reported that nothing listens at `addr`. Any error on a loopback
     /// address counts, because it means that this host lacks the address.
-    fn is_nobody(&self, addr: SocketAddr) -> bool {
-        let is_refusal = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
-        let is_nobody = |error| is_refusal(error) || addr.ip().is_loopback();
-        self.accepts.is_empty() && self.problem.as_ref().is_some_and(is_nobody)
+    fn is_absent(&self, addr: SocketAddr) -> bool {
+        let is_unreachable = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
+        let is_absent = |error| is_unreachable(error) || addr.ip().is_loopback();
+        self.accepts.is_empty() && self.problem.as_ref().is_some_and(is_absent)
     }
 
     /// Returns whether the member accepts all `keys` and seals with none but the first.
@@ -185,17 +190,17 @@ impl Found {
             && self
                 .seals
                 .iter()
-                .all(|under| under.is_none() || *under == first)
+                .all(|key_id| key_id.is_none() || *key_id == first)
     }
 }
 
 /// Sends an `Announce` sealed with one key. Returns the key of the response, if one arrives.
-async fn ask(
+async fn probe_key(
     target: SocketAddr,
-    under: Under,
+    key_id: SealedWith,
     keys: &[SealingKey],
     cluster: ClusterTag,
-) -> io::Result<Option<Under>> {
+) -> io::Result<Option<SealedWith>> {
     let any: SocketAddr = match target {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -204,13 +209,21 @@ async fn ask(
     let connected = UdpSocket::bind(any).await?;
     connected.connect(target).await?;
     let mut own = connected.local_addr()?;
-    if let Some(answer) = exchange(&connected, 1, target, envelope(under, keys, cluster)?).await? {
-        return Ok(Some(answer));
+    if let Some(response) =
+        exchange(&connected, 1, target, envelope(key_id, keys, cluster)?).await?
+    {
+        return Ok(Some(response));
     }
     // An unconnected socket also receives a response sent from another address of the member.
     own.set_port(0);
-    let open = UdpSocket::bind(own).await?;
-    exchange(&open, ATTEMPTS - 1, target, envelope(under, keys, cluster)?).await
+    let unconnected = UdpSocket::bind(own).await?;
+    exchange(
+        &unconnected,
+        ATTEMPTS - 1,
+        target,
+        envelope(key_id, keys, cluster)?,
+    )
+    .await
 }
 
 /// Sends up to `attempts` `Announce` messages, and returns the key of the first response.
@@ -219,13 +232,13 @@ async fn exchange(
     attempts: u32,
     target: SocketAddr,
     envelope: SealedEnvelope,
-) -> io::Result<Option<Under>> {
+) -> io::Result<Option<SealedWith>> {
     let id = NodeId::starting_now(socket.local_addr()?);
     let config = NodeConfig::new(id, PostcardCodec).envelope(envelope);
     let mut node = Node::new(config, Instant::ZERO)?;
-    let mut buffer = [0; ANSWER_BYTES_MAX];
+    let mut buffer = [0; RECV_BUFFER_BYTES];
     for attempt in 0..attempts {
-        let now = Instant::ZERO + PATIENCE * attempt;
+        let now = Instant::ZERO + ATTEMPT_TIMEOUT * attempt;
         let announced = node.join(now, &target);
         announced.map_err(io::Error::other)?;
         if let Some((_, len)) = node.poll_transmit(now, &mut buffer) {
@@ -234,14 +247,14 @@ async fn exchange(
                 Err(_) => socket.send_to(&buffer[..len], target).await?,
             };
         }
-        let Ok(received) = timeout(PATIENCE, socket.recv_from(&mut buffer)).await else {
+        let Ok(received) = timeout(ATTEMPT_TIMEOUT, socket.recv_from(&mut buffer)).await else {
             continue;
         };
-        let answer = &buffer[..received?.0];
+        let response = &buffer[..received?.0];
         // The response may be plaintext, or sealed with a key that is not configured here.
-        match node.handle_datagram(now, answer) {
+        match node.handle_datagram(now, response) {
             Ok(()) | Err(Reject::Unsealed | Reject::UnknownKey) => {
-                return Ok(Some(KeyId::of(answer)));
+                return Ok(Some(KeyId::of(response)));
             }
             Err(_) => {}
         }
@@ -249,25 +262,30 @@ async fn exchange(
     Ok(None)
 }
 
-/// Builds an envelope that seals with `under` and opens with any of `keys`.
-fn envelope(under: Under, keys: &[SealingKey], cluster: ClusterTag) -> io::Result<SealedEnvelope> {
+/// Builds an envelope that seals with `key_id` and opens with any of `keys`.
+fn envelope(
+    key_id: SealedWith,
+    keys: &[SealingKey],
+    cluster: ClusterTag,
+) -> io::Result<SealedEnvelope> {
     let mut random = [0; 12];
     getrandom::fill(&mut random)?;
-    let first = keys.iter().filter(|key| Some(key.id()) == under);
-    let others = keys.iter().filter(|key| Some(key.id()) != under);
+    let first = keys.iter().filter(|key| Some(key.id()) == key_id);
+    let others = keys.iter().filter(|key| Some(key.id()) != key_id);
     // The timestamp does not matter, because members also respond to a stale `Announce`.
     let envelope = SealedEnvelope::new(first.chain(others).cloned(), Instant::ZERO, 0, random);
     let envelope = envelope.map_err(io::Error::other)?;
-    Ok(match under {
+    Ok(match key_id {
         Some(_) => envelope,
         None => envelope.with_plaintext(Plaintext::Send, cluster),
     })
 }
 
-impl fmt::Display for Found {
+impl fmt::Display for KeyReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name =
-            |under: &Under| under.map_or_else(|| "plaintext".to_owned(), |id| id.to_string());
+        let name = |key_id: &SealedWith| {
+            key_id.map_or_else(|| "plaintext".to_owned(), |id| id.to_string())
+        };
         write!(f, "{}  ", self.member)?;
         match (&self.accepts[..], &self.problem) {
             ([], Some(error)) => write!(f, "{error}"),

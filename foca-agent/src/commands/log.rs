@@ -14,20 +14,20 @@ use crate::cli::client_args::LogOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
-use crate::client::responses::Who;
-use crate::client::selector::Words;
+use crate::client::responses::MemberRef;
+use crate::client::selector::Selector;
 use crate::daemon::forget::{forgotten, forgotten_members};
 use crate::util::names::with_name;
 use crate::util::time::date;
 
 /// The default of `--since`, which exceeds any agent's uptime.
-const EVER: Duration = Duration::from_secs(u32::MAX as u64);
+const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(Deserialize)]
 pub(crate) struct Entry {
     time: f64,
     pub(crate) event: String,
-    pub(crate) member: Option<Who>,
+    pub(crate) member: Option<MemberRef>,
     tags: Option<BTreeMap<String, String>>,
     times: Option<u64>,
     seconds: Option<f64>,
@@ -40,22 +40,24 @@ pub(crate) struct Entry {
 }
 
 pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
-    let words = Words::parse(&options.words)?;
-    let print = if options.asked.json {
+    let selector = Selector::parse(&options.selectors)?;
+    let print = if options.client.json {
         print_json
     } else {
         print_text
     };
-    let since = crate::util::time::seconds_rounded_up(options.since.unwrap_or(EVER)).to_string();
+    let since =
+        crate::util::time::seconds_rounded_up(options.since.unwrap_or(SINCE_DEFAULT)).to_string();
     let follow = options.follow.to_string();
-    let route = words.route("/v1/events", &[("since", &since), ("follow", &follow)]);
+    let route = selector.route("/v1/events", &[("since", &since), ("follow", &follow)]);
     let mut history = String::new();
-    read(&Agent::find(&options.asked)?, &route, |data, entry| {
-        let is_chosen = |who: &Who| words.choose(&who.name, &who.addr);
-        if !entry.member.as_ref().is_none_or(is_chosen) {
+    read(&Agent::find(&options.client)?, &route, |data, entry| {
+        let is_selected =
+            |member_ref: &MemberRef| selector.matches_name(&member_ref.name, &member_ref.addr);
+        if !entry.member.as_ref().is_none_or(is_selected) {
             return Ok(());
         }
-        let line = match options.asked.json {
+        let line = match options.client.json {
             true => format!("{data}\n"),
             false => format!("{}\n", describe(entry)),
         };
@@ -71,30 +73,30 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     // Print only after reading everything, because the agent disconnects slow readers such as
     // pagers.
     print(&history)?;
-    if history.is_empty() && !options.words.is_empty() {
+    if history.is_empty() && !options.selectors.is_empty() {
         // The name may be misspelt.
         let when = options.since.map_or("", |_| " in that time");
         note(format!(
             "nothing happened to {}{when}",
-            options.words.join(" ")
+            options.selectors.join(" ")
         ));
     }
     Ok(())
 }
 
-/// Reads the agent's event stream, and calls `hear` with each event, both as raw JSON and parsed.
+/// Reads the agent's event stream, and calls `on_event` with each event, both as raw JSON and parsed.
 pub(crate) fn read(
     agent: &Agent,
     route: &str,
-    mut hear: impl FnMut(&str, &Entry) -> Result<(), Failure>,
+    mut on_event: impl FnMut(&str, &Entry) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let mut answer = agent.ask(route, "")?;
+    let mut response = agent.request(route, "")?;
     let mut text = String::new();
     let stopped = |error| Failure::NoAgent(format!("the agent has stopped: {error}"));
-    while answer.read_line(&mut text).map_err(stopped)? > 0 {
+    while response.read_line(&mut text).map_err(stopped)? > 0 {
         let line = text.strip_suffix('\n').ok_or_else(closed)?;
         if let Some(data) = line.strip_prefix("data: ") {
-            hear(data, &parse(data)?)?;
+            on_event(data, &parse(data)?)?;
         }
         text.clear();
     }
@@ -102,20 +104,21 @@ pub(crate) fn read(
 }
 
 fn closed() -> Failure {
-    let why = "the agent has stopped, or closed the connection because nobody read this for 30 s";
-    Failure::NoAgent(why.to_owned())
+    let message =
+        "the agent has stopped, or closed the connection because nobody read this for 30 s";
+    Failure::NoAgent(message.to_owned())
 }
 
 /// Formats an event as one line, such as `2026-09-21 14:13:20Z  down       db3  10.0.0.3:7946`.
 fn describe(entry: &Entry) -> String {
     let mut line = format!("{}  {:9}", date(entry.time), entry.event);
-    if let Some(who) = &entry.member {
+    if let Some(member_ref) = &entry.member {
         // Writing to memory cannot fail.
-        let _ = write!(line, "  {}  {}", who.called(), who.addr);
+        let _ = write!(line, "  {}  {}", member_ref.label(), member_ref.addr);
     }
     if let Some(name) = &entry.name {
         let payload = payload(entry);
-        let told = match (forgotten(name, &payload), forgotten_members(name, &payload)) {
+        let user_event = match (forgotten(name, &payload), forgotten_members(name, &payload)) {
             (Some(member), _) => format!("forgot {}", member.socket_addr()),
             (_, Some(members)) => {
                 let labels = members
@@ -128,7 +131,7 @@ fn describe(entry: &Entry) -> String {
             }
             (None, None) => format!("{name} {}", one_line(&payload)),
         };
-        return format!("{line}  {told}").trim_end().to_owned();
+        return format!("{line}  {user_event}").trim_end().to_owned();
     }
     let more = match (&entry.tags, entry.times, entry.seconds, entry.missing) {
         (Some(tags), ..) => format::tags(tags),
@@ -166,27 +169,29 @@ mod tests {
     use std::{env, fs, process, thread};
 
     use super::*;
-    use crate::cli::client_args::Asked;
+    use crate::cli::client_args::ClientOptions;
 
     #[test]
-    fn end_of_the_agent_is_an_error_for_who_follows() {
+    fn follow_fails_when_the_agent_closes_the_stream() {
         let path = env::temp_dir().join(format!("foca-agent-log-{}", process::id()));
         let listener = UnixListener::bind(&path).expect("a socket");
         let agent = thread::spawn(move || {
             for _ in 0..2 {
                 let (mut client, _) = listener.accept().expect("a client");
-                let mut request = BufReader::new(&client).lines().map(|it| it.expect("text"));
+                let mut request = BufReader::new(&client)
+                    .lines()
+                    .map(|line| line.expect("text"));
                 assert!(request.any(|line| line.is_empty()), "no end");
-                let answer = client.write_all(b"HTTP/1.0 200 OK\r\n\r\n");
-                answer.expect("it reads");
+                let response = client.write_all(b"HTTP/1.0 200 OK\r\n\r\n");
+                response.expect("it reads");
             }
         });
         let read = |follow| {
             log(&LogOptions {
-                words: Vec::new(),
+                selectors: Vec::new(),
                 since: None,
                 follow,
-                asked: Asked {
+                client: ClientOptions {
                     agent: Some(path.clone()),
                     json: false,
                 },
@@ -210,17 +215,17 @@ mod tests {
         let tags =
             format!(r#"{{"time":0,"event":"tags",{member},"tags":{{"name":"db3","zone":"a"}}}}"#);
         assert!(line(&tags).ends_with("  tags       db3  10.0.0.3:7946  zone=a"));
-        let told =
+        let user_event =
             format!(r#"{{"time":0,"event":"user",{member},"name":"deploy","payload":"v2"}}"#);
-        assert!(line(&told).ends_with("  user       db3  10.0.0.3:7946  deploy v2"));
-        let told = |name: &str, payload: &str| {
+        assert!(line(&user_event).ends_with("  user       db3  10.0.0.3:7946  deploy v2"));
+        let user_event = |name: &str, payload: &str| {
             line(&format!(
                 r#"{{"time":0,"event":"user",{member},"name":"{name}",{payload}}}"#
             ))
         };
-        let lines = told("deploy", r#""payload_base64":"YQpi""#);
+        let lines = user_event("deploy", r#""payload_base64":"YQpi""#);
         assert!(lines.ends_with("  deploy a / b"), "{lines}");
-        let forgot = told("_forget", r#""payload":"127.0.0.1:7943#1798114455387""#);
+        let forgot = user_event("_forget", r#""payload":"127.0.0.1:7943#1798114455387""#);
         assert!(
             forgot.ends_with("  10.0.0.3:7946  forgot 127.0.0.1:7943"),
             "{forgot}"

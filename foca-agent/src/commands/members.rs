@@ -10,7 +10,7 @@ use crate::cli::client_args::MembersOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::tags;
 use crate::client::output::{print_json, print_text, warn};
-use crate::client::selector::Words;
+use crate::client::selector::Selector;
 use crate::util::names::{ALSO_LEFT, NOBODY_CHOSEN, called, nobody, nobody_here};
 use crate::util::time::{age, now};
 
@@ -32,17 +32,18 @@ pub(crate) struct Member {
 
 /// Fetches all members that have not left.
 pub(crate) fn present(agent: &Agent) -> Result<Vec<Member>, Failure> {
-    let List { members } = parse(&agent.text("GET /v1/members?state=alive,suspect,down", "")?)?;
+    let List { members } =
+        parse(&agent.request_text("GET /v1/members?state=alive,suspect,down", "")?)?;
     Ok(members)
 }
 
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
-    let words = Words::parse(&options.words)?;
-    let agent = Agent::find(&options.asked)?;
-    if words.filters.iter().any(|filter| filter.accepts(|_| "")) {
+    let selector = Selector::parse(&options.selectors)?;
+    let agent = Agent::find(&options.client)?;
+    if selector.filters.iter().any(|filter| filter.accepts(|_| "")) {
         // A mistaken filter is harmless in a listing, but a script may act on the result.
-        let List { members } = parse(&agent.text("GET /v1/members", "")?)?;
-        let findings = words.check_filters(&members);
+        let List { members } = parse(&agent.request_text("GET /v1/members", "")?)?;
+        let findings = selector.check_filters(&members);
         findings
             .iter()
             .filter(|finding| finding.is_error())
@@ -53,24 +54,28 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     } else {
         &[("state", "alive,suspect,down")]
     };
-    let text = agent.text(&words.route("/v1/members", states), "")?;
+    let text = agent.request_text(&selector.route("/v1/members", states), "")?;
     let mut list: List = parse(&text)?;
-    let known = list.members.iter().map(|it| (&*it.name, &*it.addr));
-    if let Some(word) = words.unknown(known) {
+    let known = list
+        .members
+        .iter()
+        .map(|member| (&*member.name, &*member.addr));
+    if let Some(word) = selector.first_unknown_name(known) {
         return Err(Failure::WhichMember(match options.all {
-            _ if !words.filters.is_empty() => format!("{} and has such tags", nobody(word)),
+            _ if !selector.filters.is_empty() => format!("{} and has such tags", nobody(word)),
             true => nobody(word),
             false => nobody_here(word),
         }));
     }
-    list.members.retain(|it| words.choose(&it.name, &it.addr));
-    match options.asked.json {
-        true if !words.has_names() => print_json(&text)?,
-        true => print_json(&format!("{}\n", chosen(&text, &words)?))?,
+    list.members
+        .retain(|member| selector.matches_name(&member.name, &member.addr));
+    match options.client.json {
+        true if !selector.has_names() => print_json(&text)?,
+        true => print_json(&format!("{}\n", filter_json(&text, &selector)?))?,
         false => print_text(&table(&list.members, now()))?,
     }
     // A misspelt filter must not look like success.
-    match list.members.is_empty() && !words.filters.is_empty() {
+    match list.members.is_empty() && !selector.filters.is_empty() {
         true => Err(Failure::WhichMember(match options.all {
             true => NOBODY_CHOSEN.to_owned(),
             false => NOBODY_CHOSEN.to_owned() + ALSO_LEFT,
@@ -80,11 +85,12 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
 }
 
 /// Removes the members that are not selected by name from the agent's JSON response.
-fn chosen(text: &str, words: &Words<'_>) -> Result<Value, Failure> {
+fn filter_json(text: &str, selector: &Selector<'_>) -> Result<Value, Failure> {
     let mut list: Value = parse(text)?;
     if let Some(members) = list["members"].as_array_mut() {
-        let field = |it: &Value, key| it[key].as_str().unwrap_or_default().to_owned();
-        members.retain(|it| words.choose(&field(it, "name"), &field(it, "addr")));
+        let field = |member: &Value, key| member[key].as_str().unwrap_or_default().to_owned();
+        members
+            .retain(|member| selector.matches_name(&field(member, "name"), &field(member, "addr")));
     }
     Ok(list)
 }
@@ -92,14 +98,13 @@ fn chosen(text: &str, words: &Words<'_>) -> Result<Value, Failure> {
 /// Renders one line per member: name, address, state, time in that state, and tags. The first three
 /// columns match `serf members`.
 fn table(members: &[Member], now: f64) -> String {
-    let row = |it: &Member| {
-        let (addr, state) = (it.addr.clone(), it.state.clone());
+    let row = |member: &Member| {
         [
-            called(&it.name, &it.addr).to_owned(),
-            addr,
-            state,
-            age(now - it.since),
-            tags(&it.tags),
+            called(&member.name, &member.addr).to_owned(),
+            member.addr.clone(),
+            member.state.clone(),
+            age(now - member.since),
+            tags(&member.tags),
         ]
     };
     let rows: Vec<[String; 5]> = members.iter().map(row).collect();
@@ -120,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_begin_like_those_of_serf() {
+    fn first_columns_match_serf() {
         let member = |name: &str, addr: &str, state: &str, since, tags: &[(&str, &str)]| Member {
             addr: addr.to_owned(),
             generation: 0,

@@ -8,12 +8,12 @@ use crate::Failure;
 use crate::cli::client_args::PingOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
-use crate::client::responses::{Answer, Question};
+use crate::client::responses::{Query, Response};
 use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{members, printable};
 
 /// Timeout of the status query.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
+pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Deserialize)]
 struct Info {
@@ -21,29 +21,29 @@ struct Info {
 }
 
 pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
-    let agent = Agent::find(&options.asked)?;
-    let own: Info = parse(&agent.text("GET /v1/info", "")?)?;
-    let question = Question {
+    let agent = Agent::find(&options.client)?;
+    let own: Info = parse(&agent.request_text("GET /v1/info", "")?)?;
+    let query = Query {
         name: STATUS,
         payload: "",
-        words: &options.words,
-        timeout: PATIENCE,
+        selectors: &options.selectors,
+        timeout: STATUS_TIMEOUT,
     };
-    let print = |line: &str, answer: &Answer| match options.asked.json {
+    let print = |line: &str, response: &Response| match options.client.json {
         true => print_json(&format!("{line}\n")),
         false => {
-            let said = describe(answer, &own.view);
-            print_text(&format!("{}: {said}\n", answer.member.called()))
+            let summary = describe(response, &own.view);
+            print_text(&format!("{}: {summary}\n", response.member.label()))
         }
     };
-    question.ask(&agent, print)?.check()
+    query.send(&agent, print)?.check()
 }
 
-fn describe(answer: &Answer, view: &str) -> String {
-    let Some(text) = &answer.answer else {
-        return answer.message.clone().unwrap_or_default();
+fn describe(response: &Response, view: &str) -> String {
+    let Some(text) = &response.output else {
+        return response.message.clone().unwrap_or_default();
     };
-    let time = answer.seconds * 1_000.0;
+    let time = response.seconds * 1_000.0;
     let Ok(status) = serde_json::from_str::<Status>(text) else {
         return format!("{time:.1} ms, with an answer that cannot be read");
     };

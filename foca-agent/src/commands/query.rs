@@ -6,54 +6,54 @@ use crate::Failure;
 use crate::cli::client_args::QueryOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
-use crate::client::responses::{Answer, Question, Who};
+use crate::client::responses::{MemberRef, Query, Response};
 
 /// One line of the agent's response to a dry run.
 #[derive(Deserialize)]
 struct Target {
-    member: Who,
+    member: MemberRef,
 }
 
 pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
-    let question = Question {
+    let query = Query {
         name: &options.name,
         payload: &options.payload,
-        words: &options.words,
+        selectors: &options.selectors,
         timeout: options.timeout,
     };
-    let agent = Agent::find(&options.asked)?.patient(options.timeout);
+    let agent = Agent::find(&options.client)?.with_timeout(options.timeout);
     if options.dry_run {
-        let targets = question.dry_run(&agent)?;
-        if options.asked.json {
+        let targets = query.dry_run(&agent)?;
+        if options.client.json {
             return print_json(&targets);
         }
         return targets.lines().try_for_each(|line| {
             let Target { member } = parse(line)?;
-            print_text(&format!("{}  {}\n", member.called(), member.addr))
+            print_text(&format!("{}  {}\n", member.label(), member.addr))
         });
     }
-    let print = |line: &str, answer: &Answer| match options.asked.json {
+    let print = |line: &str, response: &Response| match options.client.json {
         true => print_json(&format!("{line}\n")),
-        false => print_text(&describe(answer)),
+        false => print_text(&describe(response)),
     };
-    question.ask(&agent, print)?.check()
+    query.send(&agent, print)?.check()
 }
 
 /// Formats a response with the member's name before each line, so that responses can be told apart.
-fn describe(answer: &Answer) -> String {
-    let texts = [&answer.answer, &answer.message];
+fn describe(response: &Response) -> String {
+    let texts = [&response.output, &response.message];
     let mut lines: Vec<&str> = texts
         .into_iter()
         .flatten()
-        .flat_map(|it| it.lines())
+        .flat_map(|text| text.lines())
         .collect();
-    let failed = answer.code.filter(|code| *code != 0);
+    let failed = response.code.filter(|code| *code != 0);
     let failed = failed.map(|code| format!("failed with exit code {code}"));
     lines.extend(failed.as_deref());
     if lines.is_empty() {
         lines.push("no output");
     }
-    let name = answer.member.called();
+    let name = response.member.label();
     lines
         .iter()
         .map(|line| format!("{name}: {line}\n"))
@@ -65,16 +65,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_lines_say_whose_they_are() {
-        let said = |rest: &str| {
+    fn every_line_starts_with_the_member() {
+        let render = |rest: &str| {
             let member = r#""member":{"addr":"10.0.0.3:7946","name":"db3"}"#;
             let line = format!(r#"{{{member},"of":1,"seconds":0.1,{rest}}}"#);
             describe(&parse(&line).expect("valid"))
         };
-        assert_eq!(said(r#""code":0,"answer":"a\nb\n""#), "db3: a\ndb3: b\n");
-        assert_eq!(said(r#""code":0,"answer":"""#), "db3: no output\n");
+        assert_eq!(render(r#""code":0,"answer":"a\nb\n""#), "db3: a\ndb3: b\n");
+        assert_eq!(render(r#""code":0,"answer":"""#), "db3: no output\n");
         let failed = "db3: no disk\ndb3: failed with exit code 3\n";
-        assert_eq!(said(r#""code":3,"answer":"no disk""#), failed);
-        assert_eq!(said(r#""error":"down","message":"down""#), "db3: down\n");
+        assert_eq!(render(r#""code":3,"answer":"no disk""#), failed);
+        assert_eq!(render(r#""error":"down","message":"down""#), "db3: down\n");
     }
 }

@@ -11,8 +11,8 @@ use crate::util::stdout::put;
 pub(crate) fn tags(options: &TagsOptions) -> Result<(), Failure> {
     let changes: BTreeMap<_, _> = options.tags.iter().cloned().collect();
     let body = serde_json::to_string(&changes).unwrap_or_default();
-    let text = Agent::find(&options.asked)?.text("POST /v1/tags", &body)?;
-    if options.asked.json {
+    let text = Agent::find(&options.client)?.request_text("POST /v1/tags", &body)?;
+    if options.client.json {
         return put(&text);
     }
     let tags: BTreeMap<String, String> = parse(&text)?;

@@ -8,14 +8,14 @@ use serde::Deserialize;
 use crate::Failure;
 use crate::cli::client_args::WaitOptions;
 use crate::client::connection::{Agent, parse};
-use crate::client::selector::Words;
+use crate::client::selector::Selector;
 use crate::commands::members::List;
 
 /// Interval between requests to the agent.
-const PAUSE: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Timeout for the agent's first response, because it may still be starting.
-const START_TIME_MAX: Duration = Duration::from_secs(10);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 struct Info {
@@ -23,49 +23,54 @@ struct Info {
 }
 
 pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
-    let (start, mut has_answered) = (Instant::now(), false);
+    let start = Instant::now();
+    let mut has_responded = false;
     loop {
-        let missing = match look(options, start) {
+        let missing = match check_condition(options, start) {
             Ok(None) => return Ok(()),
             Ok(Some(missing)) => {
-                has_answered = true;
+                has_responded = true;
                 missing
             }
-            Err(Failure::NoAgent(why)) if !has_answered && start.elapsed() < START_TIME_MAX => why,
+            Err(Failure::NoAgent(reason))
+                if !has_responded && start.elapsed() < STARTUP_TIMEOUT =>
+            {
+                reason
+            }
             Err(failure) => return Err(failure),
         };
         if options.timeout.is_some_and(|time| start.elapsed() >= time) {
-            return Err(match has_answered {
+            return Err(match has_responded {
                 true => Failure::TimeOver(missing),
                 false => Failure::NoAgent(missing),
             });
         }
-        sleep(PAUSE);
+        sleep(POLL_INTERVAL);
     }
 }
 
 /// Checks the wait condition once. Returns the reason if it is not met yet.
-fn look(options: &WaitOptions, start: Instant) -> Result<Option<String>, Failure> {
-    let mut agent = Agent::find(&options.asked)?;
+fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<String>, Failure> {
+    let mut agent = Agent::find(&options.client)?;
     if let Some(timeout) = options.timeout {
-        agent = agent.patient(timeout.saturating_sub(start.elapsed()));
+        agent = agent.with_timeout(timeout.saturating_sub(start.elapsed()));
     }
-    let (count, words) = match options.words.split_first() {
+    let (count, args) = match options.selectors.split_first() {
         None => {
-            let info: Info = parse(&agent.text("GET /v1/info", "")?)?;
+            let info: Info = parse(&agent.request_text("GET /v1/info", "")?)?;
             return Ok(info.not_ready);
         }
         Some((first, rest)) => match first.parse() {
             Ok(count) => (count, rest),
-            Err(_) => (1, &options.words[..]),
+            Err(_) => (1, &options.selectors[..]),
         },
     };
-    let words = Words::parse(words)?;
-    let text = agent.text(&words.route("/v1/members", &[("state", "alive")]), "")?;
+    let selector = Selector::parse(args)?;
+    let text = agent.request_text(&selector.route("/v1/members", &[("state", "alive")]), "")?;
     let List { members } = parse(&text)?;
     let alive = members
         .iter()
-        .filter(|it| words.choose(&it.name, &it.addr))
+        .filter(|member| selector.matches_name(&member.name, &member.addr))
         .count();
     Ok((alive < count).then(|| format!("{alive} of {count} members are alive")))
 }

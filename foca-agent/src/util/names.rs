@@ -112,14 +112,14 @@ pub(crate) fn members(number: usize) -> String {
 }
 
 /// Joins the first five items, and appends `...` if there are more.
-pub(crate) fn few(items: impl IntoIterator<Item = impl Into<String>>, between: &str) -> String {
+pub(crate) fn few(items: impl IntoIterator<Item = impl Into<String>>, separator: &str) -> String {
     const MAX: usize = 5;
     let first = items.into_iter().take(MAX + 1).map(Into::into);
     let mut first: Vec<String> = first.collect();
     if let Some(more) = first.get_mut(MAX) {
         "...".clone_into(more);
     }
-    first.join(between)
+    first.join(separator)
 }
 
 pub(crate) fn name(member: &MemberView<NodeId>) -> String {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn long_lists_are_cut() {
+    fn long_lists_are_truncated() {
         let list = |len: u8| (1..=len).map(|n| n.to_string());
         assert_eq!(
             [few(list(0), ", "), few(list(5), ", ")],

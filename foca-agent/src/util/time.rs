@@ -45,11 +45,11 @@ pub(crate) fn seconds_rounded_up(duration: Duration) -> u64 {
 /// Formats elapsed seconds in the largest unit that fits, such as `3d`.
 pub(crate) fn age(seconds: f64) -> String {
     let seconds = seconds.max(0.0) as u64;
-    let (unit, of_unit) = UNITS
+    let (unit, unit_seconds) = UNITS
         .iter()
-        .find(|(_, of_unit)| seconds >= *of_unit)
+        .find(|(_, unit_seconds)| seconds >= *unit_seconds)
         .unwrap_or(&UNITS[3]);
-    format!("{}{unit}", seconds / of_unit)
+    format!("{}{unit}", seconds / unit_seconds)
 }
 
 /// Returns the current time in seconds since the Unix epoch.
@@ -80,7 +80,8 @@ pub(crate) fn date(unix_seconds: f64) -> String {
 
 /// Formats the UTC time of day of a Unix timestamp, such as `14:13:20Z`.
 pub(crate) fn time_of_day(seconds: u64) -> String {
-    let (hours, minutes) = (seconds / 3_600 % 24, seconds / 60 % 60);
+    let hours = seconds / 3_600 % 24;
+    let minutes = seconds / 60 % 60;
     format!("{hours:02}:{minutes:02}:{:02}Z", seconds % 60)
 }
 
@@ -89,8 +90,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_and_written() {
-        let seconds = ["90", "90s", "2m", "1d"].map(|it| parse_time(it).expect(it).as_secs());
+    fn parses_and_formats_durations() {
+        let seconds = ["90", "90s", "2m", "1d"].map(|text| parse_time(text).expect(text).as_secs());
         assert_eq!(seconds, [90, 90, 120, 86_400]);
         for bad in ["", "s", "-1s", "ten", "99999999999999999d"] {
             assert!(parse_time(bad).is_err(), "{bad}");
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_those_of_the_calendar() {
+    fn dates_match_the_gregorian_calendar() {
         // The expected values come from `date --utc --date @...`.
         for (seconds, expected) in [
             (0.0, "1970-01-01 00:00:00Z"),

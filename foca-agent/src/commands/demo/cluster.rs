@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::Failure;
-use crate::commands::demo::row::{Belief, ProcessState, Row};
+use crate::commands::demo::row::{PeerState, ProcessState, Row};
 use crate::daemon::node::{Member, bind_to};
 use crate::daemon::tasks::spawn;
 use crate::tags::parse::Tags;
@@ -26,14 +26,14 @@ pub(crate) struct Observation {
 
 /// All demo members, by index, including those that have stopped.
 pub(crate) struct Cluster {
-    places: Vec<Place>,
+    slots: Vec<Slot>,
     name: String,
     config: Config,
     observations: mpsc::Sender<Observation>,
 }
 
 /// The slot of one member, which persists across its restarts.
-struct Place {
+struct Slot {
     addr: SocketAddr,
     process: ProcessState,
     /// Kept after the member has stopped, so that its last view can be read.
@@ -53,7 +53,7 @@ impl Cluster {
     pub(crate) fn new() -> (Self, mpsc::Receiver<Observation>) {
         let (sender, observations) = mpsc::channel(OBSERVATIONS_MAX);
         let cluster = Self {
-            places: Vec::new(),
+            slots: Vec::new(),
             name: unique_name(),
             config: Config::local(),
             observations: sender,
@@ -64,32 +64,36 @@ impl Cluster {
     /// Adds a member, which joins through the first one.
     pub(crate) fn add(&mut self) -> Result<(), Failure> {
         let any_port = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        let place = self.settle(self.places.len(), any_port)?;
-        self.places.push(place);
+        let slot = self.start_member(self.slots.len(), any_port)?;
+        self.slots.push(slot);
         Ok(())
     }
 
     /// Restarts a member at the same address, with empty state.
     pub(crate) fn restart(&mut self, index: usize) -> Result<(), Failure> {
-        let place = self.settle(index, self.places[index].addr)?;
-        self.places[index] = place;
+        let slot = self.start_member(index, self.slots[index].addr)?;
+        self.slots[index] = slot;
         Ok(())
     }
 
-    fn settle(&self, index: usize, addr: SocketAddr) -> Result<Place, Failure> {
+    fn start_member(&self, index: usize, addr: SocketAddr) -> Result<Slot, Failure> {
         let (socket, addr) = bind_to(addr)?;
         let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
             .config(self.config.clone())
             .cluster(&self.name)
             .meta(&Tags::from([(
                 "zone".to_owned(),
-                zone_of(index).to_owned(),
+                zone_for(index).to_owned(),
             )]))
-            .seeds(self.places.first().map(|first| first.addr));
+            .seeds(self.slots.first().map(|first| first.addr));
         let member = Member::start(config, socket)?;
         let handle = member.handle.clone();
-        spawn(listen(index, handle.clone(), self.observations.clone()));
-        Ok(Place {
+        spawn(forward_events(
+            index,
+            handle.clone(),
+            self.observations.clone(),
+        ));
+        Ok(Slot {
             addr,
             process: ProcessState::Running,
             handle,
@@ -99,40 +103,40 @@ impl Cluster {
 
     /// Stops a member without a graceful leave, to simulate a crash.
     pub(crate) async fn kill(&mut self, index: usize) {
-        let place = &mut self.places[index];
-        place.process = ProcessState::Killed;
-        if let Some(member) = place.member.take() {
+        let slot = &mut self.slots[index];
+        slot.process = ProcessState::Killed;
+        if let Some(member) = slot.member.take() {
             member.kill().await;
         }
     }
 
     /// Starts the graceful leave of a member.
     pub(crate) fn leave(&mut self, index: usize) {
-        self.places[index].process = ProcessState::Left;
-        self.places[index].handle.leave();
+        self.slots[index].process = ProcessState::Left;
+        self.slots[index].handle.leave();
     }
 
     pub(crate) fn addr(&self, index: usize) -> SocketAddr {
-        self.places[index].addr
+        self.slots[index].addr
     }
 
     pub(crate) fn index_of(&self, id: &NodeId) -> Option<usize> {
-        self.places
+        self.slots
             .iter()
-            .position(|place| place.addr == id.socket_addr())
+            .position(|slot| slot.addr == id.socket_addr())
     }
 
     /// Returns whether a member with exactly this identity is running.
     pub(crate) fn is_running(&self, id: &NodeId) -> bool {
         self.running()
-            .any(|index| self.places[index].handle.identity() == *id)
+            .any(|index| self.slots[index].handle.identity() == *id)
     }
 
     /// Returns the indices of the running members.
     fn running(&self) -> impl Iterator<Item = usize> {
-        let places = self.places.iter().enumerate();
-        places
-            .filter(|(_, place)| place.process == ProcessState::Running)
+        let slots = self.slots.iter().enumerate();
+        slots
+            .filter(|(_, slot)| slot.process == ProcessState::Running)
             .map(|(index, _)| index)
     }
 
@@ -140,72 +144,72 @@ impl Cluster {
     pub(crate) fn is_complete(&self) -> bool {
         let others = self.running().count().saturating_sub(1);
         self.running()
-            .all(|index| self.places[index].handle.members_count() == others)
+            .all(|index| self.slots[index].handle.members_count() == others)
     }
 
-    /// Returns whether all other running members list member `of` in the given state.
-    pub(crate) fn all_believe(&self, of: usize, belief: Belief) -> bool {
+    /// Returns whether all other running members list member `subject` in the given state.
+    pub(crate) fn all_list_as(&self, subject: usize, peer_state: PeerState) -> bool {
         self.running()
-            .filter(|observer| *observer != of)
-            .all(|observer| self.belief(observer, of) == belief)
+            .filter(|observer| *observer != subject)
+            .all(|observer| self.peer_state(observer, subject) == peer_state)
     }
 
-    fn belief(&self, observer: usize, of: usize) -> Belief {
-        if observer == of {
-            return Belief::Itself;
+    fn peer_state(&self, observer: usize, subject: usize) -> PeerState {
+        if observer == subject {
+            return PeerState::Itself;
         }
-        match self.places[observer].handle.member(self.places[of].addr) {
-            None => Belief::Unknown,
+        match self.slots[observer].handle.member(self.slots[subject].addr) {
+            None => PeerState::Unknown,
             Some(member) => match member.state {
-                State::Alive => Belief::Up,
-                State::Suspect => Belief::Suspect,
-                State::Down => Belief::Down,
-                State::Left => Belief::Left,
+                State::Alive => PeerState::Up,
+                State::Suspect => PeerState::Suspect,
+                State::Down => PeerState::Down,
+                State::Left => PeerState::Left,
             },
         }
     }
 
     /// Returns a member's `zone` tag as seen by the first running member.
-    fn known_zone(&self, of: usize) -> Option<char> {
+    fn known_zone(&self, subject: usize) -> Option<char> {
         let observer = self.running().next()?;
-        let view = self.places[observer].handle.view();
-        let member = view.get(&self.places[of].addr)?;
+        let view = self.slots[observer].handle.view();
+        let member = view.get(&self.slots[subject].addr)?;
         member.tag("zone").chars().next()
     }
 
     pub(crate) fn traffic(&self) -> Vec<Traffic> {
-        let of_place = |place: &Place| {
-            let stats = place.handle.driver_stats();
+        let slot_traffic = |slot: &Slot| {
+            let stats = slot.handle.driver_stats();
             Traffic {
                 sent: stats.datagrams_sent,
                 received: stats.datagrams_received,
             }
         };
-        self.places.iter().map(of_place).collect()
+        self.slots.iter().map(slot_traffic).collect()
     }
 
     /// Returns one table row per member, without datagram rates.
     pub(crate) fn rows(&self) -> Vec<Row> {
         let row = |observer: usize| {
-            let place = &self.places[observer];
+            let slot = &self.slots[observer];
             Row {
                 number: observer + 1,
-                port: place.addr.port(),
+                port: slot.addr.port(),
                 zone: self.known_zone(observer),
-                process: place.process,
-                active: place.handle.members_count() + 1,
+                process: slot.process,
+                active: slot.handle.members_count() + 1,
                 sent_per_s: None,
                 received_per_s: None,
-                beliefs: (0..self.places.len())
-                    .map(|of| self.belief(observer, of))
+                peer_states: (0..self.slots.len())
+                    .map(|subject| self.peer_state(observer, subject))
                     .collect(),
             }
         };
-        (0..self.places.len()).map(row).collect()
+        (0..self.slots.len()).map(row).collect()
     }
 }
 
-async fn listen(observer: usize, handle: Handle, observations: mpsc::Sender<Observation>) {
+async fn forward_events(observer: usize, handle: Handle, observations: mpsc::Sender<Observation>) {
     while let Some(event) = handle.next_event().await {
         let at = Instant::now();
         let observation = Observation {
@@ -220,7 +224,7 @@ async fn listen(observer: usize, handle: Handle, observations: mpsc::Sender<Obse
 }
 
 /// Assigns zones round-robin.
-const fn zone_of(index: usize) -> &'static str {
+const fn zone_for(index: usize) -> &'static str {
     ["a", "b", "c"][index % 3]
 }
 

@@ -10,8 +10,8 @@ use crate::commands::demo::cluster::{Cluster, Observation, Traffic};
 use crate::commands::demo::layout::{heading, render, table};
 use crate::commands::demo::row::Row;
 use crate::commands::demo::style::Colours;
-use crate::commands::demo::terminal::{Frame, Screen};
-use crate::commands::demo::timeline::Story;
+use crate::commands::demo::terminal::{Frame, Terminal};
+use crate::commands::demo::timeline::Timeline;
 use crate::daemon::signals::Signals;
 
 /// Time between two frames.
@@ -23,11 +23,11 @@ const TRAFFIC_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of table rows in line-by-line output.
 const PRINTED_ROWS_MAX: usize = 10;
 
-pub(crate) struct Stage {
+pub(crate) struct EventLoop {
     pub(crate) cluster: Cluster,
-    pub(crate) story: Story,
+    pub(crate) timeline: Timeline,
     observations: mpsc::Receiver<Observation>,
-    screen: Screen,
+    terminal: Terminal,
     signals: Signals,
     meter: Meter,
 }
@@ -40,44 +40,44 @@ struct Meter {
     per_s: Vec<(f64, f64)>,
 }
 
-impl Stage {
-    pub(crate) fn new(members: usize, screen: Screen, signals: Signals) -> Self {
+impl EventLoop {
+    pub(crate) fn new(members: usize, terminal: Terminal, signals: Signals) -> Self {
         let (cluster, observations) = Cluster::new();
         Self {
             cluster,
-            story: Story::new(members),
+            timeline: Timeline::new(members),
             observations,
-            screen,
+            terminal,
             signals,
             meter: Meter::new(),
         }
     }
 
     /// Adds a line to the timeline and displays it.
-    pub(crate) fn tell(&mut self, what: &str) -> Result<(), Failure> {
-        let line = self.story.tell(what);
+    pub(crate) fn log(&mut self, what: &str) -> Result<(), Failure> {
+        let line = self.timeline.log(what);
         self.show(&line)
     }
 
     /// Prints the title in line-by-line mode. A frame always includes it.
-    pub(crate) fn introduce(&self) -> Result<(), Failure> {
-        self.show(&heading(&self.story))
+    pub(crate) fn print_title(&self) -> Result<(), Failure> {
+        self.show(&heading(&self.timeline))
     }
 
     /// Prints lines below everything else.
     pub(crate) fn print(&self, lines: &[String]) -> Result<(), Failure> {
-        lines.iter().try_for_each(|line| self.screen.print(line))
+        lines.iter().try_for_each(|line| self.terminal.print(line))
     }
 
     /// Prints the member table in line-by-line mode. A frame always includes it.
     pub(crate) fn print_table(&mut self) -> Result<(), Failure> {
-        if !matches!(self.screen, Screen::Plain) {
+        if !matches!(self.terminal, Terminal::Plain) {
             return Ok(());
         }
         let rows = self.rows();
-        for line in table(&self.story, &rows, PRINTED_ROWS_MAX) {
+        for line in table(&self.timeline, &rows, PRINTED_ROWS_MAX) {
             let line = line.render(usize::MAX, Colours::Hidden);
-            self.screen.print(&line)?;
+            self.terminal.print(&line)?;
         }
         Ok(())
     }
@@ -93,18 +93,18 @@ impl Stage {
     ///
     /// # Errors
     ///
-    /// Fails after `time_max`, or if a signal arrives.
-    pub(crate) async fn until(
+    /// Fails after `timeout`, or if a signal arrives.
+    pub(crate) async fn wait_until(
         &mut self,
         what: &str,
-        time_max: Duration,
+        timeout: Duration,
         is_reached: impl FnMut(&Cluster) -> bool,
     ) -> Result<Duration, Failure> {
-        if self.watch(Instant::now() + time_max, is_reached).await? {
-            return Ok(self.story.since_action());
+        if self.watch(Instant::now() + timeout, is_reached).await? {
+            return Ok(self.timeline.since_action());
         }
         Err(Failure::Running(format!(
-            "{what}: this did not happen within {time_max:?}"
+            "{what}: this did not happen within {timeout:?}"
         )))
     }
 
@@ -150,25 +150,27 @@ impl Stage {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), Failure> {
-        match self.story.observe(observation, &self.cluster) {
+        match self.timeline.observe(observation, &self.cluster) {
             Some(line) => self.show(&line),
             None => Ok(()),
         }
     }
 
     fn show(&self, line: &str) -> Result<(), Failure> {
-        match &self.screen {
-            Screen::Plain => self.screen.print(line),
+        match &self.terminal {
+            Terminal::Plain => self.terminal.print(line),
             // The next frame includes the line.
-            Screen::Frame(_) => Ok(()),
+            Terminal::Frame(_) => Ok(()),
         }
     }
 
     fn draw(&mut self) -> Result<(), Failure> {
         let rows = self.rows();
-        match &mut self.screen {
-            Screen::Plain => Ok(()),
-            Screen::Frame(screen) => screen.draw(&render(&self.story, &rows, Frame::height())),
+        match &mut self.terminal {
+            Terminal::Plain => Ok(()),
+            Terminal::Frame(terminal) => {
+                terminal.draw(&render(&self.timeline, &rows, Frame::height()))
+            }
         }
     }
 

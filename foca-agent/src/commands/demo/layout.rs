@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::commands::demo::row::{Belief, ProcessState, Row};
+use crate::commands::demo::row::{PeerState, ProcessState, Row};
 use crate::commands::demo::style::{Line, Style};
-use crate::commands::demo::timeline::{Step, Story, in_words};
+use crate::commands::demo::timeline::{Step, Timeline, format_duration};
 
 /// Width of the widest frame, with fifty members. Narrower terminals cut it off.
 const COLUMNS_WANTED: usize = 80;
@@ -19,16 +19,16 @@ const EVENTS_MAX: usize = 8;
 const EVENTS_MIN: usize = 3;
 
 /// Renders the frame in at most `height` lines.
-pub(crate) fn render(story: &Story, rows: &[Row], height: usize) -> Vec<Line> {
-    let mut lines = vec![title(story)];
-    lines.extend(Step::ALL.map(|step| step_line(story, step)));
+pub(crate) fn render(timeline: &Timeline, rows: &[Row], height: usize) -> Vec<Line> {
+    let mut lines = vec![title(timeline)];
+    lines.extend(Step::ALL.map(|step| step_line(timeline, step)));
     let taken = lines.len() + TABLE_EXTRA_LINES + 2;
     let room = height.saturating_sub(taken + EVENTS_MIN).max(1);
     lines.push(Line::default());
-    lines.extend(table(story, rows, room));
+    lines.extend(table(timeline, rows, room));
     lines.push(Line::default());
     let events = height.saturating_sub(lines.len()).clamp(1, EVENTS_MAX);
-    let mut latest: Vec<Line> = story.latest(events).map(Line::plain).collect();
+    let mut latest: Vec<Line> = timeline.latest(events).map(Line::plain).collect();
     // A constant height keeps the frame from jumping.
     latest.resize_with(events, Line::default);
     lines.extend(latest);
@@ -40,8 +40,8 @@ pub(crate) fn render(story: &Story, rows: &[Row], height: usize) -> Vec<Line> {
 const TABLE_EXTRA_LINES: usize = 3;
 
 /// Renders the table of members and their views, with at most `rows_max` member rows.
-pub(crate) fn table(story: &Story, rows: &[Row], rows_max: usize) -> Vec<Line> {
-    let shown = chosen(story, rows, rows_max);
+pub(crate) fn table(timeline: &Timeline, rows: &[Row], rows_max: usize) -> Vec<Line> {
+    let shown = select_rows(timeline, rows, rows_max);
     let mut lines = vec![head(rows.len())];
     lines.extend(shown.iter().map(|row| member_line(row, rows.len())));
     let hidden = rows.len() - shown.len();
@@ -53,9 +53,11 @@ pub(crate) fn table(story: &Story, rows: &[Row], rows_max: usize) -> Vec<Line> {
 }
 
 /// Selects the rows to show: the killed and the leaving member first, then the others in order.
-fn chosen<'a>(story: &Story, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
-    let mut order: Vec<usize> = vec![story.victim, story.leaver];
-    order.extend((0..rows.len()).filter(|index| *index != story.victim && *index != story.leaver));
+fn select_rows<'a>(timeline: &Timeline, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
+    let mut order: Vec<usize> = vec![timeline.victim, timeline.leaver];
+    order.extend(
+        (0..rows.len()).filter(|index| *index != timeline.victim && *index != timeline.leaver),
+    );
     let mut indices: Vec<usize> = order.into_iter().take(rows_max).collect();
     indices.sort_unstable();
     indices
@@ -65,16 +67,16 @@ fn chosen<'a>(story: &Story, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
 }
 
 /// Returns the title of the demo.
-pub(crate) fn heading(story: &Story) -> String {
+pub(crate) fn heading(timeline: &Timeline) -> String {
     format!(
         "foca demo: {} members in one process, UDP on 127.0.0.1",
-        story.members
+        timeline.members
     )
 }
 
-fn title(story: &Story) -> Line {
-    let text = heading(story);
-    let elapsed = format!("{:.1} s", story.elapsed().as_secs_f64());
+fn title(timeline: &Timeline) -> Line {
+    let text = heading(timeline);
+    let elapsed = format!("{:.1} s", timeline.elapsed().as_secs_f64());
     let room = COLUMNS_WANTED - 1 - text.len();
     Line::default()
         .and(Style::Strong, text)
@@ -82,8 +84,9 @@ fn title(story: &Story) -> Line {
 }
 
 /// Describes what the demo does in a step, such as `member 5 is killed`.
-pub(crate) fn action(story: &Story, step: Step) -> String {
-    let (victim, leaver) = (story.victim + 1, story.leaver + 1);
+pub(crate) fn action(timeline: &Timeline, step: Step) -> String {
+    let victim = timeline.victim + 1;
+    let leaver = timeline.leaver + 1;
     match step {
         Step::Join => "all join through member 1".to_owned(),
         Step::Kill => format!("member {victim} is killed"),
@@ -93,22 +96,25 @@ pub(crate) fn action(story: &Story, step: Step) -> String {
 }
 
 /// Describes the measured outcome of a step, or returns an empty string if there is none yet.
-pub(crate) fn outcome(story: &Story, step: Step) -> String {
-    let say = |what: &str, time: Option<Duration>| {
-        time.map(|time| format!("{what} after {}", in_words(time)))
+pub(crate) fn outcome(timeline: &Timeline, step: Step) -> String {
+    let format_time = |what: &str, time: Option<Duration>| {
+        time.map(|time| format!("{what} after {}", format_duration(time)))
     };
-    let times = story.times;
-    let said = match step {
-        Step::Join => [say("complete", times.joined), None],
-        Step::Kill => [say("suspected", times.suspected), say("down", times.down)],
-        Step::Restart => [say("back", times.back), None],
-        Step::Leave => [say("known as left", times.left), None],
+    let times = timeline.times;
+    let parts = match step {
+        Step::Join => [format_time("complete", times.joined), None],
+        Step::Kill => [
+            format_time("suspected", times.suspected),
+            format_time("down", times.down),
+        ],
+        Step::Restart => [format_time("back", times.back), None],
+        Step::Leave => [format_time("known as left", times.left), None],
     };
-    said.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-fn step_line(story: &Story, step: Step) -> Line {
-    let style = match (step as usize).cmp(&(story.step as usize)) {
+fn step_line(timeline: &Timeline, step: Step) -> Line {
+    let style = match (step as usize).cmp(&(timeline.step as usize)) {
         std::cmp::Ordering::Less => Style::Plain,
         std::cmp::Ordering::Equal => Style::Strong,
         std::cmp::Ordering::Greater => Style::Faint,
@@ -116,9 +122,9 @@ fn step_line(story: &Story, step: Step) -> Line {
     Line::default()
         .and(
             style,
-            format!(" {}. {:<29}", step as usize + 1, action(story, step)),
+            format!(" {}. {:<29}", step as usize + 1, action(timeline, step)),
         )
-        .and(Style::Good, outcome(story, step))
+        .and(Style::Good, outcome(timeline, step))
 }
 
 /// Returns the separator of the state columns: a space if the table has room for it.
@@ -156,8 +162,8 @@ fn member_line(row: &Row, members: usize) -> Line {
                 rounded(row.received_per_s)
             );
             let line = Line::plain(format!("{:<LEAD_COLUMNS$}", name + &numbers));
-            row.beliefs.iter().fold(line, |line, belief| {
-                let (style, glyph) = drawn(*belief);
+            row.peer_states.iter().fold(line, |line, peer_state| {
+                let (style, glyph) = drawn(*peer_state);
                 line.and(style, format!("{glyph}{}", gap(members)))
             })
         }
@@ -168,38 +174,40 @@ fn rounded(per_s: Option<f64>) -> String {
     per_s.map_or_else(|| "-".to_owned(), |per_s| format!("{per_s:.0}"))
 }
 
-const fn drawn(belief: Belief) -> (Style, char) {
-    match belief {
-        Belief::Itself => (Style::Faint, '*'),
-        Belief::Unknown => (Style::Faint, '.'),
-        Belief::Up => (Style::Good, 'o'),
-        Belief::Suspect => (Style::Doubtful, '?'),
-        Belief::Down => (Style::Bad, 'x'),
-        Belief::Left => (Style::Gone, 'L'),
+const fn drawn(peer_state: PeerState) -> (Style, char) {
+    match peer_state {
+        PeerState::Itself => (Style::Faint, '*'),
+        PeerState::Unknown => (Style::Faint, '.'),
+        PeerState::Up => (Style::Good, 'o'),
+        PeerState::Suspect => (Style::Warning, '?'),
+        PeerState::Down => (Style::Bad, 'x'),
+        PeerState::Left => (Style::Gone, 'L'),
     }
 }
 
 fn legend() -> Line {
-    let beliefs = [
-        (Belief::Up, "up"),
-        (Belief::Suspect, "suspect"),
-        (Belief::Down, "down"),
-        (Belief::Left, "left"),
-        (Belief::Unknown, "unknown"),
-        (Belief::Itself, "itself"),
+    let peer_states = [
+        (PeerState::Up, "up"),
+        (PeerState::Suspect, "suspect"),
+        (PeerState::Down, "down"),
+        (PeerState::Left, "left"),
+        (PeerState::Unknown, "unknown"),
+        (PeerState::Itself, "itself"),
     ];
     let line = Line::default().and(Style::Faint, "  z: zone; its view: ");
-    beliefs.into_iter().fold(line, |line, (belief, name)| {
-        let (style, glyph) = drawn(belief);
-        line.and(style, glyph)
-            .and(Style::Faint, format!(" {name}  "))
-    })
+    peer_states
+        .into_iter()
+        .fold(line, |line, (peer_state, name)| {
+            let (style, glyph) = drawn(peer_state);
+            line.and(style, glyph)
+                .and(Style::Faint, format!(" {name}  "))
+        })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::paint::Colours;
     use super::*;
+    use crate::commands::demo::style::Colours;
 
     fn rows(members: usize) -> Vec<Row> {
         let row = |index: usize| Row {
@@ -210,12 +218,12 @@ mod tests {
             active: members,
             sent_per_s: Some(999.0),
             received_per_s: None,
-            beliefs: (0..members)
-                .map(|of| {
-                    if of == index {
-                        Belief::Itself
+            peer_states: (0..members)
+                .map(|subject| {
+                    if subject == index {
+                        PeerState::Itself
                     } else {
-                        Belief::Up
+                        PeerState::Up
                     }
                 })
                 .collect(),
@@ -230,26 +238,26 @@ mod tests {
             .collect()
     }
 
-    fn story(members: usize) -> Story {
-        let mut story = Story::new(members);
-        story.step = Step::Leave;
+    fn timeline(members: usize) -> Timeline {
+        let mut timeline = Timeline::new(members);
+        timeline.step = Step::Leave;
         let time = Some(Duration::from_millis(12_345));
-        story.times.joined = time;
-        story.times.suspected = time;
-        story.times.down = time;
-        story.times.back = time;
-        story.times.left = time;
+        timeline.times.joined = time;
+        timeline.times.suspected = time;
+        timeline.times.down = time;
+        timeline.times.back = time;
+        timeline.times.left = time;
         for _ in 0..20 {
-            story.tell("member 50 sees member 49 suspect");
+            timeline.log("member 50 sees member 49 suspect");
         }
-        story
+        timeline
     }
 
     #[test]
     fn frames_fit_80_columns_and_their_height() {
         for members in 2..=50 {
             for height in [1, 5, 12, 23, 24, 40, 100] {
-                let lines = text(&render(&story(members), &rows(members), height));
+                let lines = text(&render(&timeline(members), &rows(members), height));
                 assert!(lines.len() <= height, "{members} members: {lines:#?}");
                 for line in &lines {
                     assert!(line.len() <= 80, "{members} members: {line:?}");
@@ -259,11 +267,11 @@ mod tests {
     }
 
     #[test]
-    fn beliefs_are_aligned_with_member_numbers() {
+    fn states_are_aligned_with_member_numbers() {
         for members in [5, 25, 26, 50] {
             let mut rows = rows(members);
-            rows[0].beliefs[3] = Belief::Suspect;
-            let lines = text(&table(&story(members), &rows, usize::MAX));
+            rows[0].peer_states[3] = PeerState::Suspect;
+            let lines = text(&table(&timeline(members), &rows, usize::MAX));
             let column = lines[1].find('?').expect("a suspicion");
             assert_eq!(lines[0].as_bytes()[column], b'4', "{lines:#?}");
             assert_eq!(lines[1].matches('o').count(), members - 2);
@@ -272,7 +280,7 @@ mod tests {
 
     #[test]
     fn short_frames_show_the_affected_members() {
-        let lines = text(&table(&story(50), &rows(50), 4)).join("\n");
+        let lines = text(&table(&timeline(50), &rows(50), 4)).join("\n");
         for number in [" 1 ", " 2 ", "49 ", "50 "] {
             assert!(lines.contains(&format!("{number}65535")), "{lines}");
         }
@@ -280,11 +288,11 @@ mod tests {
     }
 
     #[test]
-    fn ended_members_have_no_beliefs() {
+    fn stopped_members_show_no_view() {
         let mut rows = rows(3);
         rows[1].process = ProcessState::Left;
         rows[2].process = ProcessState::Killed;
-        let lines = text(&table(&story(3), &rows, 3));
+        let lines = text(&table(&timeline(3), &rows, 3));
         assert!(
             lines[2].ends_with("left") && lines[3].ends_with("killed"),
             "{lines:#?}"

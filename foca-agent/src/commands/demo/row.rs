@@ -10,7 +10,7 @@ pub(crate) enum ProcessState {
 
 /// The state in which one member lists another.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Belief {
+pub(crate) enum PeerState {
     Itself,
     Unknown,
     Up,
@@ -33,5 +33,5 @@ pub(crate) struct Row {
     pub(crate) sent_per_s: Option<f64>,
     pub(crate) received_per_s: Option<f64>,
     /// The state in which this member lists each member, by index.
-    pub(crate) beliefs: Vec<Belief>,
+    pub(crate) peer_states: Vec<PeerState>,
 }

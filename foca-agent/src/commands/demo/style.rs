@@ -9,7 +9,7 @@ pub(crate) enum Style {
     Strong,
     Faint,
     Good,
-    Doubtful,
+    Warning,
     Bad,
     Gone,
 }
@@ -33,7 +33,7 @@ impl Style {
             Self::Strong => "1",
             Self::Faint => "2",
             Self::Good => "32",
-            Self::Doubtful => "33",
+            Self::Warning => "33",
             Self::Bad => "31",
             Self::Gone => "36",
         }

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
-use crate::commands::demo::timeline::{Story, in_words};
+use crate::commands::demo::timeline::{Timeline, format_duration};
 
 /// Renders the summary. `sent_per_s` is the datagram rate of one member while the cluster was idle.
-pub(crate) fn summary(story: &Story, sent_per_s: f64) -> Vec<String> {
-    let times = story.times;
-    let (victim, leaver) = (story.victim + 1, story.leaver + 1);
+pub(crate) fn summary(timeline: &Timeline, sent_per_s: f64) -> Vec<String> {
+    let times = timeline.times;
+    let victim = timeline.victim + 1;
+    let leaver = timeline.leaver + 1;
     let timed = |what: &str, time: Option<Duration>, meaning: String| {
-        let time = time.map_or_else(|| "not seen".to_owned(), in_words);
+        let time = time.map_or_else(|| "not seen".to_owned(), format_duration);
         format!("  {what:<20} {time:>8}   {meaning}")
     };
     vec![
-        format!("Summary of {} members on this host:", story.members),
+        format!("Summary of {} members on this host:", timeline.members),
         timed(
             "join complete after",
             times.joined,
@@ -41,7 +42,7 @@ pub(crate) fn summary(story: &Story, sent_per_s: f64) -> Vec<String> {
         ),
         format!(
             "  {:<20} {:>8}   suspicions of members that were running",
-            "false alarms", story.false_alarms
+            "false alarms", timeline.false_alarms
         ),
         format!(
             "  {:<20} {sent_per_s:>6.1}/s   datagrams sent by each in quiet times",
@@ -56,11 +57,11 @@ mod tests {
 
     #[test]
     fn summary_has_a_short_line_for_each_step() {
-        let mut story = Story::new(50);
-        let lines = summary(&story, 123.4).join("\n");
+        let mut timeline = Timeline::new(50);
+        let lines = summary(&timeline, 123.4).join("\n");
         assert_eq!(lines.matches("not seen").count(), 5, "{lines}");
-        story.times.down = Some(Duration::from_millis(1_234));
-        let lines = summary(&story, 123.4);
+        timeline.times.down = Some(Duration::from_millis(1_234));
+        let lines = summary(&timeline, 123.4);
         assert!(
             lines
                 .iter()

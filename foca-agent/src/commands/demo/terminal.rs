@@ -21,7 +21,7 @@ const ERASE_LINE: &str = "\x1b[2K";
 const ERASE_BELOW: &str = "\x1b[J";
 
 /// The output mode of the demo.
-pub(crate) enum Screen {
+pub(crate) enum Terminal {
     /// Line-by-line output.
     Plain,
     /// A frame, redrawn in place.
@@ -34,7 +34,7 @@ pub(crate) struct Frame {
     colours: Colours,
 }
 
-impl Screen {
+impl Terminal {
     pub(crate) fn new(options: &DemoOptions) -> Self {
         let is_dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
         if options.plain || is_dumb || !io::stdout().is_terminal() {

@@ -39,7 +39,7 @@ pub(crate) struct Times {
 }
 
 /// The progress of the demo and its recent events.
-pub(crate) struct Story {
+pub(crate) struct Timeline {
     pub(crate) members: usize,
     /// Index of the member that is killed and restarted.
     pub(crate) victim: usize,
@@ -49,7 +49,7 @@ pub(crate) struct Story {
     pub(crate) times: Times,
     /// Number of times that a running member was suspected or declared down.
     pub(crate) false_alarms: u64,
-    began: Instant,
+    started: Instant,
     /// The time of the current step's action, from which convergence is measured.
     action_at: Instant,
     lines: VecDeque<String>,
@@ -59,7 +59,7 @@ pub(crate) struct Story {
     kinds: BTreeMap<&'static str, usize>,
 }
 
-impl Story {
+impl Timeline {
     pub(crate) fn new(members: usize) -> Self {
         let now = Instant::now();
         Self {
@@ -69,7 +69,7 @@ impl Story {
             step: Step::Join,
             times: Times::default(),
             false_alarms: 0,
-            began: now,
+            started: now,
             action_at: now,
             lines: VecDeque::new(),
             last_line_at: Duration::ZERO,
@@ -78,11 +78,11 @@ impl Story {
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        self.started.elapsed()
     }
 
     /// Starts a step and its clock.
-    pub(crate) fn begin(&mut self, step: Step) {
+    pub(crate) fn start_step(&mut self, step: Step) {
         self.step = step;
         self.kinds.clear();
         self.action_at = Instant::now();
@@ -104,11 +104,11 @@ impl Story {
     }
 
     /// Appends a line, and returns it prefixed with its timestamp.
-    pub(crate) fn tell(&mut self, what: &str) -> String {
-        self.tell_at(self.elapsed(), what)
+    pub(crate) fn log(&mut self, what: &str) -> String {
+        self.log_at(self.elapsed(), what)
     }
 
-    fn tell_at(&mut self, at: Duration, what: &str) -> String {
+    fn log_at(&mut self, at: Duration, what: &str) -> String {
         self.last_line_at = self.last_line_at.max(at);
         let line = format!("{:>7.2} s  {what}", self.last_line_at.as_secs_f64());
         if self.lines.len() == LINES_MAX {
@@ -158,7 +158,7 @@ impl Story {
             count if count == LINES_PER_KIND_MAX + 1 => line = "... and so on".to_owned(),
             _ => return None,
         }
-        Some(self.tell_at(observation.at.duration_since(self.began), &line))
+        Some(self.log_at(observation.at.duration_since(self.started), &line))
     }
 
     fn record_suspicion(
@@ -177,8 +177,9 @@ impl Story {
 }
 
 /// Formats a measured time with about three digits.
-pub(crate) fn in_words(time: Duration) -> String {
-    let (seconds, milliseconds) = (time.as_secs_f64(), time.as_secs_f64() * 1_000.0);
+pub(crate) fn format_duration(time: Duration) -> String {
+    let seconds = time.as_secs_f64();
+    let milliseconds = seconds * 1_000.0;
     if milliseconds < 10.0 {
         format!("{milliseconds:.1} ms")
     } else if milliseconds < 1_000.0 {
@@ -194,19 +195,19 @@ mod tests {
 
     #[test]
     fn latest_lines_are_kept() {
-        let mut story = Story::new(3);
+        let mut timeline = Timeline::new(3);
         for number in 0..1_000 {
-            story.tell(&format!("line {number}"));
+            timeline.log(&format!("line {number}"));
         }
-        let latest: Vec<&str> = story.latest(2).collect();
+        let latest: Vec<&str> = timeline.latest(2).collect();
         assert_eq!(latest.len(), 2);
         assert!(latest[0].ends_with("line 998") && latest[1].ends_with("line 999"));
-        assert_eq!(story.latest(usize::MAX).count(), LINES_MAX);
+        assert_eq!(timeline.latest(usize::MAX).count(), LINES_MAX);
     }
 
     #[test]
     fn times_have_a_suitable_unit() {
-        let words = |micros| in_words(Duration::from_micros(micros));
+        let words = |micros| format_duration(Duration::from_micros(micros));
         assert_eq!(words(412), "0.4 ms");
         assert_eq!(words(12_345), "12 ms");
         assert_eq!(words(999_400), "999 ms");
