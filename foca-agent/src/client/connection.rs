@@ -5,10 +5,10 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::cli::client_args::ClientOptions;
+use crate::client::schema::{ErrorResponse, Info, Member, MemberList};
 use crate::{Failure, control};
 
 /// The environment variable that names the control socket.
@@ -135,6 +135,27 @@ impl Agent {
         })?;
         Ok(text)
     }
+
+    /// Fetches the agent's own status.
+    pub(crate) fn info(&self) -> Result<Info, Failure> {
+        parse(&self.request_text("GET /v1/info", "")?)
+    }
+
+    /// Fetches all members, including those that have left.
+    pub(crate) fn all_members(&self) -> Result<Vec<Member>, Failure> {
+        self.fetch_members("GET /v1/members")
+    }
+
+    /// Fetches all members that have not left.
+    pub(crate) fn current_members(&self) -> Result<Vec<Member>, Failure> {
+        self.fetch_members("GET /v1/members?state=alive,suspect,down")
+    }
+
+    /// Sends a request for `/v1/members` and returns the members in the response.
+    pub(crate) fn fetch_members(&self, request: &str) -> Result<Vec<Member>, Failure> {
+        let MemberList { members } = parse(&self.request_text(request, "")?)?;
+        Ok(members)
+    }
 }
 
 /// A stream whose reads time out.
@@ -210,17 +231,6 @@ impl SocketScan {
             self.denied.get_or_insert_with(|| path.to_owned());
         }
     }
-}
-
-#[derive(Deserialize)]
-struct ErrorResponse {
-    error: ErrorDetail,
-}
-
-#[derive(Deserialize)]
-struct ErrorDetail {
-    code: String,
-    message: String,
 }
 
 fn error_from_response(text: &str) -> Failure {

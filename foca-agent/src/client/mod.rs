@@ -5,4 +5,5 @@ pub(crate) mod format;
 pub(crate) mod output;
 pub(crate) mod probe_failures;
 pub(crate) mod responses;
+pub(crate) mod schema;
 pub(crate) mod selector;

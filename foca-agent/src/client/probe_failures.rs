@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::client::responses::MemberRef;
+use crate::client::schema::MemberRef;
 use crate::daemon::status::{Silent, Status};
 
 /// Age in seconds below which a probe failure counts as recent.

@@ -4,15 +4,14 @@ use std::io::{self, BufRead as _};
 use std::time::Duration;
 
 use foca_runtime_tokio::text::sanitize;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::Failure;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::warn;
+use crate::client::schema::{Member, MemberRef, Response};
 use crate::client::selector::{Selector, reject_split_filter};
-use crate::commands::members::{Member, present};
-use crate::util::names::{called, few, with_name};
+use crate::util::names::{few, with_name};
 
 pub(crate) struct Query<'a> {
     pub(crate) name: &'a str,
@@ -20,40 +19,6 @@ pub(crate) struct Query<'a> {
     /// Tag filters, names and addresses that select the target members.
     pub(crate) selectors: &'a [String],
     pub(crate) timeout: Duration,
-}
-
-#[derive(Deserialize)]
-pub(crate) struct Response {
-    pub(crate) member: MemberRef,
-    /// Total number of members that the query targets.
-    #[serde(rename = "of")]
-    total: usize,
-    pub(crate) seconds: f64,
-    /// The exit code of the remote handler.
-    pub(crate) code: Option<u8>,
-    #[serde(rename = "answer")]
-    pub(crate) output: Option<String>,
-    /// Machine-readable reason for a missing response. `message` is the human-readable one.
-    error: Option<String>,
-    pub(crate) message: Option<String>,
-}
-
-impl Response {
-    pub(crate) fn is_down(&self) -> bool {
-        self.error.as_deref() == Some("down")
-    }
-}
-
-#[derive(Debug, Deserialize, PartialEq, Serialize)]
-pub(crate) struct MemberRef {
-    pub(crate) addr: String,
-    pub(crate) name: String,
-}
-
-impl MemberRef {
-    pub(crate) fn label(&self) -> &str {
-        called(&self.name, &self.addr)
-    }
 }
 
 /// The outcome of a query: the number of targets, and those that failed or did not respond.
@@ -87,7 +52,7 @@ impl Query<'_> {
 
     /// Returns one line of JSON per target, without sending the query.
     pub(crate) fn dry_run(&self, agent: &Agent) -> Result<String, Failure> {
-        let mut body = self.request_body(&present(agent)?)?;
+        let mut body = self.request_body(&agent.current_members()?)?;
         // An agent that does not know this field rejects the request.
         body["dry_run"] = true.into();
         agent.request_text("POST /v1/query", &body.to_string())
@@ -99,7 +64,7 @@ impl Query<'_> {
         agent: &Agent,
         mut on_response: impl FnMut(&str, &Response) -> Result<(), Failure>,
     ) -> Result<QueryOutcome, Failure> {
-        let members = present(agent)?;
+        let members = agent.current_members()?;
         let body = self.request_body(&members)?;
         let stopped = |error| Failure::NoAgent(format!("the agent stopped in the middle: {error}"));
         let is_shared =

@@ -6,7 +6,7 @@ use foca_http::Filter;
 use form_urlencoded::Serializer;
 
 use crate::Failure;
-use crate::commands::members::Member;
+use crate::client::schema::Member;
 use crate::control::filter_check::{Finding, check_filters};
 use crate::util::names::is_name_of;
 

@@ -1,23 +1,14 @@
 //! `foca-agent forget`: removal of failed or departed members from all member lists.
 
-use serde::Deserialize;
 use serde_json::json;
 
 use crate::Failure;
 use crate::cli::client_args::ForgetOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{note, print_json};
-use crate::client::responses::MemberRef;
+use crate::client::schema::ForgetResponse;
 use crate::client::selector::Selector;
 use crate::util::names::with_name;
-
-#[derive(Deserialize)]
-struct ForgetResponse {
-    listed: bool,
-    /// Absent in responses from 0.1.0 agents.
-    #[serde(default)]
-    members: Vec<MemberRef>,
-}
 
 pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
     let selector = Selector::parse(&options.selectors)?;

@@ -1,57 +1,13 @@
 //! `foca-agent info`: the status of the local agent.
 
-use serde::Deserialize;
-
 use crate::Failure;
 use crate::cli::client_args::InfoOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::times;
 use crate::client::output::{print_json, print_text};
+use crate::client::schema::{HandlerStatus, Info, MemberCounts};
 use crate::commands::info_member::diagnose;
 use crate::util::time::{age, now};
-
-#[derive(Deserialize)]
-struct Info {
-    addr: String,
-    name: String,
-    cluster: String,
-    version: String,
-    started: f64,
-    not_ready: Option<String>,
-    unanswered: Option<String>,
-    agreed: Option<f64>,
-    members: Counts,
-    sealed_with: Option<String>,
-    stalled: u64,
-    #[serde(default)]
-    handlers: Vec<Handler>,
-}
-
-#[derive(Deserialize)]
-struct Handler {
-    on: String,
-    run: String,
-    code: Option<i32>,
-}
-
-impl Handler {
-    /// Returns a line about the handler if its last run failed.
-    fn describe(&self) -> Option<String> {
-        let code = self.code.filter(|code| *code != 0)?;
-        let Self { on, run, .. } = self;
-        Some(format!(
-            "handler {on}={run} failed last time, with exit code {code}\n"
-        ))
-    }
-}
-
-#[derive(Deserialize)]
-struct Counts {
-    alive: u64,
-    suspect: u64,
-    down: u64,
-    left: u64,
-}
 
 pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
@@ -71,7 +27,7 @@ pub(crate) fn info(options: &InfoOptions) -> Result<(), Failure> {
 }
 
 fn describe(info: &Info, now: f64) -> String {
-    let Counts {
+    let MemberCounts {
         alive,
         suspect,
         down,
@@ -109,7 +65,7 @@ fn describe(info: &Info, now: f64) -> String {
         0 => String::new(),
         count => format!("this process stood still {}\n", times(count)),
     };
-    let handlers: String = info.handlers.iter().filter_map(Handler::describe).collect();
+    let handlers: String = info.handlers.iter().filter_map(describe_handler).collect();
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
          members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n{stalled}{handlers}",
@@ -117,6 +73,15 @@ fn describe(info: &Info, now: f64) -> String {
         info.version,
         age(now - info.started)
     )
+}
+
+/// Returns a line about a handler if its last run failed.
+fn describe_handler(handler: &HandlerStatus) -> Option<String> {
+    let code = handler.code.filter(|code| *code != 0)?;
+    let HandlerStatus { on, run, .. } = handler;
+    Some(format!(
+        "handler {on}={run} failed last time, with exit code {code}\n"
+    ))
 }
 
 #[cfg(test)]
@@ -128,7 +93,7 @@ mod tests {
         let ready = |more: &str| {
             let info = format!(
                 r#"{{"addr":"10.0.0.1:7946","name":"db1","cluster":"prod","version":"0.1.0","started":0,{more}
-                "members":{{"alive":1,"suspect":0,"down":0,"left":0}},"sealed_with":null,"stalled":0}}"#
+                "members":{{"alive":1,"suspect":0,"down":0,"left":0}},"view":"0","sealed_with":null,"stalled":0}}"#
             );
             let info = describe(&parse(&info).expect("valid"), 9.0);
             info.lines().nth(1).expect("a second line").to_owned()

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::Failure;
-use crate::client::connection::{Agent, parse};
+use crate::client::connection::Agent;
 use crate::client::format::{tags, times};
 use crate::client::probe_failures::{FailureReports, HOUR, ProbeFailure};
 use crate::client::responses::Query;
+use crate::client::schema::Member;
 use crate::commands::log;
-use crate::commands::members::{List, Member};
 use crate::commands::ping::STATUS_TIMEOUT;
 use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{called, few, is_name_of, nobody};
@@ -23,11 +23,6 @@ const PROBLEM_EVENTS: [(&str, &str); 4] = [
     ("restarted", "restarted"),
     ("left", "left"),
 ];
-
-#[derive(Deserialize)]
-struct Info {
-    started: f64,
-}
 
 #[derive(Serialize)]
 pub(crate) struct Diagnosis {
@@ -50,14 +45,14 @@ pub(crate) struct Diagnosis {
 }
 
 pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> {
-    let member = find_unique(list(agent)?, word)?;
+    let member = find_unique(agent.all_members()?, word)?;
     let addr = member.addr.clone();
     let mut statuses = BTreeMap::new();
     let unknown = collect_statuses(agent, &addr, &mut statuses)?;
     let last_hour = last_hour(agent, &addr)?;
-    let Info { started } = parse(&agent.request_text("GET /v1/info", "")?)?;
+    let started = agent.info()?.started;
     // Fetch the list again, because members may have departed during the query.
-    let members = list(agent)?;
+    let members = agent.all_members()?;
     let names = members
         .iter()
         .map(|member| (member.addr.clone(), member.name.clone()));
@@ -92,11 +87,6 @@ pub(crate) fn diagnose(agent: &Agent, word: &str) -> Result<Diagnosis, Failure> 
         member,
         unknown,
     })
-}
-
-fn list(agent: &Agent) -> Result<Vec<Member>, Failure> {
-    let List { members } = parse(&agent.request_text("GET /v1/members", "")?)?;
-    Ok(members)
 }
 
 fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> {
@@ -228,7 +218,8 @@ fn describe_failure(failure: &ProbeFailure) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::responses::MemberRef;
+    use crate::client::connection::parse;
+    use crate::client::schema::MemberRef;
 
     #[test]
     fn diagnosis_names_the_peer_at_fault() {

@@ -1,20 +1,18 @@
 //! `foca-agent log`: the agent's history of cluster events.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::BufRead as _;
 use std::time::Duration;
 
 use base64ct::{Base64, Encoding as _};
 use foca_runtime_tokio::text::sanitize_lines;
-use serde::Deserialize;
 
 use crate::Failure;
 use crate::cli::client_args::LogOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
-use crate::client::responses::MemberRef;
+use crate::client::schema::{Entry, MemberRef};
 use crate::client::selector::Selector;
 use crate::daemon::forget::{forgotten, forgotten_members};
 use crate::util::names::with_name;
@@ -22,22 +20,6 @@ use crate::util::time::date;
 
 /// The default of `--since`, which exceeds any agent's uptime.
 const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
-
-#[derive(Deserialize)]
-pub(crate) struct Entry {
-    time: f64,
-    pub(crate) event: String,
-    pub(crate) member: Option<MemberRef>,
-    tags: Option<BTreeMap<String, String>>,
-    times: Option<u64>,
-    seconds: Option<f64>,
-    missing: Option<u64>,
-    /// The name of a user event.
-    name: Option<String>,
-    payload: Option<String>,
-    /// Replaces `payload` if the payload is not a single line of text.
-    payload_base64: Option<String>,
-}
 
 pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     let selector = Selector::parse(&options.selectors)?;

@@ -1,8 +1,5 @@
 //! `foca-agent members`: the member list.
 
-use std::collections::BTreeMap;
-
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::Failure;
@@ -10,39 +7,17 @@ use crate::cli::client_args::MembersOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::format::tags;
 use crate::client::output::{print_json, print_text, warn};
+use crate::client::schema::{Member, MemberList};
 use crate::client::selector::Selector;
 use crate::util::names::{ALSO_LEFT, NOBODY_CHOSEN, called, nobody, nobody_here};
 use crate::util::time::{age, now};
-
-#[derive(Deserialize)]
-pub(crate) struct List {
-    pub(crate) members: Vec<Member>,
-}
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct Member {
-    pub(crate) addr: String,
-    /// Start time of the member's process, in milliseconds since the Unix epoch.
-    pub(crate) generation: u64,
-    pub(crate) state: String,
-    pub(crate) tags: BTreeMap<String, String>,
-    pub(crate) name: String,
-    pub(crate) since: f64,
-}
-
-/// Fetches all members that have not left.
-pub(crate) fn present(agent: &Agent) -> Result<Vec<Member>, Failure> {
-    let List { members } =
-        parse(&agent.request_text("GET /v1/members?state=alive,suspect,down", "")?)?;
-    Ok(members)
-}
 
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     let selector = Selector::parse(&options.selectors)?;
     let agent = Agent::find(&options.client)?;
     if selector.filters.iter().any(|filter| filter.accepts(|_| "")) {
         // A mistaken filter is harmless in a listing, but a script may act on the result.
-        let List { members } = parse(&agent.request_text("GET /v1/members", "")?)?;
+        let members = agent.all_members()?;
         let findings = selector.check_filters(&members);
         findings
             .iter()
@@ -55,7 +30,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         &[("state", "alive,suspect,down")]
     };
     let text = agent.request_text(&selector.route("/v1/members", states), "")?;
-    let mut list: List = parse(&text)?;
+    let mut list: MemberList = parse(&text)?;
     let known = list
         .members
         .iter()

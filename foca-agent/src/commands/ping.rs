@@ -2,27 +2,21 @@
 
 use std::time::Duration;
 
-use serde::Deserialize;
-
 use crate::Failure;
 use crate::cli::client_args::PingOptions;
-use crate::client::connection::{Agent, parse};
+use crate::client::connection::Agent;
 use crate::client::output::{print_json, print_text};
-use crate::client::responses::{Query, Response};
+use crate::client::responses::Query;
+use crate::client::schema::Response;
 use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{members, printable};
 
 /// Timeout of the status query.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-#[derive(Deserialize)]
-struct Info {
-    view: String,
-}
-
 pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
-    let own: Info = parse(&agent.request_text("GET /v1/info", "")?)?;
+    let own = agent.info()?;
     let query = Query {
         name: STATUS,
         payload: "",

@@ -1,18 +1,11 @@
 //! `foca-agent query`: user queries and their responses.
 
-use serde::Deserialize;
-
 use crate::Failure;
 use crate::cli::client_args::QueryOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
-use crate::client::responses::{MemberRef, Query, Response};
-
-/// One line of the agent's response to a dry run.
-#[derive(Deserialize)]
-struct Target {
-    member: MemberRef,
-}
+use crate::client::responses::Query;
+use crate::client::schema::{Response, Target};
 
 pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
     let query = Query {

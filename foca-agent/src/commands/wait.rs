@@ -3,24 +3,16 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use serde::Deserialize;
-
 use crate::Failure;
 use crate::cli::client_args::WaitOptions;
-use crate::client::connection::{Agent, parse};
+use crate::client::connection::Agent;
 use crate::client::selector::Selector;
-use crate::commands::members::List;
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Timeout for the agent's first response, because it may still be starting.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
-
-#[derive(Deserialize)]
-struct Info {
-    not_ready: Option<String>,
-}
 
 pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
     let start = Instant::now();
@@ -56,18 +48,14 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
         agent = agent.with_timeout(timeout.saturating_sub(start.elapsed()));
     }
     let (count, args) = match options.selectors.split_first() {
-        None => {
-            let info: Info = parse(&agent.request_text("GET /v1/info", "")?)?;
-            return Ok(info.not_ready);
-        }
+        None => return Ok(agent.info()?.not_ready),
         Some((first, rest)) => match first.parse() {
             Ok(count) => (count, rest),
             Err(_) => (1, &options.selectors[..]),
         },
     };
     let selector = Selector::parse(args)?;
-    let text = agent.request_text(&selector.route("/v1/members", &[("state", "alive")]), "")?;
-    let List { members } = parse(&text)?;
+    let members = agent.fetch_members(&selector.route("/v1/members", &[("state", "alive")]))?;
     let alive = members
         .iter()
         .filter(|member| selector.matches_name(&member.name, &member.addr))

@@ -1,0 +1,144 @@
+//! JSON responses of the control API, with the fields that the client commands use.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::util::names::called;
+
+/// The response of `GET /v1/info`.
+#[derive(Deserialize)]
+pub(crate) struct Info {
+    pub(crate) addr: String,
+    pub(crate) name: String,
+    pub(crate) cluster: String,
+    pub(crate) version: String,
+    pub(crate) started: f64,
+    pub(crate) not_ready: Option<String>,
+    pub(crate) unanswered: Option<String>,
+    pub(crate) agreed: Option<f64>,
+    pub(crate) members: MemberCounts,
+    /// Fingerprint of the member list.
+    pub(crate) view: String,
+    pub(crate) sealed_with: Option<String>,
+    pub(crate) stalled: u64,
+    #[serde(default)]
+    pub(crate) handlers: Vec<HandlerStatus>,
+}
+
+/// The number of members in each state.
+#[derive(Deserialize)]
+pub(crate) struct MemberCounts {
+    pub(crate) alive: u64,
+    pub(crate) suspect: u64,
+    pub(crate) down: u64,
+    pub(crate) left: u64,
+}
+
+/// An event handler and the exit code of its last run.
+#[derive(Deserialize)]
+pub(crate) struct HandlerStatus {
+    pub(crate) on: String,
+    pub(crate) run: String,
+    pub(crate) code: Option<i32>,
+}
+
+/// The response of `GET /v1/members`.
+#[derive(Deserialize)]
+pub(crate) struct MemberList {
+    pub(crate) members: Vec<Member>,
+}
+
+/// An entry of the member list.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Member {
+    pub(crate) addr: String,
+    /// Start time of the member's process, in milliseconds since the Unix epoch.
+    pub(crate) generation: u64,
+    pub(crate) state: String,
+    pub(crate) tags: BTreeMap<String, String>,
+    pub(crate) name: String,
+    pub(crate) since: f64,
+}
+
+/// The address and name of a member. The name is empty if it has none.
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+pub(crate) struct MemberRef {
+    pub(crate) addr: String,
+    pub(crate) name: String,
+}
+
+impl MemberRef {
+    /// Returns the member's name, or its address if it has no name.
+    pub(crate) fn label(&self) -> &str {
+        called(&self.name, &self.addr)
+    }
+}
+
+/// One event in the stream of `GET /v1/events`.
+#[derive(Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) time: f64,
+    pub(crate) event: String,
+    pub(crate) member: Option<MemberRef>,
+    pub(crate) tags: Option<BTreeMap<String, String>>,
+    pub(crate) times: Option<u64>,
+    pub(crate) seconds: Option<f64>,
+    pub(crate) missing: Option<u64>,
+    /// The name of a user event.
+    pub(crate) name: Option<String>,
+    pub(crate) payload: Option<String>,
+    /// Replaces `payload` if the payload is not a single line of text.
+    pub(crate) payload_base64: Option<String>,
+}
+
+/// One line of the response of `POST /v1/query`: the result for one member.
+#[derive(Deserialize)]
+pub(crate) struct Response {
+    pub(crate) member: MemberRef,
+    /// Total number of members that the query targets.
+    #[serde(rename = "of")]
+    pub(crate) total: usize,
+    pub(crate) seconds: f64,
+    /// The exit code of the remote handler.
+    pub(crate) code: Option<u8>,
+    #[serde(rename = "answer")]
+    pub(crate) output: Option<String>,
+    /// Machine-readable reason for a missing response. `message` is the human-readable one.
+    pub(crate) error: Option<String>,
+    pub(crate) message: Option<String>,
+}
+
+impl Response {
+    pub(crate) fn is_down(&self) -> bool {
+        self.error.as_deref() == Some("down")
+    }
+}
+
+/// One line of the response of `POST /v1/query` in a dry run.
+#[derive(Deserialize)]
+pub(crate) struct Target {
+    pub(crate) member: MemberRef,
+}
+
+/// The response of `POST /v1/forget`.
+#[derive(Deserialize)]
+pub(crate) struct ForgetResponse {
+    pub(crate) listed: bool,
+    /// Absent in responses from 0.1.0 agents.
+    #[serde(default)]
+    pub(crate) members: Vec<MemberRef>,
+}
+
+/// The body of a response with an error status.
+#[derive(Deserialize)]
+pub(crate) struct ErrorResponse {
+    pub(crate) error: ErrorDetail,
+}
+
+/// A machine-readable error code and a human-readable message.
+#[derive(Deserialize)]
+pub(crate) struct ErrorDetail {
+    pub(crate) code: String,
+    pub(crate) message: String,
+}
