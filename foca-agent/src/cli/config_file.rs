@@ -130,7 +130,7 @@ fn hint(text: &str, start: usize) -> Option<&'static str> {
     }
     let (_, value) = line.split_once('=')?;
     let is_bare = !value.trim_start().starts_with(['"', '\'', '[', '{']);
-    (is_bare && start > from).then_some("text needs quotes")
+    (is_bare && start > from).then_some("strings must be quoted")
 }
 
 /// Translates the keys of a TOML document into arguments.
@@ -152,13 +152,15 @@ impl<'a> Parser<'a> {
             let name = normalize(key.get_ref());
             let diagnostic = |problem| Diagnostic::new(key.span().start, problem);
             if COMMAND_LINE_ONLY.contains(&&*name) {
-                return Err(diagnostic(format!("{name} belongs on the command line")));
+                return Err(diagnostic(format!(
+                    "{name} is only valid on the command line"
+                )));
             }
             let Some(option) = self.option(&name) else {
                 return Err(diagnostic(self.unknown_key(&name, value)));
             };
             if !seen.insert(name.clone()) {
-                return Err(diagnostic(format!("{name} is there twice")));
+                return Err(diagnostic(format!("duplicate key {name}")));
             }
             let mut values = self.values(&name, option, key, value)?;
             self.validate(&name, &values).map_err(diagnostic)?;
@@ -206,7 +208,7 @@ impl<'a> Parser<'a> {
             }
             _ => "`foca-agent run --help` lists the options".to_owned(),
         };
-        format!("there is no key {name}: {remedy}")
+        format!("unknown key {name}: {remedy}")
     }
 
     /// Converts the value of a top-level key into command-line values.
@@ -466,7 +468,7 @@ mod tests {
         let line = ["foca-agent", "run"].iter().chain(line);
         let command = lenient();
         let given = command.clone().try_get_matches_from(line).expect("valid");
-        let given = given.subcommand_matches("run").expect("it is there");
+        let given = given.subcommand_matches("run").expect("the run command");
         parse(Path::new("c"), text, given, &command).map_err(|error| {
             error
                 .replacen("c, line ", "", 1)
@@ -487,7 +489,7 @@ mod tests {
                     cluster = 007-east\r\n";
         assert_eq!(
             read(text, &[]).expect_err("no number"),
-            "5:11: invalid date, expected month: text needs quotes"
+            "5:11: invalid date, expected month: strings must be quoted"
         );
         let text = text.replace("007-east", "1979-05-27").replace("\r\n", "\n")
             + "[tag]\nrole = 'web'\nrack = 7\n";
@@ -516,7 +518,7 @@ mod tests {
             ("a", "1:2: key with no value, expected `=`"),
             (
                 "\n secretfile = 'x'",
-                "2:2: there is no key secretfile: did you mean secret-file?",
+                "2:2: unknown key secretfile: did you mean secret-file?",
             ),
             (
                 "profile = 'moon'",
@@ -530,13 +532,16 @@ mod tests {
                 "cluster = { a = 'b' }",
                 "1:11: cluster cannot be a table or a nested list: write cluster = \"...\"",
             ),
-            ("config = 'x'", "1:1: config belongs on the command line"),
-            ("tags = 'x'\nTags = 'x'", "2:1: tags is there twice"),
+            (
+                "config = 'x'",
+                "1:1: config is only valid on the command line",
+            ),
+            ("tags = 'x'\nTags = 'x'", "2:1: duplicate key tags"),
             (
                 "tag = 'x'",
                 "1:1: invalid value 'x' for '--tag <KEY=VALUE>': \"x\" is not KEY=VALUE",
             ),
-            ("help = true", "1:1: help belongs on the command line"),
+            ("help = true", "1:1: help is only valid on the command line"),
             ("bind = ['a', 'b']", "1:1: bind takes one value, not a list"),
         ];
         let found = cases.map(|(text, _)| (text, read(text, &[]).expect_err(text)));
@@ -553,7 +558,7 @@ mod tests {
         ];
         for page in pages {
             let (_, rest) = page.split_once("```toml\n").expect("an example");
-            let (file, _) = rest.split_once("```").expect("its end");
+            let (file, _) = rest.split_once("```").expect("a closing fence");
             let arguments = read(file, &[]).expect(file);
             assert!(arguments.len() > 5, "{arguments:?}");
         }
@@ -591,7 +596,7 @@ mod tests {
             ("[[handlers]]\nrun = 'x'", "did you mean [[handler]]?"),
             ("[agent]\nbind = 'x'", "remove [agent]"),
             ("bind_addr = 'x'", "did you mean bind?"),
-            ("zone = []", "there is no key zone"),
+            ("zone = []", "unknown key zone"),
             ("bind = '--check'", "bind must be IP:PORT"),
             ("[tag]\na.b = 1", "quote a key with dots"),
             ("[tag]\n'a=b' = 1", "cannot contain `=`"),

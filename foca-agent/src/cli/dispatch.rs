@@ -89,7 +89,7 @@ fn block_on(
         .enable_all()
         .thread_keep_alive(BLOCKING_THREAD_KEEP_ALIVE)
         .build()
-        .map_err(|error| Failure::Running(format!("cannot start: {error}")))?;
+        .map_err(|error| Failure::Running(format!("cannot start the async runtime: {error}")))?;
     let outcome = runtime.block_on(work);
     // Do not wait for blocked file I/O, because a second signal must exit immediately.
     runtime.shutdown_background();

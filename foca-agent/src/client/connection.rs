@@ -56,7 +56,7 @@ impl Agent {
             (None, _) => Err(match denied {
                 Some(path) => permission_denied(&path),
                 None => Failure::NoAgent(format!(
-                    "no agent answers on this host; --agent names its socket if it is elsewhere than in {}",
+                    "no agent found in {}; use --agent if its socket is elsewhere",
                     searched.join(", ")
                 )),
             }),
@@ -131,7 +131,7 @@ impl Agent {
         let mut text = String::new();
         let read = self.request(request, body)?.read_to_string(&mut text);
         read.map_err(|error| {
-            Failure::NoAgent(format!("the agent stopped in the middle: {error}"))
+            Failure::NoAgent(format!("incomplete response from the agent: {error}"))
         })?;
         Ok(text)
     }
@@ -187,7 +187,10 @@ fn unreachable(path: &Path, error: io::Error) -> Failure {
     if error.kind() == ErrorKind::PermissionDenied {
         return permission_denied(path);
     }
-    Failure::NoAgent(format!("no agent answers at {}: {error}", path.display()))
+    Failure::NoAgent(format!(
+        "cannot reach the agent at {}: {error}",
+        path.display()
+    ))
 }
 
 fn permission_denied(path: &Path) -> Failure {
@@ -237,20 +240,20 @@ fn error_from_response(text: &str) -> Failure {
     match serde_json::from_str(text) {
         Ok(ErrorResponse { error }) => match &*error.code {
             "no_route" | "read_only" => Failure::Running(
-                "the running agent is of another version, which does not know this command"
+                "the running agent is a different version and does not support this command"
                     .to_owned(),
             ),
             "unknown_member" | "ambiguous_member" => Failure::WhichMember(error.message),
             _ => Failure::Running(error.message),
         },
-        Err(_) => Failure::Running(format!("the agent refused: {}", text.trim())),
+        Err(_) => Failure::Running(format!("the agent rejected the request: {}", text.trim())),
     }
 }
 
 /// Deserializes a JSON response from the agent.
 pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Failure> {
     serde_json::from_str(text)
-        .map_err(|error| Failure::Running(format!("the answer of the agent is damaged: {error}")))
+        .map_err(|error| Failure::Running(format!("invalid response from the agent: {error}")))
 }
 
 #[cfg(test)]

@@ -66,7 +66,8 @@ impl Query<'_> {
     ) -> Result<QueryOutcome, Failure> {
         let members = agent.current_members()?;
         let body = self.request_body(&members)?;
-        let stopped = |error| Failure::NoAgent(format!("the agent stopped in the middle: {error}"));
+        let stopped =
+            |error| Failure::NoAgent(format!("incomplete response from the agent: {error}"));
         let is_shared =
             |name: &str| members.iter().filter(|member| member.name == name).count() > 1;
         let agent = agent.with_timeout(self.timeout);
@@ -101,7 +102,7 @@ impl QueryOutcome {
     /// Returns an error unless every target responded successfully.
     pub(crate) fn check(&self) -> Result<(), Failure> {
         let groups = [
-            (&self.unresponsive, "did not answer"),
+            (&self.unresponsive, "did not respond"),
             (&self.failed, "failed"),
         ];
         let groups = groups.into_iter().filter(|(names, _)| !names.is_empty());

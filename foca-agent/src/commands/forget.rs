@@ -36,7 +36,7 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
     if !listed {
         // The address may be misspelt.
         note(format!(
-            "this agent does not list {}; the others were told to forget it",
+            "this agent does not list {}; its peers were asked to forget it",
             options.selectors.join(" ")
         ));
     }

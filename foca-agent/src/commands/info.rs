@@ -46,16 +46,16 @@ fn describe(info: &Info, now: f64) -> String {
         (Some(reason), ..) => format!("not ready: {reason}"),
         (None, Some(seeds), _) => {
             format!(
-                "ready, but alone: this is the first member or cut off, with no answer yet from {seeds}"
+                "ready, but alone: this is the first member or it is isolated; no response yet from {seeds}"
             )
         }
         (None, None, Some(agreed)) => {
             format!(
-                "ready; another member had the same list {} ago",
+                "ready; the member list matched a peer's {} ago",
                 age(now - agreed)
             )
         }
-        (None, None, None) => "ready; no other member has had the same list yet".to_owned(),
+        (None, None, None) => "ready; the member list has not matched a peer's yet".to_owned(),
     };
     let sealed = match &info.sealed_with {
         Some(key) => format!("sealed with key {key}"),
@@ -63,7 +63,7 @@ fn describe(info: &Info, now: f64) -> String {
     };
     let stalled = match info.stalled {
         0 => String::new(),
-        count => format!("this process stood still {}\n", times(count)),
+        count => format!("this process stalled {}\n", times(count)),
     };
     let handlers: String = info.handlers.iter().filter_map(describe_handler).collect();
     format!(
@@ -98,8 +98,8 @@ mod tests {
             let info = describe(&parse(&info).expect("valid"), 9.0);
             info.lines().nth(1).expect("a second line").to_owned()
         };
-        let alone = "ready, but alone: this is the first member or cut off, with no answer yet from 10.0.0.2:7946";
+        let alone = "ready, but alone: this is the first member or it is isolated; no response yet from 10.0.0.2:7946";
         assert_eq!(ready(r#""unanswered":"10.0.0.2:7946","#), alone);
-        assert!(ready("").starts_with("ready; no other member"));
+        assert!(ready("").starts_with("ready; the member list has not matched"));
     }
 }

@@ -177,31 +177,29 @@ impl Diagnosis {
         if !problems.is_empty() {
             lines.push(format!("{when}: {}", problems.join(", ")));
         } else if member.state == "alive" {
-            lines.push(format!("{when}: no trouble"));
+            lines.push(format!("{when}: no problems"));
         }
         if self.no_answer_to.is_empty() && member.state == "alive" {
-            lines.push("all who say what they know got answers from it".to_owned());
+            lines.push("no peer reports failed probes to it".to_owned());
         }
-        for (what, failures) in [("to", &self.no_answer_to), ("from", &self.no_answer_from)] {
+        for (direction, failures) in [("from", &self.no_answer_to), ("to", &self.no_answer_from)] {
             if !failures.is_empty() {
                 let failures: Vec<String> = failures.iter().map(describe_failure).collect();
-                lines.push(format!("no answer {what}: {}", few(&failures, "; ")));
+                lines.push(format!(
+                    "failed probes {direction}: {}",
+                    few(&failures, "; ")
+                ));
             }
         }
         if let Some(stalls @ 1..) = self.stalls {
-            lines.push(format!("its process stood still {}", times(stalls)));
+            lines.push(format!("its process stalled {}", times(stalls)));
         }
         for (name, others) in &self.look_at {
             let others = few(others, ", ");
-            lines.push(format!(
-                "look at {name}: it got no answer from {others} either"
-            ));
+            lines.push(format!("check {name}: it also failed to probe {others}"));
         }
         if !self.unknown.is_empty() {
-            lines.push(format!(
-                "do not say what they know: {}",
-                few(&self.unknown, ", ")
-            ));
+            lines.push(format!("no status from: {}", few(&self.unknown, ", ")));
         }
         lines.join("\n") + "\n"
     }
@@ -245,17 +243,17 @@ mod tests {
         };
         let expected = "db3, 10.0.0.3:7946, down for 2m, role=db\n\
             last hour: suspected 7 times, down 3 times\n\
-            no answer to: web1 6 times, last 2m ago; db1 once, 8m ago\n\
-            its process stood still 2 times\n\
-            look at web1: it got no answer from db1, db2 either\n\
-            do not say what they know: old1\n";
+            failed probes from: web1 6 times, last 2m ago; db1 once, 8m ago\n\
+            its process stalled 2 times\n\
+            check web1: it also failed to probe db1, db2\n\
+            no status from: old1\n";
         assert_eq!(diagnosis.describe(130.0), expected);
         diagnosis.last_hour.clear();
-        assert!(!diagnosis.describe(130.0).contains("no trouble"));
+        assert!(!diagnosis.describe(130.0).contains("no problems"));
         diagnosis.member.state = "alive".to_owned();
-        assert!(diagnosis.describe(130.0).contains("last hour: no trouble"));
+        assert!(diagnosis.describe(130.0).contains("last hour: no problems"));
         diagnosis.agent_started = 125.0;
-        let short = "since this agent started, 5s ago: no trouble";
+        let short = "since this agent started, 5s ago: no problems";
         assert!(diagnosis.describe(130.0).contains(short));
     }
 }

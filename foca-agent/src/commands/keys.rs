@@ -71,7 +71,7 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     match incomplete {
         0 => Ok(()),
         _ => Err(runtime_failure(format!(
-            "{incomplete} of {lines} members did not answer, lack a secret, or seal with another one than the first of {source}"
+            "{incomplete} of {lines} members did not respond, lack a secret, or do not encrypt with the first secret of {source}"
         ))),
     }
 }
@@ -116,7 +116,7 @@ async fn check_host(
 async fn resolve(member: &str) -> io::Result<BTreeSet<SocketAddr>> {
     let addrs: BTreeSet<SocketAddr> = lookup_host(member).await?.collect();
     if addrs.is_empty() {
-        return Err(io::Error::other("the name has no address"));
+        return Err(io::Error::other("the host name resolves to no address"));
     }
     Ok(addrs)
 }

@@ -87,7 +87,7 @@ pub(crate) fn read(
 
 fn closed() -> Failure {
     let message =
-        "the agent has stopped, or closed the connection because nobody read this for 30 s";
+        "the agent has stopped, or closed the connection because the output was not read for 30 s";
     Failure::NoAgent(message.to_owned())
 }
 

@@ -39,7 +39,7 @@ fn describe(response: &Response, view: &str) -> String {
     };
     let time = response.seconds * 1_000.0;
     let Ok(status) = serde_json::from_str::<Status>(text) else {
-        return format!("{time:.1} ms, with an answer that cannot be read");
+        return format!("{time:.1} ms, invalid response");
     };
     let view = match status.view == view {
         true => "same view".to_owned(),

@@ -13,15 +13,15 @@ const CHARS_MAX: usize = 64;
 pub(crate) fn parse_name(text: &str) -> Result<String, String> {
     let name = text.trim();
     if name.is_empty() {
-        return Err("a name needs a letter".to_owned());
+        return Err("a name cannot be empty".to_owned());
     }
     // `=` would make the name look like a filter, and whitespace would break table columns.
     let is_bad = |char: char| char.is_whitespace() || char == '=';
     if name.contains(is_bad) {
-        return Err("a name has no spaces and no `=`".to_owned());
+        return Err("a name cannot contain spaces or `=`".to_owned());
     }
     if sanitize(name) != name {
-        return Err("a name has no control or invisible characters".to_owned());
+        return Err("a name cannot contain control or invisible characters".to_owned());
     }
     Ok(name.to_owned())
 }
@@ -33,11 +33,11 @@ pub(crate) fn check_name_tag(tags: &BTreeMap<String, String>) -> Result<(), Stri
     };
     let problem = match parse_name(name) {
         Ok(trimmed) if trimmed == *name => return Ok(()),
-        Ok(_) => "a name has no spaces".to_owned(),
+        Ok(_) => "a name cannot contain spaces".to_owned(),
         Err(problem) => problem,
     };
     Err(format!(
-        "the tag name={name:?} names this agent, and {problem}; change the value or use another key"
+        "the tag name={name:?} sets the name of this agent, and {problem}; change the value or use another key"
     ))
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
     };
     // NUL characters indicate UTF-32, or UTF-16 without a byte order mark.
     if text.contains('\0') {
-        return Err(invalid("it has zero bytes: save it as UTF-8"));
+        return Err(invalid("it contains NUL bytes: save it as UTF-8"));
     }
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
@@ -51,7 +51,7 @@ fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
         _ => 0xD800,
     });
     let units: Vec<u16> = units.collect();
-    String::from_utf16(&units).map_err(|_| invalid("it is damaged UTF-16: save it as UTF-8"))
+    String::from_utf16(&units).map_err(|_| invalid("it is invalid UTF-16: save it as UTF-8"))
 }
 
 fn invalid(problem: impl Into<String>) -> io::Error {

@@ -104,7 +104,7 @@ impl EventLoop {
             return Ok(self.timeline.since_action());
         }
         Err(Failure::Running(format!(
-            "{what}: this did not happen within {timeout:?}"
+            "timed out after {timeout:?} waiting until {what}"
         )))
     }
 

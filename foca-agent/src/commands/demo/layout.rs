@@ -91,7 +91,7 @@ pub(crate) fn action(timeline: &Timeline, step: Step) -> String {
         Step::Join => "all join through member 1".to_owned(),
         Step::Kill => format!("member {victim} is killed"),
         Step::Restart => format!("member {victim} starts again"),
-        Step::Leave => format!("member {leaver} says goodbye"),
+        Step::Leave => format!("member {leaver} leaves gracefully"),
     }
 }
 

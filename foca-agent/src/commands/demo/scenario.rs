@@ -85,7 +85,7 @@ async fn kill(demo: &mut EventLoop) -> Result<(), Failure> {
     start_step(demo, Step::Kill)?;
     demo.cluster.kill(victim).await;
     demo.timeline.action_is_done();
-    let down = demo.wait_until("the crash is noticed", DETECTION_TIMEOUT, |cluster| {
+    let down = demo.wait_until("the crash is detected", DETECTION_TIMEOUT, |cluster| {
         cluster.all_list_as(victim, PeerState::Down)
     });
     demo.timeline.times.down = Some(down.await?);
@@ -97,7 +97,7 @@ async fn restart(demo: &mut EventLoop) -> Result<(), Failure> {
     start_step(demo, Step::Restart)?;
     demo.cluster.restart(victim)?;
     demo.timeline.action_is_done();
-    let back = demo.wait_until("the member is taken back", GOSSIP_TIMEOUT, |cluster| {
+    let back = demo.wait_until("the member rejoins", GOSSIP_TIMEOUT, |cluster| {
         cluster.is_complete()
     });
     demo.timeline.times.back = Some(back.await?);
@@ -108,7 +108,7 @@ async fn leave(demo: &mut EventLoop) -> Result<(), Failure> {
     let leaver = demo.timeline.leaver;
     start_step(demo, Step::Leave)?;
     demo.cluster.leave(leaver);
-    let left = demo.wait_until("the goodbye is heard", GOSSIP_TIMEOUT, |cluster| {
+    let left = demo.wait_until("all members see the leave", GOSSIP_TIMEOUT, |cluster| {
         cluster.all_list_as(leaver, PeerState::Left)
     });
     demo.timeline.times.left = Some(left.await?);

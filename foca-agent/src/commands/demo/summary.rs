@@ -18,34 +18,34 @@ pub(crate) fn summary(timeline: &Timeline, sent_per_s: f64) -> Vec<String> {
         timed(
             "join complete after",
             times.joined,
-            "everybody lists everybody".to_owned(),
+            "every member lists all members".to_owned(),
         ),
         timed(
             "suspected after",
             times.suspected,
-            format!("somebody doubts member {victim}, which was killed"),
+            format!("first suspicion of the killed member {victim}"),
         ),
         timed(
             "down after",
             times.down,
-            format!("everybody knows that member {victim} crashed"),
+            format!("all members list member {victim} as down"),
         ),
         timed(
             "back after",
             times.back,
-            format!("everybody lists member {victim} again"),
+            format!("all members list member {victim} again"),
         ),
         timed(
             "left after",
             times.left,
-            format!("everybody knows that member {leaver} said goodbye"),
+            format!("all members list member {leaver} as left"),
         ),
         format!(
             "  {:<20} {:>8}   suspicions of members that were running",
             "false alarms", timeline.false_alarms
         ),
         format!(
-            "  {:<20} {sent_per_s:>6.1}/s   datagrams sent by each in quiet times",
+            "  {:<20} {sent_per_s:>6.1}/s   datagrams sent per member while idle",
             "messages"
         ),
     ]

@@ -130,7 +130,7 @@ impl Timeline {
             Event::MemberRefuted(id) => ("refuted", Some(id)),
             Event::MemberDown(id) => ("down", Some(id)),
             Event::MemberLeft(id) => ("left", Some(id)),
-            Event::Lost(_) => ("more than it can tell", None),
+            Event::Lost(_) => ("its event queue overflow", None),
             // These duplicate the events above.
             Event::Renamed { .. }
             | Event::Conflict(_)
