@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::process::{Agent, PATIENCE, command, directory, finished};
 
-const UNKNOWN_KEY: &str = "there is no key zone: `foca-agent run --help` lists the options";
+const UNKNOWN_KEY: &str = "unknown key zone: `foca-agent run --help` lists the options";
 
 #[test]
 fn file_counts_as_the_command_line() {

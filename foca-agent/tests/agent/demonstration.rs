@@ -26,7 +26,7 @@ fn demo_ends_with_all_measurements() {
         "sees member 3 down",
         "member 3 starts again",
         "sees member 3 up",
-        "member 2 says goodbye",
+        "member 2 leaves gracefully",
         "sees member 2 left",
         "Summary of 3 members",
     ] {

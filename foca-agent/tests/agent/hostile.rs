@@ -109,5 +109,5 @@ fn name_tag_is_checked_like_the_name_option() {
     let output = finished(PATIENCE, check);
     let error = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(9), "{error}");
-    assert!(error.contains("a name has no spaces"), "{error}");
+    assert!(error.contains("a name cannot contain spaces"), "{error}");
 }

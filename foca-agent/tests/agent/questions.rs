@@ -23,7 +23,7 @@ fn members_answer_each_other() {
 
     let (code, answers, error) = printed(&at_b, "query load role=web");
     assert_eq!(code, 1);
-    assert!(error.starts_with("error: 2 of 2 members did not answer: web"));
+    assert!(error.starts_with("error: 2 of 2 members did not respond: web"));
     let mut answers: Vec<&str> = answers.lines().collect();
     answers.sort_unstable();
     let nobody = ["web1", "web2"].map(|it| format!("{it}: no answer: nobody there answers load"));
@@ -43,7 +43,7 @@ fn members_answer_each_other() {
     c.signal("STOP");
     let (code, answers, error) = printed(&at_a, "ping role=web");
     assert_eq!(code, 1);
-    assert_eq!(error, "error: 1 of 2 members did not answer: web2\n");
+    assert_eq!(error, "error: 1 of 2 members did not respond: web2\n");
     let last = answers.lines().last();
     let is_named = |it| ["web2: no answer in 3s", "web2: down"].contains(&it);
     assert!(last.is_some_and(is_named), "{answers}");
@@ -108,8 +108,8 @@ fn stopped_member_is_found(others: [(&str, &Path); 2], (stopped, itself): (&Agen
     all_answer(agent);
     let (_, about) = said(agent, "info web2");
     let line = |begin: &str| about.lines().find(|line| line.starts_with(begin));
-    let silence = line("no answer to: ").expect(&about);
-    assert!(line("its process stood still").is_some(), "{about}");
+    let silence = line("failed probes from: ").expect(&about);
+    assert!(line("its process stalled").is_some(), "{about}");
     assert!(about.contains(" ago: suspected"), "{about}");
     let mut named = others
         .iter()
