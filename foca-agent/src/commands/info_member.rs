@@ -102,8 +102,8 @@ fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> 
     }
 }
 
-/// Queries the status of all members into `statuses`. Returns the names of those that did not report
-/// one, except `addr` and members that are down.
+/// Queries the status of all members into `statuses`. Returns the names of those that did not
+/// report one, except `addr` and members that are down.
 fn collect_statuses(
     agent: &Agent,
     addr: &str,

@@ -66,7 +66,8 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads the agent's event stream, and calls `on_event` with each event, both as raw JSON and parsed.
+/// Reads the agent's event stream, and calls `on_event` with each event, both as raw JSON and
+/// parsed.
 pub(crate) fn read(
     agent: &Agent,
     route: &str,
