@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::Failure;
 use crate::cli::client_args::WaitOptions;
 use crate::client::connection::Agent;
-use crate::client::selector::Selector;
+use crate::client::selector::{Selector, reject_split_filter};
 
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -60,5 +60,56 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
         .iter()
         .filter(|member| selector.matches_name(&member.name, &member.addr))
         .count();
-    Ok((alive < count).then(|| format!("{alive} of {count} members are alive")))
+    if alive < count {
+        return Ok(Some(format!("{alive} of {count} members are alive")));
+    }
+    // Check the filters last, because tags may still be arriving during the wait.
+    if !selector.filters.is_empty() {
+        let members = agent.current_members()?;
+        reject_split_filter(args, &members)?;
+        let findings = selector.check_filters(&members);
+        if let Some(error) = findings.iter().find(|finding| finding.is_error()) {
+            return Err(Failure::Running(error.to_string()));
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::os::unix::net::UnixListener;
+    use std::{env, fs, process, thread};
+
+    use super::*;
+    use crate::cli::client_args::ClientOptions;
+
+    const MEMBERS: &str = r#"{"members":[{"addr":"10.0.0.1:7946","generation":0,"name":"db",
+        "state":"alive","since":0,"tags":{"role":"db"}}]}"#;
+
+    #[test]
+    fn mistaken_filters_do_not_satisfy_the_wait() {
+        let path = env::temp_dir().join(format!("foca-agent-wait-{}", process::id()));
+        let listener = UnixListener::bind(&path).expect("a socket");
+        thread::spawn(move || {
+            for mut client in listener.incoming().flatten() {
+                let mut head = BufReader::new(&client).lines().map_while(Result::ok);
+                assert!(head.any(|line| line.is_empty()), "incomplete request");
+                write!(client, "HTTP/1.0 200 OK\r\n\r\n{MEMBERS}").expect("a connected client");
+            }
+        });
+        let results = ["1 rol!=db", "state!=alive", "role!= db", "drain!=kernel"].map(|args| {
+            let options = WaitOptions {
+                selectors: args.split(' ').map(str::to_owned).collect(),
+                timeout: Some(Duration::from_secs(10)),
+                client: ClientOptions {
+                    agent: Some(path.clone()),
+                    json: false,
+                },
+            };
+            wait(&options).map_err(|failure| failure.exit_code())
+        });
+        fs::remove_file(&path).expect("the socket file");
+        assert_eq!(results, [Err(1), Err(1), Err(1), Ok(())]);
+    }
 }
