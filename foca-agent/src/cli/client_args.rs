@@ -141,7 +141,7 @@ pub(crate) struct ForgetOptions {
 pub(crate) struct TagsOptions {
     /// Tags to set; KEY= removes a tag. Changes are lost on restart unless the agent runs with
     /// --state.
-    #[arg(value_name = "KEY=VALUE", value_parser = parse_tag)]
+    #[arg(value_name = "KEY=VALUE", value_parser = parse_tag_change)]
     pub(crate) tags: Vec<(String, String)>,
 
     #[command(flatten)]
@@ -163,4 +163,30 @@ pub(crate) struct WaitOptions {
 
     #[command(flatten)]
     pub(crate) client: ClientOptions,
+}
+
+/// Parses an argument of `foca-agent tags`, and rejects the filter syntax `KEY!=VALUE`. `KEY!=` is
+/// allowed, so that an existing tag with such a key can be removed.
+fn parse_tag_change(text: &str) -> Result<(String, String), String> {
+    let (key, value) = parse_tag(text)?;
+    if key.ends_with('!') && !value.is_empty() {
+        return Err(
+            "KEY!=VALUE is a filter; use KEY=VALUE to set a tag, or KEY= to remove it".to_owned(),
+        );
+    }
+    Ok((key, value))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use crate::cli::args::Arguments;
+
+    #[test]
+    fn tags_command_rejects_a_filter() {
+        let parses = |tag| Arguments::try_parse_from(["foca-agent", "tags", tag]).is_ok();
+        assert!(!parses("drain!=x"));
+        assert!(parses("drain=x!") && parses("drain!="));
+    }
 }
