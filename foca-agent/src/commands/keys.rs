@@ -71,7 +71,8 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     match incomplete {
         0 => Ok(()),
         _ => Err(runtime_failure(format!(
-            "{incomplete} of {lines} members did not respond, lack a secret, or do not encrypt with the first secret of {source}"
+            "{incomplete} of {lines} members did not respond, lack a secret, or do not \
+             encrypt with the first secret of {source}"
         ))),
     }
 }
