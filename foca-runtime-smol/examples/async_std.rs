@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A cluster member on async-std, which is discontinued in favour of smol. In two terminals:
+//! A node on async-std that prints membership events. Prefer smol: async-std is discontinued.
+//!
+//! Run it in two terminals:
 //!
 //! ```sh
 //! cargo run -p foca-runtime-smol --example async_std -- 127.0.0.1:7000
 //! cargo run -p foca-runtime-smol --example async_std -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 //!
-//! ENTER leaves.
+//! Press Enter to leave the cluster.
 
 use std::error::Error;
 use std::net::SocketAddr;
@@ -29,7 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let driver = async_std::task::spawn(driver);
     println!("{id} is up; press ENTER to leave");
 
-    // Handles work from any thread.
+    // A handle can be used from any thread.
     let leaver = node.clone();
     std::thread::spawn(move || {
         let _ = std::io::stdin().read_line(&mut String::new());
@@ -39,7 +41,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     async_std::task::block_on(async {
         while let Some(event) = node.next_event().await {
             println!("{event:?}, {} other members", node.members_count());
-            // Nobody accepts a goodbye from a member that was declared down for good.
+            // A defunct node cannot leave gracefully, because its peers ignore it.
             if matches!(event, Event::Left | Event::Defunct) {
                 node.stop();
             }

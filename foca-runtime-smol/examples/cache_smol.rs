@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: CC0-1.0
-//! The [cache on tokio](../../foca-runtime-tokio/examples/cache.rs) runs on smol with another crate and another `main`. In
-//! two terminals:
+//! The `cache` example of `foca-runtime-tokio` on smol. Only the runtime crate and `main` differ.
+//!
+//! Run it in two terminals:
 //!
 //! ```sh
 //! ZONE=a cargo run -p foca-runtime-smol --example cache_smol -- 127.0.0.1:7000
 //! ZONE=b cargo run -p foca-runtime-smol --example cache_smol -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 
-// The cache finds this crate under the name of the other.
+// The shared module imports `foca_runtime_tokio`, so alias this crate to that name.
 extern crate foca_runtime_smol as foca_runtime_tokio;
 
 #[allow(dead_code, reason = "it has a main function for tokio as well")]
@@ -18,9 +19,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     smol::block_on(cache::run())
 }
 
-/// Without the line `extern crate` it compiles as well, but finds no runtime of tokio.
+/// Guards the `extern crate` alias. Without it the example compiles, but needs a tokio runtime.
 #[test]
-fn members_of_the_cache_run_on_smol() -> std::io::Result<()> {
+fn cache_runs_on_smol() -> std::io::Result<()> {
     let start = |name: &str, seeds| {
         cache::start(cache::Settings {
             name: name.to_owned(),

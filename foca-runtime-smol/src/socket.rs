@@ -1,4 +1,4 @@
-//! [`Io`] on async-io.
+//! The [`Io`] implementation for async-io.
 
 use std::future::Future as _;
 use std::io;
@@ -10,7 +10,7 @@ use std::time::{self, Duration};
 use async_io::{Async, Timer};
 use foca_runtime::{Clock, Instant, Io, despite_reports, poll_nonblocking, take_refusal};
 
-/// A UDP socket with a timer and a clock. Time counts from its creation.
+/// A UDP socket, timer and clock backed by async-io. The clock starts when the value is created.
 pub struct SmolIo {
     socket: Async<UdpSocket>,
     origin: time::Instant,
@@ -19,11 +19,11 @@ pub struct SmolIo {
 }
 
 impl SmolIo {
-    /// Uses a socket that the caller has bound and configured.
+    /// Wraps a socket that the caller has bound and configured.
     ///
     /// # Errors
     ///
-    /// Errors of the system.
+    /// Fails if the socket cannot be registered with the reactor.
     pub fn new(socket: UdpSocket) -> io::Result<Self> {
         let socket = Async::new(socket)?;
         Ok(Self {
@@ -34,11 +34,11 @@ impl SmolIo {
         })
     }
 
-    /// The local address, with the port that the system chose for port 0.
+    /// Returns the bound address, including the port that the OS assigned for port 0.
     ///
     /// # Errors
     ///
-    /// Errors of the system.
+    /// Fails if the OS cannot report the address.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.socket.get_ref().local_addr()
     }
@@ -64,7 +64,7 @@ impl Io for SmolIo {
         )
     }
 
-    /// Windows reports an error instead.
+    /// Unix truncates an oversized datagram, whereas Windows returns an error.
     fn cuts_off(&self) -> bool {
         cfg!(unix)
     }
@@ -79,7 +79,7 @@ impl Io for SmolIo {
         poll_nonblocking(|| despite_reports(send), || self.socket.poll_writable(cx))
     }
 
-    /// A report wakes the task that waits to receive.
+    /// Registers no waker, because an ICMP error wakes the task that is pending in `poll_recv`.
     fn poll_refused(
         &mut self,
         _: &mut Context<'_>,
@@ -91,7 +91,7 @@ impl Io for SmolIo {
     fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
         if self.armed != Some(deadline) {
             let since_origin = Duration::from_micros(deadline.as_micros());
-            // A deadline beyond the range of the system's clock never passes.
+            // A deadline that overflows the system clock never expires.
             match self.origin.checked_add(since_origin) {
                 Some(at) => self.timer.set_at(at),
                 None => self.timer = Timer::never(),

@@ -1,4 +1,4 @@
-//! Binds a socket and starts a member.
+//! Socket binding and node startup.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,34 +8,31 @@ use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, hear_r
 
 use crate::SmolIo;
 
-/// Binds a UDP socket. Port 0 lets the system choose; [`SmolIo::local_addr`] returns its choice.
+/// Binds a UDP socket. With port 0 the OS assigns a port; see [`SmolIo::local_addr`].
 ///
-/// Other members use the address of the identity instead. It differs behind address translation, or
-/// if the socket is bound to all addresses of the host.
+/// Peers send to the address in the node's identity, which differs from the bind address behind NAT
+/// or when binding to a wildcard address.
 ///
 /// # Errors
 ///
-/// Errors of the system.
+/// Fails if the address cannot be bound.
 pub fn bind(addr: SocketAddr) -> io::Result<SmolIo> {
     let socket = bind_udp(addr)?;
     hear_refusals(&socket);
     SmolIo::new(socket)
 }
 
-/// Starts a member on a thread of its own, independent of the program's executor, so that slow
-/// tasks do not delay its answers. To run it on your executor instead, spawn the driver that
-/// [`start`](foca_runtime::start) makes.
+/// Spawns a node on a dedicated thread, so that slow application tasks cannot delay its acks.
 ///
-/// The thread ends after [`Handle::shut_down`] or [`Handle::stop`], or when the socket fails, and
-/// its result says which. Dropping the [`JoinHandle`] leaves it running.
+/// To use your own executor instead, spawn the driver that [`start`](foca_runtime::start) returns.
+///
+/// The thread returns `Ok` after [`Handle::shut_down`] or [`Handle::stop`], and an error if the
+/// socket fails. Dropping the [`JoinHandle`] leaves it running.
 ///
 /// # Errors
 ///
-/// If the configuration is invalid, or the system cannot start a thread.
-#[expect(
-    clippy::type_complexity,
-    reason = "the pair is taken apart where it is received"
-)]
+/// Fails if the configuration is invalid, or if the thread cannot be spawned.
+#[expect(clippy::type_complexity, reason = "callers destructure the pair")]
 pub fn spawn<I, C, B>(
     io: SmolIo,
     config: NodeConfig<I, C, B>,

@@ -1,4 +1,4 @@
-//! The I/O adapter alone.
+//! Tests of `SmolIo`.
 
 use std::future::poll_fn;
 use std::net::{SocketAddr, UdpSocket};
@@ -11,12 +11,12 @@ fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
 }
 
-fn in_time<T>(future: impl Future<Output = T>) -> T {
+fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     let deadline = async {
         smol::Timer::after(Duration::from_secs(20)).await;
         panic!("timed out");
     };
-    // The deadline comes first, because its wake-up would hide one that `future` has lost.
+    // Poll the deadline first, or its wakeup would mask a lost wakeup in `future`.
     smol::block_on(smol::future::or(deadline, future))
 }
 
@@ -28,8 +28,7 @@ fn datagram_is_read_before_the_reactor_runs() {
     let mut buf = [0; 64];
     assert!(io.poll_recv(&mut context, &mut buf).is_pending());
     let peer = UdpSocket::bind(loopback()).expect("a free port");
-    peer.send_to(b"ack", addr)
-        .expect("loopback takes datagrams");
+    peer.send_to(b"ack", addr).expect("send failed");
     let received = io.poll_recv(&mut context, &mut buf);
     assert!(matches!(received, Poll::Ready(Ok((3, _)))), "{received:?}");
 }
@@ -41,11 +40,10 @@ fn datagram_wakes_the_waiting_task() {
     let peer = std::thread::spawn(move || {
         std::thread::sleep(Duration::from_millis(50));
         let peer = UdpSocket::bind(loopback()).expect("a free port");
-        peer.send_to(b"ack", addr)
-            .expect("loopback takes datagrams");
+        peer.send_to(b"ack", addr).expect("send failed");
     });
     let mut buf = [0; 64];
-    let received = in_time(poll_fn(|cx| io.poll_recv(cx, &mut buf)));
+    let received = with_timeout(poll_fn(|cx| io.poll_recv(cx, &mut buf)));
     assert_eq!(received.map(|(len, _)| len).ok(), Some(3));
     peer.join().expect("no panic");
 }
@@ -57,9 +55,9 @@ fn deadlines_of_any_size_are_accepted() {
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
     for _ in 0..3 {
         let soon = io.now() + Duration::from_millis(20);
-        in_time(poll_fn(|cx| io.poll_sleep(cx, soon)));
+        with_timeout(poll_fn(|cx| io.poll_sleep(cx, soon)));
         assert!(io.now() >= soon);
     }
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
-    in_time(poll_fn(|cx| io.poll_sleep(cx, Instant::ZERO)));
+    with_timeout(poll_fn(|cx| io.poll_sleep(cx, Instant::ZERO)));
 }

@@ -1,4 +1,4 @@
-//! Members on tokio, on smol, and on a thread of their own form one cluster.
+//! Clusters that mix nodes on tokio, on smol and on a dedicated thread.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use foca_runtime::{Config, Event, Handle, NodeConfig, NodeId, PostcardCodec};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
@@ -45,27 +45,27 @@ fn on_a_thread(seeds: &[SocketAddr]) -> Handle {
         .0
 }
 
-fn within(what: &str, check: impl Fn() -> bool) {
+fn wait_until(what: &str, check: impl Fn() -> bool) {
     let start = Instant::now();
     while !check() {
         assert!(
-            start.elapsed() < PATIENCE,
-            "this did not happen within {PATIENCE:?}: {what}"
+            start.elapsed() < TIMEOUT,
+            "timed out after {TIMEOUT:?} waiting until {what}"
         );
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
-fn happened(handle: &Handle, awaited: &Event<NodeId>) -> bool {
-    std::iter::from_fn(|| handle.try_event()).any(|event| event == *awaited)
+fn received(handle: &Handle, expected: &Event<NodeId>) -> bool {
+    std::iter::from_fn(|| handle.try_event()).any(|event| event == *expected)
 }
 
-fn in_time<T>(future: impl Future<Output = T>) -> T {
-    let late = async {
-        smol::Timer::after(PATIENCE).await;
-        panic!("it takes longer than {PATIENCE:?}");
+fn with_timeout<T>(future: impl Future<Output = T>) -> T {
+    let deadline = async {
+        smol::Timer::after(TIMEOUT).await;
+        panic!("timed out after {TIMEOUT:?}");
     };
-    smol::block_on(smol::future::or(future, late))
+    smol::block_on(smol::future::or(future, deadline))
 }
 
 #[test]
@@ -82,19 +82,19 @@ fn executors_form_one_cluster() {
         on_a_thread(&[seed]),
         on_tokio(&runtime, &[seed]),
     ];
-    within("all members meet", || {
+    wait_until("all members have joined", || {
         all.iter().all(|member| member.members_count() == 3)
     });
 
-    // One member of each kind leaves, and the other kinds report it.
+    // A leave on each runtime is observed on the other.
     let [first, second, third, fourth] = all;
     second.leave();
     let left = Event::MemberLeft(second.identity());
-    within("tokio hears smol", || happened(&first, &left));
+    wait_until("tokio sees smol leave", || received(&first, &left));
     fourth.leave();
     let left = Event::MemberLeft(fourth.identity());
-    within("smol's reactor hears tokio", || happened(&third, &left));
-    within("two are left", || {
+    wait_until("smol sees tokio leave", || received(&third, &left));
+    wait_until("two members remain", || {
         [&first, &third]
             .iter()
             .all(|member| member.members_count() == 1)
@@ -102,20 +102,21 @@ fn executors_form_one_cluster() {
 }
 
 #[test]
-fn stopped_member_ends_its_thread() {
+fn thread_exits_after_stop() {
     let io = foca_runtime_smol::bind(loopback()).expect("a free port");
     let addr = io.local_addr().expect("a bound socket");
     let config = config(addr, &[]);
-    let (handle, thread) = foca_runtime_smol::spawn_thread(io, config).expect("a valid one");
+    let (handle, thread) =
+        foca_runtime_smol::spawn_thread(io, config).expect("a valid configuration");
     handle.leave();
-    in_time(handle.left());
+    with_timeout(handle.left());
     handle.stop();
-    within("the thread exits", || thread.is_finished());
+    wait_until("the thread exits", || thread.is_finished());
     assert!(thread.join().expect("no panic").is_ok());
     assert!(handle.has_ended());
 }
 
-/// The thread drops the driver, which wakes all waiting tasks at once.
+/// The thread drops the driver, which wakes all waiters at once.
 #[test]
 fn port_is_free_after_shutdown() {
     let io = foca_runtime_smol::bind(loopback()).expect("a free port");
@@ -125,6 +126,6 @@ fn port_is_free_after_shutdown() {
         let io = foca_runtime_smol::bind(addr).expect("the port is free again");
         let (handle, _thread) =
             foca_runtime_smol::spawn(io, config(addr, &[])).expect("a valid configuration");
-        assert!(in_time(handle.shut_down(PATIENCE)));
+        assert!(with_timeout(handle.shut_down(TIMEOUT)));
     }
 }

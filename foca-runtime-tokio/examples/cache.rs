@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A sharded cache: every value is kept by two members in different zones, and any member finds it.
-//! In two terminals:
+//! A sharded cache that replicates each value to two members in different zones.
+//!
+//! Run it in two terminals:
 //!
 //! ```sh
 //! ZONE=a cargo run -p foca-runtime-tokio --example cache -- 127.0.0.1:7000
 //! ZONE=b cargo run -p foca-runtime-tokio --example cache -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 //!
-//! Type `KEY=VALUE` at one and `KEY` at the other. The end of the input (Ctrl-D) leaves the cluster.
-//! Restart one within 30 seconds, and it gets its values again. `NAME` is who it is across restarts,
-//! by default its address.
+//! Type `KEY=VALUE` in one and `KEY` in the other. Ctrl-D leaves the cluster. A member that
+//! restarts within 30 seconds gets its values back. `NAME` identifies a member across restarts and
+//! defaults to its address.
 
 use std::collections::HashMap;
 use std::env;
@@ -25,15 +26,15 @@ use foca_runtime_tokio::{
 };
 use serde::{Deserialize, Serialize};
 
-// The membership part.
+// Cluster membership.
 
-/// What every member tells the others about itself.
+/// Metadata that advertises the address of a member's cache service.
 #[derive(Deserialize, Serialize)]
 struct Shard {
     service: SocketAddr,
 }
 
-/// Who a member is, and how it finds the others.
+/// The node's name, zone, bind address and seeds.
 pub(crate) struct Settings {
     pub(crate) name: String,
     pub(crate) zone: String,
@@ -61,23 +62,27 @@ pub(crate) fn ring(view: &View) -> Ring {
 
 // The cache.
 
-/// How many members keep each value.
-pub(crate) const COPIES: usize = 2;
+/// Number of replicas of each value.
+pub(crate) const REPLICAS: usize = 2;
 
-/// What this process keeps: values, and when each was written, in nanoseconds.
+/// The local store. Maps each key to its write time, in Unix nanoseconds, and its value.
 type Values = Arc<Mutex<HashMap<String, (u128, String)>>>;
 
-/// Starts a member that serves its share of the values. Run [`follow`] beside it.
+/// Starts a node and its cache service. The caller must also run [`rebalance`].
 pub(crate) fn start(settings: Settings) -> io::Result<(Handle, Values)> {
     let socket = UdpSocket::bind((settings.addr.ip(), 0))?;
     let service = socket.local_addr()?;
-    let (node, values) = (join(settings, &Shard { service })?, Values::default());
-    let (member, kept) = (node.clone(), Arc::clone(&values));
-    thread::spawn(move || serve(&socket, &member, &kept));
+    let node = join(settings, &Shard { service })?;
+    let values = Values::default();
+    let member = node.clone();
+    let shared = Arc::clone(&values);
+    thread::spawn(move || serve(&socket, &member, &shared));
     Ok((node, values))
 }
 
-/// Answers `KEY` and `KEY=VALUE` with `KEY=VALUE`. A copy has the time of the write in a second line.
+/// Serves reads (`KEY`) and writes (`KEY=VALUE`), responding with `KEY=VALUE`.
+///
+/// A replicated write carries its timestamp on a second line.
 fn serve(socket: &UdpSocket, node: &Handle, values: &Values) {
     let mut buffer = [0; 1_500];
     while let Ok((len, from)) = socket.recv_from(&mut buffer) {
@@ -90,84 +95,91 @@ fn serve(socket: &UdpSocket, node: &Handle, values: &Values) {
         if text.contains('=') {
             let now = || UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
             let written = time.parse().unwrap_or_else(|_| now());
-            keep(values, key, (written, value.to_owned()));
+            store(values, key, (written, value.to_owned()));
             if time.is_empty() {
-                copy(&node.view(), key, &format!("{text}\n{written}"));
+                replicate(&node.view(), key, &format!("{text}\n{written}"));
             }
         }
-        let values = values.lock().expect("no panic");
+        let values = values.lock().expect("lock poisoned");
         let value = values.get(key).map_or("", |(_, value)| value);
         let _ = socket.send_to(format!("{key}={value}").as_bytes(), from);
     }
 }
 
-/// The latest write wins, in whatever order they arrive.
-fn keep(values: &Values, key: &str, value: (u128, String)) {
-    let mut values = values.lock().expect("no panic");
+/// Stores a value unless a newer one exists (last write wins).
+fn store(values: &Values, key: &str, value: (u128, String)) {
+    let mut values = values.lock().expect("lock poisoned");
     let latest = values.entry(key.to_owned()).or_default();
     if value > *latest {
         *latest = value;
     }
 }
 
-/// Sends a write to the other owners, and waits for no answer.
-fn copy(view: &View, key: &str, write: &str) {
+/// Sends a write to the key's other owners without waiting for a response.
+fn replicate(view: &View, key: &str, write: &str) {
     let ring = ring(view);
-    let owners = ring.owners(key, COPIES).into_iter();
+    let owners = ring.owners(key, REPLICAS).into_iter();
     for owner in owners.filter(|owner| !owner.is_me) {
         let _ = send(owner, write);
     }
 }
 
-/// Keeps each value where it belongs: when the ring changes, owners that lack it get it.
+/// Transfers values to their new owners whenever the ring changes.
 ///
-/// This waits for their answers, so it is no task for a thread that has others.
-pub(crate) async fn follow(node: &Handle, values: &Values) {
-    let (mut members, mut before) = (node.watch(), ring(&node.view()));
+/// Transfers use blocking I/O, so this should not share a thread with other tasks.
+pub(crate) async fn rebalance(node: &Handle, values: &Values) {
+    let mut members = node.watch();
+    let mut before = ring(&node.view());
     while let Some(update) = members.next().await {
-        update.changes.iter().for_each(|it| println!("{it}"));
+        update
+            .changes
+            .iter()
+            .for_each(|change| println!("{change}"));
         if update.view.me().is_none() {
             break;
         }
         let after = ring(&update.view);
-        // If an owner did not answer, the next change tries again.
-        if after != before && hand_over(values, &before, &after).is_ok() {
+        // A failed transfer is retried on the next membership change.
+        if after != before && transfer(values, &before, &after).is_ok() {
             before = after;
         }
     }
 }
 
-fn hand_over(values: &Values, before: &Ring, after: &Ring) -> io::Result<()> {
-    let all = values.lock().expect("no panic").clone();
+fn transfer(values: &Values, before: &Ring, after: &Ring) -> io::Result<()> {
+    let all = values.lock().expect("lock poisoned").clone();
     for (key, (written, value)) in all {
-        for owner in after.moved(before, &key, COPIES) {
+        for owner in after.moved(before, &key, REPLICAS) {
             request(owner, &format!("{key}={value}\n{written}"))?;
         }
-        let owners = after.owners(&key, COPIES);
+        let owners = after.owners(&key, REPLICAS);
         if !owners.iter().any(|owner| owner.is_me) {
-            values.lock().expect("no panic").remove(&key);
+            values.lock().expect("lock poisoned").remove(&key);
         }
     }
     Ok(())
 }
 
-/// Sends a request to the owners of its key, until one of them has a value.
-pub(crate) fn ask(ring: &Ring, text: &str) -> Option<String> {
+/// Sends a request to each owner of its key in turn, and returns the first non-empty value.
+pub(crate) fn route(ring: &Ring, text: &str) -> Option<String> {
     let key = text.split('=').next()?;
-    let owners = ring.owners(key, COPIES).into_iter();
-    let mut answers = owners.filter_map(|owner| request(owner, text).ok());
-    answers.find(|value| !value.is_empty())
+    let owners = ring.owners(key, REPLICAS).into_iter();
+    let mut responses = owners.filter_map(|owner| request(owner, text).ok());
+    responses.find(|value| !value.is_empty())
 }
 
 pub(crate) fn request(to: &MemberView, text: &str) -> io::Result<String> {
     let key = text.split('=').next().unwrap_or_default();
     let attempt = || {
-        let (socket, mut buffer) = (send(to, text)?, [0; 1_500]);
+        let socket = send(to, text)?;
+        let mut buffer = [0; 1_500];
         socket.set_read_timeout(Some(Duration::from_secs(1)))?;
         let len = socket.recv(&mut buffer)?;
-        let answer = String::from_utf8_lossy(&buffer[..len]);
-        // A late answer to the one that had this port before is about another key.
-        let value = answer.strip_prefix(key).and_then(|it| it.strip_prefix('='));
+        let response = String::from_utf8_lossy(&buffer[..len]);
+        // Check the key: this may be a late response to an earlier socket with the same port.
+        let value = response
+            .strip_prefix(key)
+            .and_then(|rest| rest.strip_prefix('='));
         Ok(value.ok_or(io::ErrorKind::InvalidData)?.to_owned())
     };
     attempt()
@@ -194,7 +206,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 }
 
 pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
-    let addrs: Result<Vec<SocketAddr>, _> = env::args().skip(1).map(|a| a.parse()).collect();
+    let addrs: Result<Vec<SocketAddr>, _> = env::args().skip(1).map(|arg| arg.parse()).collect();
     let Ok([addr, seeds @ ..]) = addrs.as_deref() else {
         return Err("usage: cache BIND_ADDR [SEED_ADDR]..., each like 127.0.0.1:7000".into());
     };
@@ -204,14 +216,14 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         addr: *addr,
         seeds: seeds.to_vec(),
     })?;
-    let asked = node.clone();
+    let client = node.clone();
     thread::spawn(move || {
         for text in io::stdin().lines().map_while(Result::ok) {
-            println!("{:?}", ask(&ring(&asked.view()), &text));
+            println!("{:?}", route(&ring(&client.view()), &text));
         }
-        asked.leave();
+        client.leave();
     });
-    follow(&node, &values).await;
+    rebalance(&node, &values).await;
     node.shut_down(Duration::from_secs(3)).await;
     Ok(())
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: CC0-1.0
-//! A cluster member on tokio. In two terminals:
+//! A node on tokio that prints membership events.
+//!
+//! Run it in two terminals:
 //!
 //! ```sh
 //! cargo run -p foca-runtime-tokio --example tokio -- 127.0.0.1:7000
 //! cargo run -p foca-runtime-tokio --example tokio -- 127.0.0.1:7001 127.0.0.1:7000
 //! ```
 //!
-//! ENTER leaves.
+//! Press Enter to leave the cluster.
 
 use std::error::Error;
 use std::net::SocketAddr;
@@ -29,7 +31,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (node, driver) = spawn(io, config)?;
     println!("{id} is up; press ENTER to leave");
 
-    // Handles work from any thread.
+    // A handle can be used from any thread.
     let leaver = node.clone();
     std::thread::spawn(move || {
         let _ = std::io::stdin().read_line(&mut String::new());
@@ -38,7 +40,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     while let Some(event) = node.next_event().await {
         println!("{event:?}, {} other members", node.members_count());
-        // Nobody accepts a goodbye from a member that was declared down for good.
+        // A defunct node cannot leave gracefully, because its peers ignore it.
         if matches!(event, Event::Left | Event::Defunct) {
             node.stop();
         }

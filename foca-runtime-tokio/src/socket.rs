@@ -1,4 +1,4 @@
-//! [`Io`] on tokio.
+//! The [`Io`] implementation for tokio.
 
 use std::future::{Future, pending};
 use std::io;
@@ -15,32 +15,32 @@ use tokio::runtime;
 use tokio::task::yield_now;
 use tokio::time::{self, Sleep};
 
-/// A UDP socket with a timer and a clock. Time counts from its creation.
+/// A UDP socket, timer and clock backed by tokio. The clock starts when the value is created.
 pub struct TokioIo {
-    /// The same socket twice: one to try, one to wait on. Tokio's own methods trust the last state
-    /// of its reactor, so they would miss a waiting datagram if the reactor has not run since.
+    /// Used for direct non-blocking I/O, while `reactor`, a duplicate, is used to wait for
+    /// readiness. Tokio's methods rely on cached readiness, so they miss a datagram that arrived
+    /// since the reactor last ran.
     socket: std::net::UdpSocket,
     reactor: Arc<UdpSocket>,
-    /// While a datagram waits to be sent: the same socket again. After a report about an earlier
-    /// datagram tokio takes a socket for writable for good.
+    /// A fresh registration of the socket, held while a send is blocked. After an ICMP error tokio
+    /// reports the original registration as writable forever.
     writable: Option<UdpSocket>,
-    /// Ends when the system has new reports about datagrams that we sent, for [`take_refusal`]. `None` while some may be
-    /// left.
-    reports: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
+    /// Resolves when new ICMP errors are queued on the socket. `None` until the queue is drained.
+    icmp_errors: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
     origin: time::Instant,
     sleep: Pin<Box<Sleep>>,
 }
 
 impl TokioIo {
-    /// Uses a socket that the caller has bound and configured.
+    /// Wraps a socket that the caller has bound and configured.
     ///
     /// # Errors
     ///
-    /// Errors of the system, and a call outside a tokio runtime.
+    /// Fails if called outside a tokio runtime, or if the socket cannot be registered with it.
     ///
     /// # Panics
     ///
-    /// If the runtime was built without I/O or time.
+    /// Panics if the runtime was built without I/O or time enabled.
     pub fn new(socket: std::net::UdpSocket) -> io::Result<Self> {
         current_runtime()?;
         socket.set_nonblocking(true)?;
@@ -50,29 +50,29 @@ impl TokioIo {
             socket,
             reactor,
             writable: None,
-            reports: None,
+            icmp_errors: None,
             origin,
             sleep: Box::pin(time::sleep_until(origin)),
         })
     }
 
-    /// The local address, with the port that the system chose for port 0.
+    /// Returns the bound address, including the port that the OS assigned for port 0.
     ///
     /// # Errors
     ///
-    /// Errors of the system.
+    /// Fails if the OS cannot report the address.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 }
 
-/// Waits until the reactor finds reports about datagrams that were sent.
-async fn next_reports(reactor: Arc<UdpSocket>) {
+/// Waits until the reactor reports error readiness, which signals queued ICMP errors.
+async fn wait_for_icmp_errors(reactor: Arc<UdpSocket>) {
     if reactor.ready(Interest::ERROR).await.is_err() {
-        // The runtime ends, which receiving tells the driver.
+        // The runtime is shutting down. The driver learns that from `poll_recv`.
         return pending().await;
     }
-    // Tokio forgets the state that it knows when an operation would block.
+    // Returning `WouldBlock` clears tokio's cached readiness.
     let _ = reactor.try_io(Interest::ERROR, || {
         Err::<(), _>(io::ErrorKind::WouldBlock.into())
     });
@@ -80,9 +80,7 @@ async fn next_reports(reactor: Arc<UdpSocket>) {
 
 pub(crate) fn current_runtime() -> io::Result<runtime::Handle> {
     runtime::Handle::try_current().map_err(|_| {
-        io::Error::other(
-            "no tokio runtime here: call this from async code, as under #[tokio::main]",
-        )
+        io::Error::other("no tokio runtime: call this from within one, e.g. under #[tokio::main]")
     })
 }
 
@@ -106,11 +104,11 @@ impl Io for TokioIo {
                 || self.reactor.try_io(Interest::READABLE, &mut receive),
                 || self.reactor.poll_recv_ready(cx),
             ),
-            outcome => Poll::Ready(outcome),
+            result => Poll::Ready(result),
         }
     }
 
-    /// Windows reports an error instead.
+    /// Unix truncates an oversized datagram, whereas Windows returns an error.
     fn cuts_off(&self) -> bool {
         cfg!(unix)
     }
@@ -122,22 +120,22 @@ impl Io for TokioIo {
         to: SocketAddr,
     ) -> Poll<io::Result<()>> {
         let send = || self.socket.send_to(datagram, to).map(|_| ());
-        let outcome = poll_nonblocking(
+        let result = poll_nonblocking(
             || despite_reports(send),
             || {
                 if let Some(writable) = &self.writable {
                     ready!(writable.poll_send_ready(cx))?;
                 }
-                let again = UdpSocket::from_std(self.socket.try_clone()?)?;
-                let waits = again.poll_send_ready(cx);
-                self.writable = Some(again);
-                waits
+                let duplicate = UdpSocket::from_std(self.socket.try_clone()?)?;
+                let readiness = duplicate.poll_send_ready(cx);
+                self.writable = Some(duplicate);
+                readiness
             },
         );
-        if outcome.is_ready() {
+        if result.is_ready() {
             self.writable = None;
         }
-        outcome
+        result
     }
 
     fn poll_refused(
@@ -146,23 +144,23 @@ impl Io for TokioIo {
         quoted: &mut [u8],
     ) -> Poll<(usize, SocketAddr)> {
         loop {
-            let reports = match &mut self.reports {
-                Some(reports) => reports,
+            let icmp_errors = match &mut self.icmp_errors {
+                Some(icmp_errors) => icmp_errors,
                 None => match take_refusal(&self.socket, quoted) {
-                    Some(refusal) => return Poll::Ready(refusal),
+                    Some(error) => return Poll::Ready(error),
                     None => self
-                        .reports
-                        .insert(Box::pin(next_reports(Arc::clone(&self.reactor)))),
+                        .icmp_errors
+                        .insert(Box::pin(wait_for_icmp_errors(Arc::clone(&self.reactor)))),
                 },
             };
-            ready!(reports.as_mut().poll(cx));
-            self.reports = None;
+            ready!(icmp_errors.as_mut().poll(cx));
+            self.icmp_errors = None;
         }
     }
 
     fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
         let since_origin = Duration::from_micros(deadline.as_micros());
-        // A deadline beyond the range of the system's clock never passes.
+        // A deadline that overflows the system clock never expires.
         if let Some(deadline) = self.origin.checked_add(since_origin)
             && deadline != self.sleep.deadline()
         {
@@ -171,9 +169,10 @@ impl Io for TokioIo {
         self.sleep.as_mut().poll(cx)
     }
 
-    /// A task that wakes itself is polled up to 61 times before tokio looks at its reactor.
+    /// Yields to the reactor. Tokio polls a self-waking task up to 61 times before it checks for
+    /// I/O.
     fn give_way(&mut self, cx: &mut Context<'_>) {
-        // Its first poll hands the waker to the scheduler; nothing else is needed.
+        // One poll is enough: it hands the waker to the scheduler.
         let _ = pin!(yield_now()).poll(cx);
     }
 

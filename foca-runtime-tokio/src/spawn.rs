@@ -1,4 +1,4 @@
-//! Binds a socket and starts a member.
+//! Socket binding and node startup.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,37 +9,34 @@ use tokio::task::JoinHandle;
 use crate::TokioIo;
 use crate::socket::current_runtime;
 
-/// Binds a UDP socket. Port 0 lets the system choose; [`TokioIo::local_addr`] returns its choice.
+/// Binds a UDP socket. With port 0 the OS assigns a port; see [`TokioIo::local_addr`].
 ///
-/// Other members use the address of the identity instead. It differs behind address translation, or
-/// if the socket is bound to all addresses of the host.
+/// Peers send to the address in the node's identity, which differs from the bind address behind NAT
+/// or when binding to a wildcard address.
 ///
 /// # Errors
 ///
-/// Errors of the system, and a call outside a tokio runtime.
+/// Fails if the address cannot be bound, or if called outside a tokio runtime.
 ///
 /// # Panics
 ///
-/// If the runtime was built without I/O or time.
+/// Panics if the runtime was built without I/O or time enabled.
 pub fn bind(addr: SocketAddr) -> io::Result<TokioIo> {
     let socket = bind_udp(addr)?;
     hear_refusals(&socket);
     TokioIo::new(socket)
 }
 
-/// Starts a member on the current tokio runtime.
+/// Spawns a node on the current tokio runtime.
 ///
-/// Its task ends after [`Handle::shut_down`] or [`Handle::stop`], or when the socket fails, and its
-/// result says which. Aborting the task ends the member without a goodbye. Dropping the
+/// The task returns `Ok` after [`Handle::shut_down`] or [`Handle::stop`], and an error if the
+/// socket fails. Aborting the task stops the node without a graceful leave. Dropping the
 /// [`JoinHandle`] leaves it running.
 ///
 /// # Errors
 ///
-/// If the configuration is invalid, or it is called outside a tokio runtime.
-#[expect(
-    clippy::type_complexity,
-    reason = "the pair is taken apart where it is received"
-)]
+/// Fails if the configuration is invalid, or if called outside a tokio runtime.
+#[expect(clippy::type_complexity, reason = "callers destructure the pair")]
 pub fn spawn<I, C, B>(
     io: TokioIo,
     config: NodeConfig<I, C, B>,

@@ -1,4 +1,4 @@
-//! The cache example, in virtual time over real sockets.
+//! Tests of the cache example, with real sockets and paused time.
 
 #![allow(dead_code, reason = "the example has a main function as well")]
 
@@ -12,12 +12,12 @@ use tokio::time::{sleep, timeout};
 #[path = "../examples/cache.rs"]
 mod cache;
 
-use cache::{COPIES, Settings, ask, follow, request, ring, start};
+use cache::{REPLICAS, Settings, rebalance, request, ring, route, start};
 
-/// Deadline of each wait, in virtual time.
-const DEADLINE: Duration = Duration::from_secs(60);
+/// Timeout of each wait, in virtual time.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-const PLACES: [(&str, &str); 4] = [
+const MEMBERS: [(&str, &str); 4] = [
     ("cache-1", "a"),
     ("cache-2", "a"),
     ("cache-3", "b"),
@@ -28,63 +28,61 @@ fn keys() -> impl Iterator<Item = String> {
     (0..16).map(|n| format!("user:{n}"))
 }
 
-/// Starts a member as the example does. Each time it has another address.
-async fn run((name, zone): (&str, &str), others: &[Handle]) -> io::Result<Handle> {
+/// Starts a cache node on a new port and waits until it is ready.
+async fn start_node((name, zone): (&str, &str), peers: &[Handle]) -> io::Result<Handle> {
     let (node, values) = start(Settings {
         name: name.to_owned(),
         zone: zone.to_owned(),
         addr: ([127, 0, 0, 1], 0).into(),
-        seeds: others
+        seeds: peers
             .iter()
-            .map(|it| it.identity().socket_addr())
+            .map(|peer| peer.identity().socket_addr())
             .collect(),
     })?;
-    let followed = node.clone();
-    tokio::spawn(async move { follow(&followed, &values).await });
-    timeout(DEADLINE, node.ready()).await??;
+    let watcher = node.clone();
+    tokio::spawn(async move { rebalance(&watcher, &values).await });
+    timeout(TIMEOUT, node.ready()).await??;
     Ok(node)
 }
 
 async fn cluster() -> io::Result<Vec<Handle>> {
     let mut nodes = Vec::new();
-    for place in PLACES {
-        nodes.push(run(place, &nodes).await?);
+    for member in MEMBERS {
+        nodes.push(start_node(member, &nodes).await?);
     }
     for node in &nodes {
         let complete = node.wait_until(|view| ring(view).owners("", 4).len() == 4);
-        timeout(DEADLINE, complete).await??;
+        timeout(TIMEOUT, complete).await??;
     }
     Ok(nodes)
 }
 
-/// What was written last under each key.
+/// The last value written to each key.
 type Written = BTreeMap<String, String>;
 
 fn write(node: &Handle, written: &mut Written, key: String, value: String) {
-    let answer = ask(&ring(&node.view()), &format!("{key}={value}"));
-    assert_eq!(answer.as_ref(), Some(&value));
+    let response = route(&ring(&node.view()), &format!("{key}={value}"));
+    assert_eq!(response.as_ref(), Some(&value));
     written.insert(key, value);
 }
 
-/// For some seconds members write in turn, and the next one finds a value for every key. Then the last value of each key
-/// is at both of its owners, in two zones.
+/// Writes through each node in turn for three seconds, while the next node reads every key. Then
+/// checks that both owners of each key, in different zones, hold its latest value.
 async fn check(nodes: &[Handle], written: &mut Written) -> io::Result<()> {
     for round in 0..12 {
-        let (writer, reader) = (
-            &nodes[round % nodes.len()],
-            &nodes[(round + 1) % nodes.len()],
-        );
+        let writer = &nodes[round % nodes.len()];
+        let reader = &nodes[(round + 1) % nodes.len()];
         let new = format!("{round} of {}", nodes[0].identity());
         write(writer, written, new.clone(), "new".to_owned());
         write(writer, written, "latest".to_owned(), new);
         let ring = ring(&reader.view());
-        let missed = written.keys().find(|key| ask(&ring, key).is_none());
+        let missed = written.keys().find(|key| route(&ring, key).is_none());
         assert_eq!(missed, None, "{} in round {round}", reader.identity());
         sleep(Duration::from_millis(250)).await;
     }
     let ring = ring(&nodes[0].view());
     for (key, value) in written {
-        let owners = ring.owners(key, COPIES);
+        let owners = ring.owners(key, REPLICAS);
         let zones: BTreeSet<&str> = owners.iter().map(|owner| owner.tag("zone")).collect();
         assert_eq!(zones.len(), owners.len());
         for owner in owners {
@@ -101,20 +99,20 @@ async fn rolling_restart_misses_no_value() -> io::Result<()> {
     for key in keys() {
         write(&nodes[0], &mut written, key, "first".to_owned());
     }
-    for place in PLACES {
+    for member in MEMBERS {
         let leaving = nodes.remove(0);
         assert!(leaving.shut_down(Duration::from_secs(3)).await);
         check(&nodes, &mut written).await?;
-        nodes.push(run(place, &nodes).await?);
+        nodes.push(start_node(member, &nodes).await?);
         check(&nodes, &mut written).await?;
         assert_eq!(ring(&nodes[0].view()).owners("", 9).len(), 4);
     }
     Ok(())
 }
 
-/// Others take over the values of a crashed member once it has been gone for too long.
+/// A crashed member's keys are reassigned once its retention period expires.
 #[tokio::test(start_paused = true)]
-async fn values_get_a_second_owner_when_one_does_not_return() -> io::Result<()> {
+async fn crashed_members_keys_are_reassigned() -> io::Result<()> {
     let mut nodes = cluster().await?;
     let mut written = Written::new();
     for key in keys() {
@@ -123,10 +121,10 @@ async fn values_get_a_second_owner_when_one_does_not_return() -> io::Result<()> 
     nodes.remove(0).stop();
     let owners = |node: &Handle| -> usize {
         let ring = ring(&node.view());
-        keys().map(|key| ring.owners(key, COPIES).len()).sum()
+        keys().map(|key| ring.owners(key, REPLICAS).len()).sum()
     };
     sleep(Duration::from_secs(20)).await;
-    assert!(owners(&nodes[0]) < 32, "they wait for it");
+    assert!(owners(&nodes[0]) < 32, "keys were reassigned too early");
     sleep(Duration::from_secs(20)).await;
     assert_eq!(owners(&nodes[0]), 32);
     check(&nodes, &mut written).await

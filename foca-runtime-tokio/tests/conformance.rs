@@ -1,4 +1,4 @@
-//! The conformance suite on both kinds of tokio runtime.
+//! The conformance suite on the current-thread and multi-thread runtimes.
 
 use std::future::Future;
 use std::io;

@@ -1,11 +1,11 @@
-//! READMEs show code that is compiled.
+//! Checks that the README examples match compiled code.
 
 use std::net::SocketAddr;
 
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
 
 #[tokio::test(start_paused = true)]
-async fn a_crash_is_noticed() -> std::io::Result<()> {
+async fn crash_is_detected() -> std::io::Result<()> {
     let member = |seeds: Vec<SocketAddr>| {
         let io = bind(([127, 0, 0, 1], 0).into())?;
         let me = NodeId::starting_now(io.local_addr()?);
@@ -20,11 +20,11 @@ async fn a_crash_is_noticed() -> std::io::Result<()> {
     Ok(())
 }
 
-/// The README of the repository is not part of any crate's documentation, so nothing else compiles
-/// it.
+/// No crate includes the root README in its docs, so its example is not a doctest.
 #[test]
 fn repository_readme_shows_compiled_example() {
-    let example = |readme: &'static str| readme.split("```").find(|it| it.starts_with("rust"));
+    let example =
+        |readme: &'static str| readme.split("```").find(|block| block.starts_with("rust"));
     let compiled = example(include_str!("../README.md")).expect("an example");
     assert_eq!(example(include_str!("../../README.md")), Some(compiled));
 }
@@ -32,7 +32,9 @@ fn repository_readme_shows_compiled_example() {
 #[test]
 fn readme_shows_the_test_above() {
     let readme = include_str!("../README.md");
-    let mut shown = readme.split("```").filter(|it| it.contains("start_paused"));
+    let mut shown = readme
+        .split("```")
+        .filter(|block| block.contains("start_paused"));
     let shown = shown.next().expect("a test in virtual time");
     let code = shown.strip_prefix("rust,no_run\n").expect("code in Rust");
     assert!(include_str!("readme.rs").contains(code));

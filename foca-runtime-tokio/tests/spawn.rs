@@ -1,4 +1,4 @@
-//! `bind` and `spawn`, as an application uses them.
+//! Tests of `bind`, `spawn` and `TokioIo`.
 
 use std::future::{Future, poll_fn};
 use std::io::ErrorKind;
@@ -15,13 +15,13 @@ use foca_runtime_tokio::{
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
 }
 
-fn member(seeds: &[SocketAddr]) -> (Handle, JoinHandle<std::io::Result<()>>) {
+fn spawn_node(seeds: &[SocketAddr]) -> (Handle, JoinHandle<std::io::Result<()>>) {
     let io = bind(loopback()).expect("a free port");
     let id = NodeId::starting_now(io.local_addr().expect("a bound socket"));
     let config = NodeConfig::new(id, PostcardCodec)
@@ -31,27 +31,27 @@ fn member(seeds: &[SocketAddr]) -> (Handle, JoinHandle<std::io::Result<()>>) {
     spawn(io, config).expect("a valid configuration")
 }
 
-async fn in_time<T>(future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future).await.expect("it takes too long")
+async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
+    timeout(TIMEOUT, future).await.expect("timed out")
 }
 
 #[tokio::test]
 async fn stopped_member_completes_its_task() {
-    let (first, _) = member(&[]);
-    let (second, task) = member(&[first.identity().socket_addr()]);
+    let (first, _) = spawn_node(&[]);
+    let (second, task) = spawn_node(&[first.identity().socket_addr()]);
     let joined = async { while second.next_event().await != Some(Event::Joined) {} };
-    in_time(joined).await;
+    with_timeout(joined).await;
     second.leave();
-    in_time(second.left()).await;
+    with_timeout(second.left()).await;
     second.stop();
-    assert!(in_time(task).await.expect("no panic").is_ok());
+    assert!(with_timeout(task).await.expect("no panic").is_ok());
 }
 
 #[tokio::test]
-async fn aborted_task_ends_the_events() {
-    let (first, task) = member(&[]);
+async fn aborting_the_task_closes_the_event_stream() {
+    let (first, task) = spawn_node(&[]);
     task.abort();
-    assert_eq!(in_time(first.next_event()).await, None);
+    assert_eq!(with_timeout(first.next_event()).await, None);
 }
 
 #[test]
@@ -63,13 +63,13 @@ fn bind_needs_a_runtime() {
 async fn invalid_configuration_is_an_error() {
     let io = bind(loopback()).expect("a free port");
     let config = NodeConfig::new(NodeId::starting_now(loopback()), PostcardCodec);
-    let error = spawn(io, config).expect_err("port 0 is no identity");
+    let error = spawn(io, config).expect_err("port 0 cannot be advertised");
     assert_eq!(error.kind(), ErrorKind::InvalidInput);
 
     let io = bind(loopback()).expect("a free port");
     let elsewhere = "[::1]:7000".parse().expect("an address");
     let config = NodeConfig::new(NodeId::starting_now(elsewhere), PostcardCodec);
-    let error = spawn(io, config).expect_err("an IPv4 socket gets nothing over IPv6");
+    let error = spawn(io, config).expect_err("address families differ");
     assert_eq!(error.kind(), ErrorKind::InvalidInput);
 }
 
@@ -82,9 +82,8 @@ async fn datagram_is_read_before_the_reactor_runs() {
     assert!(io.poll_recv(&mut context, &mut buf).is_pending());
 
     let peer = UdpSocket::bind(loopback()).expect("a free port");
-    peer.send_to(b"ack", addr)
-        .expect("loopback takes datagrams");
-    // This blocks the only thread, so only the socket itself can know of the datagram.
+    peer.send_to(b"ack", addr).expect("send failed");
+    // Block the only thread, so that the reactor cannot see the datagram.
     std::thread::sleep(Duration::from_millis(50));
     let received = io.poll_recv(&mut context, &mut buf);
     assert!(matches!(received, Poll::Ready(Ok((3, _)))), "{received:?}");
@@ -96,7 +95,7 @@ async fn deadlines_of_any_size_are_accepted() {
     let mut context = Context::from_waker(Waker::noop());
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
     let soon = io.now() + Duration::from_millis(20);
-    in_time(poll_fn(|cx| io.poll_sleep(cx, soon))).await;
+    with_timeout(poll_fn(|cx| io.poll_sleep(cx, soon))).await;
     assert!(io.now() >= soon);
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
     assert!(io.poll_sleep(&mut context, Instant::ZERO).is_ready());
@@ -105,10 +104,10 @@ async fn deadlines_of_any_size_are_accepted() {
 #[tokio::test]
 async fn yielding_lets_the_reactor_run() {
     let mut io = bind(loopback()).expect("a free port");
-    let turns = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&turns);
+    let polls = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&polls);
     let busy = tokio::spawn(poll_fn(move |cx| {
-        counted.fetch_add(1, Ordering::Relaxed);
+        counter.fetch_add(1, Ordering::Relaxed);
         io.give_way(cx);
         Poll::<()>::Pending
     }));
@@ -118,23 +117,25 @@ async fn yielding_lets_the_reactor_run() {
         .expect("a free port");
     let addr = socket.local_addr().expect("a bound socket");
     let peer = UdpSocket::bind(loopback()).expect("a free port");
-    peer.send_to(b"ping", addr)
-        .expect("loopback takes datagrams");
-    in_time(socket.recv_from(&mut [0; 64]))
+    peer.send_to(b"ping", addr).expect("send failed");
+    with_timeout(socket.recv_from(&mut [0; 64]))
         .await
         .expect("a datagram");
-    let turns = turns.load(Ordering::Relaxed);
-    assert!((1..=3).contains(&turns), "{turns} turns before the reactor");
+    let polls = polls.load(Ordering::Relaxed);
+    assert!(
+        (1..=3).contains(&polls),
+        "{polls} polls before the reactor ran"
+    );
     busy.abort();
 }
 
 #[tokio::test]
-async fn socket_of_the_program_works_without_reports() {
+async fn custom_socket_works_without_icmp_errors() {
     let socket = || UdpSocket::bind(loopback()).expect("a free port");
     let closed = socket().local_addr().expect("a bound socket");
     let mut io = TokioIo::new(socket()).expect("a socket");
     for _ in 0..3 {
-        let sent = in_time(poll_fn(|cx| io.poll_send(cx, b"refused", closed))).await;
+        let sent = with_timeout(poll_fn(|cx| io.poll_send(cx, b"refused", closed))).await;
         assert!(sent.is_ok(), "{sent:?}");
     }
     let refused = poll_fn(|cx| io.poll_refused(cx, &mut [0; 64]));
