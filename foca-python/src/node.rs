@@ -162,7 +162,7 @@ impl Node {
     }
 
     #[getter]
-    fn unanswered(&self) -> PyResult<Option<String>> {
+    fn unreachable_seeds(&self) -> PyResult<Option<String>> {
         self.lifecycle.check_process()?;
         Ok(self.handle.unanswered())
     }

@@ -41,13 +41,13 @@ def test_failed_flush_is_reported(
         time.sleep(0.01)
 
 
-def test_unanswered_outlasts_the_join_timeout() -> None:
+def test_unreachable_seeds_outlast_the_join_timeout() -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 0))
         seed = f"127.0.0.1:{silent.getsockname()[1]}"
         node = blocking.join(ANY, seeds=[seed], profile="local", join_timeout=0.1)
         node.ready(timeout=20)
-        assert node.unanswered == seed
+        assert node.unreachable_seeds == seed
     with node, blocking.join(seed, seeds=[node.addr], profile="local"):
         node.wait_for_members(2, timeout=20)
-        assert node.unanswered is None
+        assert node.unreachable_seeds is None

@@ -149,13 +149,13 @@ class RunningNode:
         return self._native.not_ready
 
     @property
-    def unanswered(self) -> str | None:
+    def unreachable_seeds(self) -> str | None:
         """The seeds, while no peer has answered yet. ``None`` afterwards, or without seeds.
 
         A member that is ready all the same is the first one, or cut off. A readiness check for
-        rolling updates should fail while ``node.not_ready or node.unanswered``.
+        rolling updates should fail while ``node.not_ready or node.unreachable_seeds``.
         """
-        return self._native.unanswered
+        return self._native.unreachable_seeds
 
     def ring(self, /, **tags: str) -> Ring:
         """Return the hash ring of the members that have all these tags in ``meta``.
