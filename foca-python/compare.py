@@ -1,6 +1,6 @@
 """Compare this package with ``kinship`` on the same tasks, and print a table.
 
-Both run with their profile ``lan``, in five processes on this machine. Needs
+Each runs five local processes with its ``lan`` profile. Requires
 ``pip install kinship``.
 """
 
@@ -46,28 +46,28 @@ with Cluster(config) as cluster:
 
 
 class Process:
-    """A member, and its output."""
+    """A member process and its log."""
 
-    def __init__(self, package: str, addr: str, seed: str, folder: Path) -> None:
-        """Start it."""
+    def __init__(self, package: str, addr: str, seed: str, directory: Path) -> None:
+        """Start the process."""
         self.addr = addr
-        self.log = folder / addr
+        self.log = directory / addr
         with self.log.open("w") as log:
             command = [sys.executable, "-c", PROGRAMS[package], addr, seed]
             self.process = subprocess.Popen(command, stdout=log, stderr=subprocess.DEVNULL)
 
     def reported(self, kind: str, addr: str, since: float) -> float:
-        """Wait until it reports this change, and return the time of the report."""
+        """Wait until the process reports this change, and return the time of the report."""
         for _ in range(6000):
             for line in self.log.read_text().splitlines():
                 when, *what = line.split()
                 if what == [kind, addr] and float(when) >= since:
                     return float(when)
             time.sleep(0.01)
-        raise TimeoutError(f"{self.addr} did not tell that {addr} is {kind}")
+        raise TimeoutError(f"{self.addr} did not report that {addr} is {kind}")
 
     def memory(self) -> float:
-        """Return its resident memory in MB."""
+        """Return the resident memory in MB."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         (line,) = (line for line in status.splitlines() if line.startswith("VmRSS"))
         return int(line.split()[1]) / 1000
@@ -85,36 +85,36 @@ def import_time(module: str) -> float:
 
 
 def measure(package: str, first_port: int) -> dict[str, str]:
-    """Form a cluster, then end and restart its last member repeatedly."""
+    """Form a cluster, then stop and restart its last member repeatedly."""
     addrs = [f"127.0.0.1:{first_port + number}" for number in range(MEMBERS)]
     times: dict[str, list[float]] = {"up": [], "down": [], "left": []}
     memory: list[float] = []
-    with tempfile.TemporaryDirectory() as folder:
-        others = [Process(package, addr, addrs[0], Path(folder)) for addr in addrs[:-1]]
+    with tempfile.TemporaryDirectory() as directory:
+        peers = [Process(package, addr, addrs[0], Path(directory)) for addr in addrs[:-1]]
         try:
             for number in range(2 * ROUNDS):
                 since = time.time()
-                last = Process(package, addrs[-1], addrs[0], Path(folder))
-                reported = [other.reported("up", last.addr, since) for other in others]
+                last = Process(package, addrs[-1], addrs[0], Path(directory))
+                reported = [peer.reported("up", last.addr, since) for peer in peers]
                 times["up"].append(max(reported) - since)
                 time.sleep(1)
                 memory.append(last.memory())
-                ending, kind = [(signal.SIGKILL, "down"), (signal.SIGINT, "left")][number % 2]
+                signum, kind = [(signal.SIGKILL, "down"), (signal.SIGINT, "left")][number % 2]
                 since = time.time()
-                last.process.send_signal(ending)
-                reported = [other.reported(kind, last.addr, since) for other in others]
+                last.process.send_signal(signum)
+                reported = [peer.reported(kind, last.addr, since) for peer in peers]
                 times[kind].append(max(reported) - since)
                 last.process.wait()
         finally:
-            for process in others:
+            for process in peers:
                 process.process.kill()
     seconds = {kind: f"{statistics.median(values):.2f} s" for kind, values in times.items()}
     return {
         "`import`": f"{import_time(package.replace('-', '_')) * 1000:.0f} ms",
-        "a process starts, and the four others list it": seconds["up"],
-        "it is ended with Ctrl-C, and the others know": seconds["left"],
-        "it is ended with `kill -9`, and the others know": seconds["down"],
-        "memory of the process": f"{statistics.median(memory):.0f} MB",
+        "join, until all four peers see it": seconds["up"],
+        "graceful leave (Ctrl-C), until all peers see it": seconds["left"],
+        "crash (`kill -9`), until all peers detect it": seconds["down"],
+        "resident memory": f"{statistics.median(memory):.0f} MB",
     }
 
 

@@ -1,8 +1,8 @@
-"""Web workers that know each other, and run a job in one process only.
+"""Web workers that form a cluster and elect one process to run a job.
 
     uvicorn workers:app --workers 4
 
-Ask http://127.0.0.1:8000/members, kill a worker, and ask again.
+Request http://127.0.0.1:8000/members, kill a worker, and request it again.
 """
 
 import asyncio
@@ -14,7 +14,7 @@ from foca_cluster import Member, Node
 
 
 def join() -> Node:
-    """Join the other workers of this host."""
+    """Join the other workers on this host."""
     meta = {"role": "worker"}
     return foca_cluster.join("127.0.0.1:0", folder="workers.members", cluster="workers", meta=meta)
 
@@ -23,7 +23,7 @@ async def work(node: Node) -> None:
     """Run the job every second, if this worker leads."""
     election = node.election(role="worker")
     while True:
-        # A store would reject a token that is lower than the greatest one it saw.
+        # A real job passes the token to its store, which rejects writes with an older one.
         token = (await election.elected()).token
         print(f"process {os.getpid()} runs the job with token {token}", flush=True)
         await asyncio.sleep(1)
@@ -34,6 +34,6 @@ app = FastAPI(lifespan=foca_cluster.lifespan(join, work))
 
 @app.get("/members")
 def members(request: Request) -> dict[str, int | tuple[Member, ...]]:
-    """Return the members, and which process answers."""
+    """Return the members, and the ID of the responding process."""
     node: Node = request.state.node
     return {"process": os.getpid(), "members": node.members}

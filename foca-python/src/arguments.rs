@@ -22,7 +22,7 @@ pub(crate) fn advertised(bound: SocketAddr, advertise: Option<SocketAddr>) -> Py
         let hint = match error {
             AdvertisedError::Family { .. } => "both must be IPv4, or both IPv6",
             AdvertisedError::Unusable { .. } | _ => {
-                "say with advertise=\"IP:PORT\" where they reach this one"
+                "set advertise=\"IP:PORT\" to an address that peers can reach"
             }
         };
         PyValueError::new_err(format!("{error}: {hint}"))

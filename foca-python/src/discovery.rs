@@ -32,7 +32,7 @@ impl DiscoveryDir {
         let found = path.metadata()?;
         if found.uid() != geteuid().as_raw() || found.mode() & 0o022 != 0 {
             let problem = format!(
-                "other users can write to {}, so they could make this member send to any address",
+                "other users can write to {}, which would let them inject seed addresses",
                 path.display()
             );
             return Err(io::Error::new(ErrorKind::PermissionDenied, problem));

@@ -37,7 +37,7 @@ impl Lifecycle {
             return Ok(());
         }
         Err(EndedError::new_err(format!(
-            "this member belongs to process {}, from which this one was forked: join again in this one",
+            "this node belongs to process {}: call join again after a fork",
             self.process
         )))
     }

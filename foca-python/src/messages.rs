@@ -129,7 +129,7 @@ impl Query {
     fn take(&self) -> PyResult<runtime::Question> {
         self.lifecycle.check_process()?;
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        let answered = || PyRuntimeError::new_err("this question has been answered");
+        let answered = || PyRuntimeError::new_err("this query has been answered");
         open.take().ok_or_else(answered)
     }
 }

@@ -35,8 +35,7 @@ use crate::messages::{self, Events, PendingQuery, Queries, Text};
 use crate::ready::Ready;
 use crate::ring::Ring;
 
-const DEFUNCT: &str =
-    "this member was declared down for good: another one uses its address, or pretends to";
+const DEFUNCT: &str = "this node is defunct: another process uses or spoofs its address";
 
 /// A running node. Dropping this object does not stop it; call `begin_leave`.
 #[pyclass(frozen, module = "foca_cluster._native")]
@@ -69,7 +68,7 @@ impl Node {
 #[pymethods]
 impl Node {
     #[new]
-    #[expect(clippy::too_many_arguments, reason = "those of `join`")]
+    #[expect(clippy::too_many_arguments, reason = "mirrors the arguments of `join`")]
     fn new(
         py: Python<'_>,
         addr: &str,
@@ -342,7 +341,7 @@ fn run(
         match driver.await {
             Ok(Ok(())) => is_defunct.then(|| DEFUNCT.to_owned()),
             Ok(Err(error)) => Some(format!("the socket failed: {error}")),
-            Err(error) => Some(format!("the member failed: {error}")),
+            Err(error) => Some(format!("the node failed: {error}")),
         }
     })
 }

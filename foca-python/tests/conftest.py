@@ -1,4 +1,4 @@
-"""Helpers to run members and programs on this machine."""
+"""Fixtures that run local nodes and subprocesses."""
 
 import os
 import signal
@@ -15,7 +15,7 @@ Changes = Iterator[Change | None]
 
 
 def started(node: blocking.Node) -> Changes:
-    """Start to listen, and skip the first change."""
+    """Start watching, and skip the initial change."""
     changes = node.watch(timeout=20)
     first = next(changes)
     assert first is not None
@@ -35,14 +35,14 @@ def history(changes: Changes, addr: str, last: str) -> list[str]:
     return kinds
 
 
-BEGINNING = """
+PRELUDE = """
 import asyncio, logging, os, signal, sys, time
 import foca_cluster
 from foca_cluster import Change, blocking
 
 # Shells start background jobs with Ctrl-C ignored.
 signal.signal(signal.SIGINT, signal.default_int_handler)
-# A busy machine is no fault of the program.
+# Ignore the stall warnings that a loaded machine causes.
 logging.getLogger("foca_cluster").addFilter(lambda it: "stood still" not in it.getMessage())
 
 def join(addr="127.0.0.1:0", seeds=sys.argv[1:]):
@@ -73,11 +73,11 @@ def run() -> Iterator[Callable[..., Program]]:
 
     yield start
     for program in programs:
-        # macOS refuses to kill those that have ended.
+        # macOS raises `PermissionError` for a group that has already exited.
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(program.pid, signal.SIGKILL)
     errors = "\n".join(program.communicate()[1] for program in programs)
-    # pytest shows it if the test has failed.
+    # pytest shows this only if the test fails.
     print(errors, file=sys.stderr)
     assert "panicked at" not in errors
     assert "Fatal Python error" not in errors
@@ -86,10 +86,10 @@ def run() -> Iterator[Callable[..., Program]]:
 @pytest.fixture
 def python(run: Callable[..., Program]) -> Callable[..., Program]:
     """Start a Python program that can ``join()``. Its arguments are seeds."""
-    return lambda code, *seeds: run(sys.executable, "-Wignore", "-c", BEGINNING + code, *seeds)
+    return lambda code, *seeds: run(sys.executable, "-Wignore", "-c", PRELUDE + code, *seeds)
 
 
 @pytest.fixture
 def agent() -> str:
-    """Return the agent's program: ``FOCA_AGENT_PROGRAM``, or the one on PATH."""
+    """Return the agent binary: ``FOCA_AGENT_PROGRAM``, or the one on PATH."""
     return os.environ.get("FOCA_AGENT_PROGRAM", "foca-agent")

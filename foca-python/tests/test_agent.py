@@ -42,11 +42,11 @@ def test_only_members_with_the_secret_join(
     file = tmp_path / "secret"
     file.write_text(secret)
     with blocking.join("127.0.0.1:0", secret=secret, profile="local") as node:
-        stranger = blocking.join("127.0.0.1:0", seeds=[node.addr], profile="local")
+        outsider = blocking.join("127.0.0.1:0", seeds=[node.addr], profile="local")
         options = ["--profile", "local", "-a", node.addr, "--secret-file", str(file)]
         run(agent, "run", "127.0.0.1:0", *options)
         assert len(node.wait_for_members(2, timeout=10)) == 2
         while node.stats()["datagrams_rejected_unsealed"] == 0:
             time.sleep(0.01)
-        assert len(stranger.members) == 1
-        stranger.leave()
+        assert len(outsider.members) == 1
+        outsider.leave()

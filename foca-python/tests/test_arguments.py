@@ -46,10 +46,10 @@ def test_seeds_must_be_a_list() -> None:
 
 def test_port_in_use_is_an_os_error() -> None:
     with blocking.join(ANY) as node:
-        with pytest.raises(OSError) as refused:
+        with pytest.raises(OSError) as error:
             blocking.join(node.addr)
-        assert refused.value.errno == errno.EADDRINUSE
-        assert refused.value.filename == node.addr
+        assert error.value.errno == errno.EADDRINUSE
+        assert error.value.filename == node.addr
 
 
 def test_advertised_address_is_used() -> None:
@@ -59,12 +59,12 @@ def test_advertised_address_is_used() -> None:
 
 
 @pytest.mark.parametrize("timeout", [-1, float("nan"), float("inf")])
-def test_invalid_timeouts_are_refused(timeout: float) -> None:
+def test_invalid_timeouts_are_rejected(timeout: float) -> None:
     with blocking.join(ANY) as node, pytest.raises(ValueError, match="number of seconds"):
         node.leave(timeout)
     with blocking.join(ANY) as node, pytest.raises(ValueError, match="number of seconds"):
         next(node.watch(timeout))
 
 
-def test_version_is_that_of_the_package() -> None:
+def test_version_matches_the_package() -> None:
     assert foca_cluster.__version__ == version("foca-cluster")

@@ -1,4 +1,4 @@
-"""Members in asyncio."""
+"""The asyncio API."""
 
 import asyncio
 import gc
@@ -36,7 +36,7 @@ def test_members_join_and_leave() -> None:
                 assert [member.addr for member in members if member.is_me] == [other.addr]
                 assert members == tuple(sorted(members, key=lambda member: member.port))
                 gone = other.addr
-            # The goodbye may have arrived already.
+            # The leave notice may have arrived already.
             async for _ in one.watch():
                 if gone not in [member.addr for member in one.members]:
                     break
@@ -76,14 +76,16 @@ def test_cancelled_wait_does_not_affect_others() -> None:
     asyncio.run(main())
 
 
-def test_iterators_go_on_after_a_time_limit() -> None:
+def test_iterators_survive_a_timeout() -> None:
     async def main() -> None:
         async with join() as node:
-            changes, events, questions = node.watch(), node.events(), node.queries()
+            changes = node.watch()
+            events = node.events()
+            queries = node.queries()
             assert (await anext(changes)).member.is_me
-            for news in (changes, events, questions):
+            for iterator in (changes, events, queries):
                 with pytest.raises(asyncio.TimeoutError):
-                    await asyncio.wait_for(anext(news), 0.01)
+                    await asyncio.wait_for(anext(iterator), 0.01)
             node.send_event("deploy", "v2")
             assert (await asyncio.wait_for(anext(events), 20)).payload == b"v2"
             async with join(node.addr) as other:
@@ -92,7 +94,7 @@ def test_iterators_go_on_after_a_time_limit() -> None:
     asyncio.run(main())
 
 
-def test_iterator_keeps_its_member_until_it_is_closed() -> None:
+def test_iterator_keeps_the_node_alive_until_closed() -> None:
     async def main() -> None:
         async with join() as node:
             mine = node.watch()
@@ -126,14 +128,14 @@ def test_waiting_does_not_block_the_event_loop() -> None:
     asyncio.run(main())
 
 
-def test_busy_program_still_answers_probes() -> None:
+def test_busy_interpreter_still_acks_probes() -> None:
     async def main() -> None:
         async with join() as one, join(one.addr):
             await one.wait_for_members(2, timeout=10)
             # A busy machine can make a probe fail, but not in each attempt.
             for _ in range(5):
                 before = one.stats()
-                # One call that holds the interpreter for several probe periods.
+                # One call that holds the GIL for several probe periods.
                 sum(range(100_000_000))
                 after = one.stats()
                 if after["probes_failed"] == before["probes_failed"]:
@@ -161,7 +163,7 @@ def test_leaving_ends_iterator_and_frees_port() -> None:
     asyncio.run(main())
 
 
-def test_garbage_collected_node_says_goodbye() -> None:
+def test_garbage_collected_node_leaves_gracefully() -> None:
     async def main() -> None:
         async with join() as node:
             changes = node.watch()
@@ -189,7 +191,7 @@ def test_waiting_leaks_no_file_descriptors() -> None:
         for _ in range(20):
             with pytest.raises(TimeoutError):
                 asyncio.run(node.wait_for_members(3, timeout=0.01))
-        # Members of earlier tests may have closed theirs meanwhile.
+        # Nodes from earlier tests may have closed descriptors in the meantime.
         assert files() <= before
         assert len(asyncio.run(node.wait_for_members(2, timeout=10))) == 2
         asyncio.run(node.leave())

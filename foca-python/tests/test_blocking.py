@@ -1,4 +1,4 @@
-"""Members without asyncio."""
+"""The blocking API."""
 
 import signal
 import sys
@@ -27,7 +27,7 @@ def test_members_join_and_leave() -> None:
             first = {next(changes).member.addr, next(changes).member.addr}
             assert first == {one.addr, other.addr}
             addr = other.addr
-        # On a busy machine it can be suspected before.
+        # On a busy machine it may be suspected first.
         gone = next(change for change in changes if change.kind == "left")
         assert gone.member.addr == addr
         assert str(gone) == f"{addr} left"
@@ -69,7 +69,7 @@ def test_threads_share_a_node() -> None:
         sys.setswitchinterval(before)
 
 
-def test_joining_in_vain_is_logged_on_both_sides(caplog: pytest.LogCaptureFixture) -> None:
+def test_failed_join_is_logged_on_both_sides(caplog: pytest.LogCaptureFixture) -> None:
     def lines(words: str) -> list[str]:
         return [record.message for record in caplog.records if words in record.message]
 
@@ -82,7 +82,7 @@ def test_joining_in_vain_is_logged_on_both_sides(caplog: pytest.LogCaptureFixtur
         assert f" from {bank.addr}: " in lines("no answer for")[0]
 
 
-def test_open_cluster_is_warned_about(caplog: pytest.LogCaptureFixture) -> None:
+def test_unencrypted_cluster_logs_a_warning(caplog: pytest.LogCaptureFixture) -> None:
     with join():
         pass
     assert caplog.records == []
@@ -92,7 +92,7 @@ def test_open_cluster_is_warned_about(caplog: pytest.LogCaptureFixture) -> None:
     assert caplog.records[0].message.startswith("nothing is encrypted or authenticated")
 
 
-def test_ctrl_c_ends_a_wait_and_says_goodbye(python: Callable[..., Program]) -> None:
+def test_ctrl_c_interrupts_a_wait_and_leaves_gracefully(python: Callable[..., Program]) -> None:
     with join() as node:
         changes = started(node)
         waiting = "with join() as node: print('joined', flush=True); node.wait_for_members(3)"

@@ -1,4 +1,4 @@
-"""The programs of the README, run as it says."""
+"""The README examples, run as documented."""
 
 import asyncio
 import json
@@ -19,36 +19,36 @@ from conftest import Program
 EXAMPLES = Path(__file__).parents[1] / "examples"
 PORT = 18000 + os.getpid() % 1000
 KILLS = int(os.environ.get("FOCA_KILLS", "2"))
-"""How many workers that run the job are killed."""
+"""Number of leaders to kill."""
 
 
-def ask() -> Any:
-    """Return the answer of one of the workers."""
-    with urllib.request.urlopen(f"http://127.0.0.1:{PORT}/members", timeout=5) as answer:
-        return json.load(answer)
+def get_members() -> Any:
+    """Request ``/members`` from any worker."""
+    with urllib.request.urlopen(f"http://127.0.0.1:{PORT}/members", timeout=5) as response:
+        return json.load(response)
 
 
-def until(is_right: Callable[[Any], bool]) -> Any:
-    """Ask until an answer satisfies ``is_right``, and return it."""
-    answer = None
+def until(predicate: Callable[[Any], bool]) -> Any:
+    """Poll until a response satisfies ``predicate``, and return it."""
+    response = None
     for _ in range(300):
         try:
-            answer = ask()
-            if is_right(answer):
-                return answer
+            response = get_members()
+            if predicate(response):
+                return response
         except OSError:
             pass
         time.sleep(0.1)
-    raise AssertionError(answer)
+    raise AssertionError(response)
 
 
-def addrs(answer: Any) -> set[str]:
-    """Return where the workers are, which tells them apart.
+def addrs(response: Any) -> set[str]:
+    """Return the workers' addresses.
 
-    Their generations can change: of two that started in the same millisecond, one takes a later one
-    before either can lead.
+    Generations do not identify a worker: if two start in the same millisecond, one bumps its
+    generation before either can lead.
     """
-    return {member["addr"] for member in answer["members"]}
+    return {member["addr"] for member in response["members"]}
 
 
 @pytest.fixture
@@ -58,26 +58,26 @@ def workers(
     """Start three web workers."""
     monkeypatch.chdir(tmp_path)
     command = ["uvicorn", "--app-dir", str(EXAMPLES), "--port", str(PORT), "--workers", "3"]
-    # It kills workers that stand still for five seconds, as they may on a busy machine.
+    # uvicorn kills workers that stall for five seconds, as they may on a busy machine.
     command += ["--timeout-worker-healthcheck", "15"]
     return run(sys.executable, "-m", *command, "workers:app")
 
 
 def test_web_workers_form_a_cluster(workers: Program) -> None:
-    answer = until(lambda answer: len(answer["members"]) == 3)
-    before = addrs(answer)
-    killed = {member["addr"] for member in answer["members"] if member["is_me"]}
+    response = until(lambda response: len(response["members"]) == 3)
+    before = addrs(response)
+    killed = {member["addr"] for member in response["members"] if member["is_me"]}
 
-    os.kill(answer["process"], signal.SIGKILL)
+    os.kill(response["process"], signal.SIGKILL)
     # uvicorn starts another one, and the killed one is declared down.
-    until(lambda answer: len(addrs(answer)) == 3 and before - addrs(answer) == killed)
+    until(lambda response: len(addrs(response)) == 3 and before - addrs(response) == killed)
     workers.terminate()
     workers.wait(timeout=20)
 
 
 def test_one_web_worker_runs_the_job(workers: Program) -> None:
     assert workers.stdout is not None
-    # Each run has the token and the process.
+    # The token and process ID of each job run.
     runs: list[tuple[int, int]] = []
     killed: set[int] = set()
     for line in workers.stdout:
@@ -93,12 +93,12 @@ def test_one_web_worker_runs_the_job(workers: Program) -> None:
             killed.add(process)
     workers.terminate()
     workers.wait(timeout=20)
-    # Two that lead at once would alternate.
+    # Two concurrent leaders would interleave.
     assert runs == sorted(runs)
     assert len({token for token, _ in runs}) == len(set(runs)) == KILLS + 1
 
 
-def test_service_of_the_readme_follows_until_it_leaves() -> None:
+def test_readme_listener_runs_until_the_node_leaves() -> None:
     readme = (EXAMPLES.parent / "README.md").read_text()
     blocks = (block.split("```")[0] for block in readme.split("```python\n")[1:])
     (code,) = (block for block in blocks if "await serve()" in block)
@@ -119,7 +119,7 @@ def test_service_of_the_readme_follows_until_it_leaves() -> None:
     assert (seen[0], seen[-1]) == ("up", "end")
 
 
-def test_first_program_of_the_readme(run: Callable[..., Program]) -> None:
+def test_readme_demo(run: Callable[..., Program]) -> None:
     readme = (EXAMPLES.parent / "README.md").read_text()
     code = readme.split("```python\n")[1].split("```")[0]
     seed = run(sys.executable, "-u", "-c", code, "127.0.0.1:0")

@@ -1,4 +1,4 @@
-"""Members of one host find each other through a folder."""
+"""Discovery through a shared directory."""
 
 import os
 import signal
@@ -31,7 +31,7 @@ def test_members_find_each_other_through_a_folder(
     folder = tmp_path / "members"
     with join(folder) as one:
         assert stat.S_IMODE(folder.stat().st_mode) == 0o700
-        # It has nobody to wait for, and nothing to warn about.
+        # The first node is ready immediately and logs no warning.
         assert one.not_ready is None
         (folder / "notes").write_text("not an address")
         with join(folder) as two, join(folder) as three:
@@ -43,7 +43,7 @@ def test_members_find_each_other_through_a_folder(
     assert [record for record in caplog.records if "no answer" in record.message] == []
 
 
-def test_killed_member_leaves_no_address_to_others(
+def test_stale_file_of_a_killed_member_is_removed(
     tmp_path: Path, python: Callable[..., Program]
 ) -> None:
     with join(tmp_path) as one:
@@ -52,7 +52,7 @@ def test_killed_member_leaves_no_address_to_others(
         assert program.stdout is not None
         addr, child = program.stdout.readline().split()
         history(changes, addr, "up")
-        # The process that it has forked runs on.
+        # Its forked child keeps running.
         program.kill()
         history(changes, addr, "down")
         assert addr in os.listdir(tmp_path)
@@ -62,7 +62,7 @@ def test_killed_member_leaves_no_address_to_others(
         os.kill(int(child), signal.SIGKILL)
 
 
-def test_folder_of_others_is_refused(tmp_path: Path) -> None:
+def test_world_writable_folder_is_rejected(tmp_path: Path) -> None:
     tmp_path.chmod(0o777)
     with pytest.raises(PermissionError, match="other users can write to"):
         join(tmp_path)

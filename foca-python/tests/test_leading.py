@@ -1,4 +1,4 @@
-"""One member runs a job."""
+"""Leader election through ``Node.leading``."""
 
 import asyncio
 import time
@@ -23,17 +23,17 @@ def leader(nodes: list[blocking.Node]) -> tuple[blocking.Node, int]:
         if leading:
             return leading[0]
         time.sleep(0.05)
-    raise AssertionError("nobody leads")
+    raise AssertionError("no leader was elected")
 
 
 def test_oldest_worker_leads_until_it_steps_down() -> None:
-    # The oldest member is no worker.
+    # The oldest member is not a candidate.
     with (
         blocking.join(ANY, profile="local", meta={"role": "web"}) as web,
         worker(web.addr) as one,
         worker(web.addr) as two,
     ):
-        # Which one is older is open if both started in the same millisecond.
+        # Either may be senior if both started in the same millisecond.
         first, token = leader([one, two])
         assert web.leading(role="worker") is None
         assert first.leading(role="worker", zone="a") is None

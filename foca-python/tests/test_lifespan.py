@@ -1,4 +1,4 @@
-"""Members of web applications."""
+"""ASGI lifespan integration."""
 
 import asyncio
 
@@ -8,7 +8,7 @@ from fastapi import FastAPI
 from foca_cluster import Node
 
 
-def test_lifespan_runs_tasks_while_it_is_a_member(caplog: pytest.LogCaptureFixture) -> None:
+def test_lifespan_runs_tasks_until_shutdown(caplog: pytest.LogCaptureFixture) -> None:
     seen: list[str] = []
 
     def join() -> Node:

@@ -1,4 +1,4 @@
-"""Warnings of a member that nobody reads."""
+"""Overflow of the log queue."""
 
 import os
 import re
@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-NOBODY_READS = """
+UNREAD_LOG = """
 import sys, time
 from foca_cluster import _native
 
@@ -26,14 +26,14 @@ print(lines[0])
 
 
 def test_lost_warnings_are_counted() -> None:
-    # Its names must reach no server.
+    # Use a network namespace, so that DNS lookups reach no server.
     isolated = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     if not shutil.which("unshare") or subprocess.run([*isolated, "true"], check=False).returncode:
         assert "FOCA_TEST_NAMESPACES" not in os.environ
         pytest.skip("needs root, `unshare` and `ip`")
-    command = [*isolated, sys.executable, "-c", NOBODY_READS]
+    command = [*isolated, sys.executable, "-c", UNREAD_LOG]
     program = subprocess.run(command, capture_output=True, text=True, timeout=50, check=True)
     unread, last = program.stdout.splitlines()
     assert unread == "64"
-    # On a busy machine there can be another one.
+    # A busy machine can add stall warnings.
     assert re.search(r"\(earlier warnings that were lost: [6-9]\)$", last)

@@ -1,4 +1,4 @@
-"""Events and questions between members."""
+"""User events and queries."""
 
 import asyncio
 import threading
@@ -20,7 +20,7 @@ def test_events_reach_all_members() -> None:
             events = [node.events() for node in (one, other)]
             await one.wait_for_members(2, timeout=10)
             other.send_event("deploy", "v2")
-            first, second = [await asyncio.wait_for(anext(it), 10) for it in events]
+            first, second = [await asyncio.wait_for(anext(stream), 10) for stream in events]
             assert first.addr == other.addr
             return first, second
 
@@ -29,20 +29,20 @@ def test_events_reach_all_members() -> None:
     assert (first.name, first.payload) == ("deploy", b"v2")
 
 
-def test_questions_are_answered_in_asyncio() -> None:
-    async def answer(node: foca_cluster.Node) -> None:
+def test_queries_in_asyncio() -> None:
+    async def respond(node: foca_cluster.Node) -> None:
         async for query in node.queries():
             if query.name == "load":
                 query.respond(b"of " + query.payload)
             else:
                 query.fail("no such thing")
 
-    async def ask() -> None:
+    async def main() -> None:
         async with (
             foca_cluster.join(ANY, profile="local") as one,
             foca_cluster.join(ANY, seeds=[one.addr], profile="local") as other,
         ):
-            answering = asyncio.create_task(answer(other))
+            responder = asyncio.create_task(respond(other))
             await one.wait_for_members(2, timeout=10)
             assert await one.query(other.addr, "load", "disk") == b"of disk"
             with pytest.raises(UnansweredError, match="no such thing"):
@@ -51,13 +51,13 @@ def test_questions_are_answered_in_asyncio() -> None:
                 await one.query(other.addr, "load", bytes(2_000))
             with pytest.raises(UnansweredError, match="no handler"):
                 await other.query(one.addr, "load")
-        await asyncio.wait_for(answering, 10)
+        await asyncio.wait_for(responder, 10)
 
-    asyncio.run(ask())
+    asyncio.run(main())
 
 
-def test_questions_are_answered_by_threads() -> None:
-    def answer(node: blocking.Node) -> None:
+def test_queries_in_threads() -> None:
+    def respond(node: blocking.Node) -> None:
         for query in node.queries():
             assert query.addr == node.addr
             assert 0 < query.timeout <= 5
@@ -67,26 +67,26 @@ def test_questions_are_answered_by_threads() -> None:
 
     with blocking.join(ANY, profile="local") as node:
         assert next(node.events(timeout=0.05)) is None
-        questions = node.queries(timeout=0.05)
-        assert next(questions) is None
+        queries = node.queries(timeout=0.05)
+        assert next(queries) is None
         before = time.monotonic()
         with pytest.raises(TimeoutError, match="timed out"):
             node.query(node.members[0], "load", timeout=0.2)
         assert time.monotonic() - before >= 0.2
-        assert next(questions) is None, "nobody waits for the answer any more"
-        del questions
-        answering = threading.Thread(target=answer, args=(node,))
-        answering.start()
+        assert next(queries) is None, "expired queries are not delivered"
+        del queries
+        responder = threading.Thread(target=respond, args=(node,))
+        responder.start()
         while True:
             try:
                 assert node.query(node.addr, "load") == b""
                 break
             except UnansweredError:
-                time.sleep(0.01)  # The thread does not listen yet.
+                time.sleep(0.01)  # The thread is not listening yet.
         with pytest.raises(UnansweredError, match="not active"):
             node.query("127.0.0.1:9", "load")
-    answering.join(timeout=10)
-    assert not answering.is_alive()
+    responder.join(timeout=10)
+    assert not responder.is_alive()
     with pytest.raises(EndedError):
         node.send_event("late")
     with pytest.raises(EndedError):

@@ -18,7 +18,7 @@ def wait_for(node: blocking.Node, addr: str, meta: dict[str, str]) -> None:
             return
 
 
-def test_members_know_the_metadata_of_all() -> None:
+def test_metadata_is_replicated() -> None:
     with blocking.join("127.0.0.1:0", profile="local", meta={"zone": "a"}) as one:
         assert one.members[0].meta == {"zone": "a"}
         with blocking.join("127.0.0.1:0", seeds=[one.addr], profile="local", meta={}) as other:
@@ -56,11 +56,11 @@ def test_changes_of_metadata_are_reported() -> None:
 def test_agents_show_metadata_as_tags(agent: str, run: Callable[..., Program]) -> None:
     with blocking.join("127.0.0.1:0", profile="local", meta={}) as node:
         run(agent, "run", "127.0.0.1:0", "--profile", "local", "-a", node.addr, "--tag", "zone=c")
-        (other,) = (it for it in node.wait_for_members(2, timeout=10) if not it.is_me)
+        (other,) = (peer for peer in node.wait_for_members(2, timeout=10) if not peer.is_me)
         wait_for(node, other.addr, {"zone": "c"})
 
 
-def test_only_text_is_accepted() -> None:
+def test_invalid_metadata_is_rejected() -> None:
     with pytest.raises(TypeError, match=r"text to text.*\('load', 0\.7\)"):
         blocking.join("127.0.0.1:0", meta={"load": 0.7})  # type: ignore[dict-item]
     with pytest.raises(ValueError, match="65,535 bytes"):
@@ -69,7 +69,7 @@ def test_only_text_is_accepted() -> None:
         node.set_meta({"x": "x" * 70_000})
 
 
-def test_member_without_metadata_is_as_before() -> None:
+def test_node_without_metadata_sends_none() -> None:
     assert Member("a:1") == Member("a:1", 0, "alive", False, {})
     with blocking.join("127.0.0.1:0", profile="local") as node:
         time.sleep(0.5)

@@ -19,7 +19,7 @@ if child == 0:
     node.leave()
     sys.exit()
 os.waitpid(child, 0)
-# The child said goodbye.
+# The child left gracefully.
 while len(node.members) != 2:
     time.sleep(0.01)
 print("there")
@@ -43,13 +43,13 @@ worker.join()
 
 PORT = """
 node = join()
-told, tells = os.pipe()
+read_end, write_end = os.pipe()
 child = os.fork()
 if child == 0:
-    os.write(tells, b"!")
+    os.write(write_end, b"!")
     time.sleep(20)
     os._exit(0)
-os.read(told, 1)
+os.read(read_end, 1)
 node.leave()
 with join(node.addr) as same:
     print(same.addr == node.addr)
@@ -90,12 +90,12 @@ def test_forked_process_needs_its_own_node(python: Callable[..., Program]) -> No
         program = python(FORK, node.addr)
         out, errors = program.communicate(timeout=30)
         assert errors == ""
-        refused, joined, parent = out.splitlines()
-        assert f"belongs to process {program.pid}" in refused
+        error, joined, parent = out.splitlines()
+        assert f"belongs to process {program.pid}" in error
         assert (joined, parent) == ("3", "there")
 
 
-def test_exiting_program_says_goodbye(python: Callable[..., Program]) -> None:
+def test_exiting_process_leaves_gracefully(python: Callable[..., Program]) -> None:
     with blocking.join("127.0.0.1:0", profile="local") as node:
         changes = started(node)
         program = python("node = join(); node.wait_for_members(2); time.sleep(1)", node.addr)
@@ -114,7 +114,7 @@ def test_killed_program_is_down(python: Callable[..., Program]) -> None:
         assert history(changes, addr, "down")[-1] == "down"
 
 
-def test_worker_process_says_goodbye(python: Callable[..., Program]) -> None:
+def test_worker_process_leaves_gracefully(python: Callable[..., Program]) -> None:
     with blocking.join("127.0.0.1:0", profile="local") as node:
         changes = started(node)
         program = python(WORKER, node.addr)

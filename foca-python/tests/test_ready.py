@@ -1,4 +1,4 @@
-"""When a member can serve, and who may return."""
+"""Readiness, departed members and metrics."""
 
 import asyncio
 import socket
@@ -24,7 +24,7 @@ def test_ready_returns_the_members() -> None:
             assert node.not_ready is None
 
     with join() as one:
-        # It has nobody to join through.
+        # A node without seeds is ready immediately.
         assert one.not_ready is None
         assert one.ready(timeout=0) == one.members
         with join(one.addr) as other:
@@ -32,7 +32,7 @@ def test_ready_returns_the_members() -> None:
         asyncio.run(main(one.addr))
 
 
-def test_ready_says_what_is_missing() -> None:
+def test_ready_timeout_gives_the_reason() -> None:
     async def main(seed: str) -> None:
         async with foca_cluster.join(ANY, seeds=[seed], profile="local") as node:
             with pytest.raises(TimeoutError, match=f"after 0.1 s: no answer yet from {seed}"):
@@ -46,7 +46,7 @@ def test_ready_says_what_is_missing() -> None:
         with join(seed) as node, pytest.raises(TimeoutError, match=expected):
             node.ready(timeout=0.1)
         with join(seed, join_timeout=0.5) as node:
-            # After that time it counts as the first member.
+            # After the join timeout it assumes that it is the first member.
             assert len(node.ready(timeout=20)) == 1
 
 
@@ -65,7 +65,7 @@ def test_ready_raises_after_leaving() -> None:
         node.ready(timeout=5)
 
 
-def test_gone_keeps_members_for_a_time(python: Callable[..., Program]) -> None:
+def test_departed_members_are_retained(python: Callable[..., Program]) -> None:
     with join(retain_departed=5) as node:
         changes = started(node)
         with blocking.join(ANY, seeds=[node.addr], profile="local", name="cache-2") as other:

@@ -1,4 +1,4 @@
-"""Who owns a key."""
+"""The hash ring."""
 
 from pathlib import Path
 
@@ -9,13 +9,13 @@ ANY = "127.0.0.1:0"
 GOLDEN = Path(__file__).parents[2] / "foca-ring/tests/golden.txt"
 
 
-def test_owners_are_those_of_another_implementation() -> None:
+def test_owners_match_the_golden_file() -> None:
     members, expected = GOLDEN.read_text().split("\n\n")
     meta = [
         dict(zip(("name", "zone", "weight"), line.split(), strict=True))
         for line in members.splitlines()
     ]
-    ring = Ring(_native.Ring({f"10.0.0.{host}:7000": facts for host, facts in enumerate(meta)}))
+    ring = Ring(_native.Ring({f"10.0.0.{host}:7000": tags for host, tags in enumerate(meta)}))
     owners = [
         "".join(member.name for member in ring.owners(f"user:{number}", 3))
         for number in range(10_000)
@@ -52,7 +52,7 @@ def test_members_agree_on_owners_and_on_what_moves() -> None:
                 assert owners == [member.name for member in here.owners(key, 1)]
                 moved = [member.name for member in ring.moved(before, key, 1)]
                 assert moved == [name for name in owners if name == "b"]
-        # One that may return keeps its keys.
+        # A retained departed member keeps its keys.
         for change in web.watch(timeout=20):
             assert change is not None
             if web.gone:
@@ -63,7 +63,7 @@ def test_members_agree_on_owners_and_on_what_moves() -> None:
         ]
 
 
-def test_ring_refuses_what_is_no_key() -> None:
+def test_ring_rejects_invalid_arguments() -> None:
     with blocking.join(ANY, profile="local") as node:
         ring = node.ring()
         assert [member.is_me for member in ring.owners("x", 5)] == [True]

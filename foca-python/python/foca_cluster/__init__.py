@@ -1,12 +1,12 @@
-"""Cluster membership and failure detection: which members are active, left or crashed.
+"""Cluster membership and failure detection.
 
-In asyncio::
+With asyncio::
 
     async with foca_cluster.join("10.0.0.5:7000", seeds=["10.0.0.6:7000"]) as node:
         async for change in node.watch():
             print(change, len(node.members))
 
-``foca_cluster.blocking`` is the same without asyncio.
+``foca_cluster.blocking`` offers the same API without asyncio.
 """
 
 from . import blocking

@@ -11,7 +11,16 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from . import _compat, _native
 from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
-from ._running import LEAVE_TIMEOUT, LEFT, Plaintext, Profile, RunningNode, changes, forget, start
+from ._running import (
+    LEAVE_TIMEOUT,
+    LEFT_MESSAGE,
+    Plaintext,
+    Profile,
+    RunningNode,
+    changes,
+    start,
+    unregister,
+)
 from ._waiting import checked_timeout
 
 if TYPE_CHECKING:
@@ -47,26 +56,25 @@ def join(
     """Join a cluster, and leave it at the end of the ``async with`` block.
 
     Args:
-        addr: the address to bind, as ``"IP:PORT"``. Port 0 picks a free one.
-        seeds: members to join through, as ``"HOST:PORT"``. One that answers is enough. Seeds are
-            tried again until they are in the cluster, and names are looked up each time, so the
-            order of starting does not matter. This member may be among them.
-        folder: where members of one host find each other, instead of ``seeds``. Each has a file
-            there while it runs. The folder is made if there is none, and others must not be able to
-            write to it.
-        cluster: the name of the cluster. Members of other clusters are rejected. The name does not
-            stop an attacker.
-        secret: the secret of the cluster, which all members need. Nobody else can read or send
-            anything. ``foca-agent secret`` and ``secrets.token_hex(32)`` make one.
-        plaintext: ``"send"`` or ``"accept"`` while a running cluster begins to use a secret.
-        advertise: the address that other members use, if it is not ``addr``: in a container, or
-            with ``"0.0.0.0:7000"``. Port 0 stands for the port of ``addr``.
-        profile: timing for the network between the members: ``"lan"``, ``"wan"``, or ``"local"``
-            for tests on one machine. Use the same for all members.
-        name: which place in the service this member has, such as the host name of its pod. It stays
-            when the member restarts. No two members should share one.
-        meta: what all members learn about this one, also those that join later, such as
-            ``{"zone": "a"}``. Give ``{}`` to a member that only reads that of others.
+        addr: the address to bind, as ``"IP:PORT"``. With port 0 the OS assigns a port.
+        seeds: members to join through, as ``"HOST:PORT"``. One reachable seed is enough. Seeds are
+            retried until they are members, and host names are resolved on each attempt, so nodes
+            can start in any order. The list may include this node.
+        folder: a directory for discovery on a single host, instead of ``seeds``. Each running node
+            keeps a file there. It is created if missing, and must not be writable by other users.
+        cluster: the cluster name. Datagrams from other clusters are rejected. This guards against
+            misconfiguration, not against attackers.
+        secret: the shared secret that encrypts and authenticates all traffic. Generate one with
+            ``foca-agent secret`` or ``secrets.token_hex(32)``.
+        plaintext: ``"send"`` or ``"accept"``, to allow unencrypted traffic while rolling out a
+            secret to a running cluster.
+        advertise: the address that peers use, if it differs from ``addr``, as in a container or
+            when binding ``"0.0.0.0:7000"``. Port 0 means the bound port.
+        profile: the timing preset: ``"lan"``, ``"wan"``, or ``"local"`` for tests on one machine.
+            Use the same profile on all members.
+        name: a unique name that is stable across restarts, such as the pod's host name.
+        meta: metadata to replicate to all current and future members, such as ``{"zone": "a"}``.
+            Pass ``{}`` to read the metadata of peers without publishing any.
         join_timeout: seconds to wait for a seed before the node logs a warning and becomes
             ready on its own; see ``ready``. Defaults to 10, or to 1 with ``folder``.
         retain_departed: seconds for which a departed member stays in ``gone``, so that the
@@ -102,27 +110,27 @@ class Node(RunningNode):
         await self.leave()
 
     async def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
-        """Flush events and metadata, leave and end, within ``timeout`` seconds.
+        """Flush events and metadata, leave and stop, within ``timeout`` seconds.
 
         Return whether the peers have acknowledged everything and the leave was sent. A failed flush
-        is also logged as a warning. The port is free afterwards.
+        is also logged as a warning. The port is released on return.
         """
         self._native.begin_leave(timeout)
         with suppress(_native.EndedError):
             async for _ in self.watch():
                 pass
-        forget(self._native)
+        unregister(self._native)
         return self._native.has_left_cleanly
 
     def watch(self) -> AsyncIterator[Change]:
         """Yield membership changes, starting with ``"up"`` for every active member.
 
-        Any number of listeners can watch. A slow one gets the difference since its last change
-        instead of every step. The iterator ends when this member has left. It goes on after a time
-        limit such as ``asyncio.wait_for(anext(changes), 5)``.
+        Any number of listeners can watch. A slow listener receives the net difference instead of
+        every step. The iterator ends when this node has left. It stays usable after a timeout, as
+        in ``asyncio.wait_for(anext(changes), 5)``.
 
         Raises:
-            EndedError: if this member stopped because of an error.
+            EndedError: if the node stopped because of an error.
 
         """
         return _SourceIterator(self, self._native.listen(), changes)
@@ -130,8 +138,8 @@ class Node(RunningNode):
     def events(self) -> AsyncIterator[Event]:
         """Return an iterator over the user events received from now on.
 
-        At most 512 events wait for a slow listener. Events of Rust programs with a type of their
-        own are skipped.
+        Up to 512 events are buffered for a slow listener. Typed events sent by Rust applications
+        are skipped.
         """
         return _SourceIterator(
             self, self._native.events(), lambda raw: [Event(*event) for event in raw]
@@ -176,7 +184,7 @@ class Node(RunningNode):
             quorum: how many candidates must be active, the leader included. With more than half of
                 all candidates, the minority side of a partition has no leader once it has detected
                 the partition.
-            tags: the same on all members, such as ``role="worker"``.
+            tags: selects the candidates, such as ``role="worker"``. Must match on all members.
 
         """
         return Election(self, tags, quorum)
@@ -184,85 +192,85 @@ class Node(RunningNode):
     async def ready(self, timeout: float | None = None) -> tuple[Member, ...]:
         """Wait until the node has synchronized with the cluster, and return the members.
 
-        Then it can serve. That usually takes less than a second. If no seed answers for the
-        ``join_timeout`` of ``join``, it counts as the first member. It stays ready until it leaves.
+        This usually takes less than a second. If no seed responds within ``join_timeout``, the node
+        assumes that it is the first member. It stays ready until it leaves.
 
         Raises:
-            TimeoutError: if that takes longer than ``timeout`` seconds. The message says why.
+            TimeoutError: after ``timeout`` seconds. The message gives the reason.
             EndedError: if the node stops first.
 
         """
         try:
             await asyncio.wait_for(self._until_ready(), timeout)
         except asyncio.TimeoutError:
-            return self._ready_by_now(timeout)
+            return self._members_if_ready(timeout)
         return self.members
 
     async def _until_ready(self) -> None:
         if not await _next(self._native.ready()):
-            # Raises the reason if the node failed.
+            # If the node failed, watching raises the error.
             async for _ in self.watch():
                 pass
-            raise _native.EndedError(LEFT)
+            raise _native.EndedError(LEFT_MESSAGE)
 
     async def wait_for_members(
         self, count: int, timeout: float | None = None
     ) -> tuple[Member, ...]:
-        """Wait until ``count`` members are active, this one included, and return all of them.
+        """Wait until ``count`` members are active, including this node, and return all of them.
 
         Raises:
-            TimeoutError: if that takes longer than ``timeout`` seconds.
+            TimeoutError: after ``timeout`` seconds.
             EndedError: if the node stops first.
 
         """
-        if members := self._at_least(count):
+        if members := self._members_if_at_least(count):
             return members
         try:
-            return await asyncio.wait_for(self._until(count), timeout)
+            return await asyncio.wait_for(self._until_members(count), timeout)
         except asyncio.TimeoutError:
-            raise self._too_few(count, timeout) from None
+            raise self._members_timeout_error(count, timeout) from None
 
-    async def _until(self, count: int) -> tuple[Member, ...]:
+    async def _until_members(self, count: int) -> tuple[Member, ...]:
         listener = self._native.listen()
         while await _next(listener):
-            if members := self._at_least(count):
+            if members := self._members_if_at_least(count):
                 return members
-        raise _native.EndedError(LEFT)
+        raise _native.EndedError(LEFT_MESSAGE)
 
 
 class Election(BaseElection):
-    """A leader election. ``Node.election`` makes one."""
+    """A leader election. Created by ``Node.election``."""
 
     async def changed(self, timeout: float | None = None) -> None:
         """Wait until ``leader`` or ``leadership`` differs from when this method last returned.
 
-        At first both count as ``None``.
+        The first call compares both with ``None``.
 
         Raises:
-            TimeoutError: if that takes longer than ``timeout`` seconds.
-            EndedError: if this member has ended, after the loss of the leader was reported.
+            TimeoutError: after ``timeout`` seconds.
+            EndedError: if the node has stopped. The loss of the leader is reported first.
 
         """
-        await self._within(self._until_changed(), timeout, "no change of the leader")
+        await self._wait(self._until_changed(), timeout, "no change of leader")
 
     async def elected(self, timeout: float | None = None) -> Leadership:
-        """Wait until this member leads. Return at once if it does.
+        """Wait until this node is the leader, and return its credentials.
 
         Raises:
-            TimeoutError: if that takes longer than ``timeout`` seconds.
+            TimeoutError: after ``timeout`` seconds.
             EndedError: if the node stops first.
 
         """
-        return await self._within(self._until_elected(), timeout, "not elected")
+        return await self._wait(self._until_elected(), timeout, "not elected")
 
-    async def _within(self, source: Source[Value], timeout: float | None, failure: str) -> Value:
+    async def _wait(self, source: Source[Value], timeout: float | None, failure: str) -> Value:
         timeout = None if timeout is None else checked_timeout(timeout)
         if (value := source.poll()) is not None:
             return value
         try:
             return await asyncio.wait_for(_next(source), timeout)
         except asyncio.TimeoutError:
-            raise self._timed_out(failure, timeout) from None
+            raise self._timeout_error(failure, timeout) from None
 
 
 class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
@@ -271,20 +279,21 @@ class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
     def __init__(
         self, node: Node, source: Source[list[Raw]], convert: Callable[[list[Raw]], list[Item]]
     ) -> None:
-        # Keeps the node, which leaves when nothing refers to it.
-        self._of: tuple[Node, Source[list[Raw]]] | None = (node, source)
+        # Keep the node alive: it leaves the cluster when it is garbage collected.
+        self._node: Node | None = node
+        self._source: Source[list[Raw]] | None = source
         self._convert = convert
         self._items: deque[Item] = deque()
         self._is_waiting = False
 
     async def __anext__(self) -> Item:
         if self._is_waiting:
-            msg = "another task waits for this iterator: give each its own"
+            msg = "another task is awaiting this iterator: create one per task"
             raise RuntimeError(msg)
-        if self._of and not self._items:
+        if self._source is not None and not self._items:
             self._is_waiting = True
             try:
-                self._items.extend(self._convert(await _next(self._of[1])))
+                self._items.extend(self._convert(await _next(self._source)))
             finally:
                 self._is_waiting = False
         if not self._items:
@@ -292,8 +301,9 @@ class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
         return self._items.popleft()
 
     async def aclose(self) -> None:
-        """Stop listening. Async generators have this method, too."""
-        self._of = None
+        """Close the iterator, like ``aclose`` of an async generator."""
+        self._node = None
+        self._source = None
         self._items.clear()
 
 

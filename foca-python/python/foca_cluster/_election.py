@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _native
 from ._members import Member
-from ._running import LEFT, RunningNode, checked_meta
+from ._running import LEFT_MESSAGE, RunningNode, checked_meta
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -29,7 +29,7 @@ class Leadership:
 
 
 class BaseElection:
-    """A leader election among the members with some tags."""
+    """A leader election among the members that match a set of tags."""
 
     def __init__(self, node: RunningNode, tags: Mapping[str, str], quorum: int) -> None:
         """Join the election. ``Node.election`` calls this."""
@@ -39,7 +39,7 @@ class BaseElection:
         if quorum < 1:
             msg = f"quorum must be at least 1, not {quorum}"
             raise ValueError(msg)
-        # Keeps the node, which leaves when nothing refers to it.
+        # Keep the node alive: it leaves the cluster when it is garbage collected.
         self._node = node
         self._native = node._native.election(checked_meta(tags), quorum)
         self._tags = checked_meta(tags)
@@ -79,8 +79,8 @@ class BaseElection:
         """Go to the back of the line in all elections, so that the next candidate leads."""
         self._native.step_down()
 
-    def _timed_out(self, what: str, timeout: float | None) -> TimeoutError:
-        """Return the error for a wait that took too long, with the state of the election."""
+    def _timeout_error(self, what: str, timeout: float | None) -> TimeoutError:
+        """Build a timeout error that describes the state of the election."""
         tags = self._tags.items()
         candidates = sum(tags <= member.meta.items() for member in self._node.members)
         leader = self.leader
@@ -119,7 +119,7 @@ class Condition(Generic[Result]):
         has_left = self._listener.rearm()
         result = self._check()
         if result is None and has_left:
-            raise _native.EndedError(LEFT)
+            raise _native.EndedError(LEFT_MESSAGE)
         return result
 
     def fileno(self) -> int:

@@ -23,12 +23,13 @@ def lifespan(
 ) -> Callable[[object], AbstractAsyncContextManager[dict[str, Node]]]:
     """Return a FastAPI or Starlette lifespan that runs a node for the application's lifetime.
 
-    Like ``FastAPI(lifespan=foca_cluster.lifespan(join, follow))``. Handlers have the node as
-    ``request.state.node``.
+    Use it as ``FastAPI(lifespan=foca_cluster.lifespan(join, task))``. Request handlers find the
+    node in ``request.state.node``.
 
     Args:
-        join: returns the node, at the start of the application.
-        tasks: run meanwhile with the node, and are cancelled at the end. Their errors are logged.
+        join: called at startup to create the node.
+        tasks: background tasks, each called with the node and cancelled at shutdown. Their
+            exceptions are logged.
 
     """
 
@@ -50,4 +51,4 @@ async def _run(task: Task, node: Node) -> None:
     try:
         await task(node)
     except Exception:
-        _log.exception("a task of the lifespan failed: %r", task)
+        _log.exception("lifespan task failed: %r", task)

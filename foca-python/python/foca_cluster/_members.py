@@ -1,4 +1,4 @@
-"""Members and their changes."""
+"""Members and membership changes."""
 
 from __future__ import annotations
 
@@ -11,65 +11,62 @@ Kind = Literal["up", "suspect", "alive", "down", "left", "restarted", "changed",
 
 @dataclass(frozen=True)
 class Member:
-    """A member. It is active, unless it is from ``node.gone``."""
+    """A snapshot of a cluster member: an active one, or a departed one from ``node.gone``."""
 
     addr: str
-    """Its address: ``"10.0.0.5:7000"`` or ``"[2001:db8::5]:7000"``."""
+    """The member's address: ``"10.0.0.5:7000"`` or ``"[2001:db8::5]:7000"``."""
 
     generation: int = 0
-    """Tells successive processes at the address apart. A later one has a higher number."""
+    """Distinguishes successive processes at one address. It increases with each restart."""
 
     state: State = "alive"
-    """``"suspect"`` while it does not answer. It is still active.
-
-    In ``node.gone`` it is ``"down"`` or ``"left"``.
-    """
+    """``"alive"`` or ``"suspect"`` for an active member, ``"down"`` or ``"left"`` otherwise."""
 
     is_me: bool = False
-    """Whether it is this node itself."""
+    """Whether this is the local node."""
 
     meta: dict[str, str] = field(default_factory=dict, hash=False)
-    """What it tells about itself: its ``meta``, or the tags of an agent.
+    """The member's metadata: its ``meta`` argument, or an agent's tags.
 
-    Empty until that has arrived, a fraction of a second after the member has become active.
+    Empty until it arrives, a fraction of a second after the member becomes active.
     """
 
     @property
     def name(self) -> str:
-        """Its name, which is in ``meta`` as well. Empty if it has none."""
+        """The member's name, also found in ``meta``, or an empty string."""
         return self.meta.get("name", "")
 
     @property
     def host(self) -> str:
-        """The address without the port, and without the brackets of IPv6."""
+        """The IP address, without IPv6 brackets."""
         return self.addr.rpartition(":")[0].strip("[]")
 
     @property
     def port(self) -> int:
-        """The port of the address."""
+        """The UDP port."""
         return int(self.addr.rpartition(":")[2])
 
 
 @dataclass(frozen=True)
 class Change:
-    """A change of a member."""
+    """A membership change."""
 
     kind: Kind
-    """What happened:
+    """The kind of change:
 
-    - ``"up"``: it has become active
-    - ``"suspect"``: it does not answer, and has some seconds to refute the suspicion
-    - ``"alive"``: it has refuted a suspicion
-    - ``"down"``: it did not answer in time; it crashed or is cut off
+    - ``"up"``: the member became active
+    - ``"suspect"``: it failed a probe, and has a few seconds to refute the suspicion
+    - ``"alive"``: it refuted a suspicion
+    - ``"down"``: the suspicion timed out; it crashed or is unreachable
     - ``"left"``: it left gracefully
-    - ``"restarted"``: another process has its address; ``"up"`` follows for that one
-    - ``"changed"``: its ``meta`` has arrived, or is another one
-    - ``"forgotten"``: it is not in ``node.gone`` any more, and did not return
+    - ``"restarted"``: a new process took over its address; ``"up"`` follows for that process
+    - ``"changed"``: its metadata arrived or changed
+    - ``"forgotten"``: it was removed from ``node.gone`` without having returned
     """
 
     member: Member
     """The member that changed, with its state after the change."""
 
     def __str__(self) -> str:
-        """Address and kind, for log lines."""
+        """Return the address and the kind, for logging."""
         return f"{self.member.addr} {self.kind}"

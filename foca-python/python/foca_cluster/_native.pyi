@@ -9,10 +9,7 @@ RawChange: TypeAlias = tuple[Kind, RawMember]
 VERSION: str
 
 class EndedError(Exception):
-    """This member is no longer active, or belongs to another process.
-
-    The message says why.
-    """
+    """The node has stopped, or belongs to another process. The message gives the reason."""
 
 class UnansweredError(Exception):
     """A query failed. The message gives the reason."""

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class Ring:
     """An assignment of keys to members, created by ``node.ring``.
 
-    Two rings are equal if they divide keys equally and nobody restarted in between.
+    Two rings are equal if they assign keys identically and no member restarted in between.
     """
 
     _native: _native.Ring
@@ -23,17 +23,17 @@ class Ring:
     __hash__ = None  # type: ignore[assignment]
 
     def owners(self, key: str | bytes, count: int) -> list[Member]:
-        """Return the owners of a key, the first one first, in different zones if possible.
+        """Return the owners of a key, primary first, in distinct zones where possible.
 
-        There are fewer than ``count`` if there are fewer members, or if an owner is gone.
+        The list is shorter than ``count`` if there are too few members or an owner has departed.
         """
         return [Member(*raw) for raw in self._native.owners(_encoded(key), count)]
 
     def moved(self, before: Ring, key: str | bytes, count: int) -> list[Member]:
-        """Return the owners of a key that lack its value.
+        """Return the owners of a key that need a copy of its value.
 
-        They did not own it in ``before``, or have restarted since. A member that has the value
-        sends it to them.
+        These did not own the key in ``before``, or have restarted since. A member that holds the
+        value should send it to them.
         """
         raw_members = self._native.moved(before._native, _encoded(key), count)
         return [Member(*raw) for raw in raw_members]

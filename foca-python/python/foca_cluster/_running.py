@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from os import PathLike
 
 LEAVE_TIMEOUT = 3.0
-"""Default time limit of a graceful leave, in seconds."""
+"""Default timeout of a graceful leave, in seconds."""
 
-LEFT = "this member has left the cluster"
+LEFT_MESSAGE = "this member has left the cluster"
 
 Profile = Literal["lan", "wan", "local"]
 Plaintext = Literal["send", "accept"]
@@ -33,9 +33,9 @@ Plaintext = Literal["send", "accept"]
 _log = logging.getLogger("foca_cluster")
 
 _running: set[_native.Node] = set()
-"""Members of this process that leave gracefully when it exits."""
+"""Running nodes of this process, which leave gracefully at exit."""
 
-_worker_end: Finalize | None = None
+_worker_finalizer: Finalize | None = None
 
 
 def start(
@@ -65,7 +65,7 @@ def start(
     join_timeout, retain_departed = waits
     if join_timeout is None:
         join_timeout = 1 if folder else 10
-    # After a fork the library could draw the same number in both processes.
+    # Seed from the OS, because a forked child would inherit the state of the Rust generator.
     random_seed = secrets.randbits(64)
     native = _native.Node(
         addr,
@@ -81,7 +81,7 @@ def start(
     )
     _running.add(native)
     _running.difference_update([other for other in _running.copy() if other.has_ended])
-    _leave_with_worker()
+    _leave_on_worker_exit()
     threading.Thread(target=_forward_logs, args=(native.log,), daemon=True).start()
     return native
 
@@ -104,10 +104,10 @@ def _forward_logs(log: _native.Log) -> None:
 
 
 class RunningNode:
-    """A running member of a cluster."""
+    """Base class of the asyncio and blocking nodes."""
 
     def __init__(self, native: _native.Node) -> None:
-        """Wrap a running member."""
+        """Wrap a native node."""
         self._native = native
         # A node that is dropped without `leave` still leaves gracefully.
         weakref.finalize(self, native.begin_leave, LEAVE_TIMEOUT).atexit = False
@@ -121,11 +121,10 @@ class RunningNode:
     def members(self) -> tuple[Member, ...]:
         """The active members, including this node, sorted by address.
 
-        Right after ``join`` this is the only one. All members have the same list once they know
-        each other.
+        Right after ``join`` it holds only this node. All members converge on the same list.
 
         Raises:
-            EndedError: if this member stopped because of an error.
+            EndedError: if the node stopped because of an error.
 
         """
         return tuple(Member(*raw) for raw in self._native.members())
@@ -134,11 +133,11 @@ class RunningNode:
     def gone(self) -> tuple[Member, ...]:
         """The departed members, with their last metadata, sorted by address.
 
-        Their ``state`` is ``"down"`` or ``"left"``. Each stays for the time that ``join`` got as
-        ``retain_departed``, or until it has returned.
+        Their ``state`` is ``"down"`` or ``"left"``. Each is kept for ``retain_departed``
+        seconds, or until it returns.
 
         Raises:
-            EndedError: if this member stopped because of an error.
+            EndedError: if the node stopped because of an error.
 
         """
         return tuple(Member(*raw) for raw in self._native.gone())
@@ -150,9 +149,9 @@ class RunningNode:
 
     @property
     def unreachable_seeds(self) -> str | None:
-        """The seeds, while no peer has answered yet. ``None`` afterwards, or without seeds.
+        """The seeds as one string until any peer responds. ``None`` afterwards or without seeds.
 
-        A member that is ready all the same is the first one, or cut off. A readiness check for
+        A node that is ready despite this is the first member, or is isolated. A readiness check for
         rolling updates should fail while ``node.not_ready or node.unreachable_seeds``.
         """
         return self._native.unreachable_seeds
@@ -160,19 +159,19 @@ class RunningNode:
     def ring(self, /, **tags: str) -> Ring:
         """Return the hash ring of the members that have all these tags in ``meta``.
 
-        All who know the same members give a key the same owners, in Rust as well. A key belongs to
-        the ``name`` of a member, or to its address. In ``meta``, ``zone`` keeps copies apart, and
-        ``weight`` is the share of the keys. A member in ``gone`` keeps its keys, but is not among
-        the owners.
+        Nodes with the same member list compute the same owners, in Python and in Rust. Keys are
+        assigned by member ``name``, or by address for unnamed members. In ``meta``, ``zone``
+        spreads replicas and ``weight`` sets a member's share of the keys. A member in ``gone``
+        keeps its keys but is not returned as an owner.
 
         Raises:
-            EndedError: if this member stopped because of an error.
+            EndedError: if the node stopped because of an error.
 
         """
         return Ring(self._native.ring(checked_meta(tags)))
 
     def leading(self, /, **tags: str) -> int | None:
-        """Return the fencing token while this member leads those with all these tags in ``meta``.
+        """Return the fencing token if this node leads the members with these tags, else ``None``.
 
         A shorthand for an ``election`` without a quorum. Call it before every job, such as
         ``node.leading(role="worker")``, and ``step_down`` if the store rejects the token.
@@ -182,19 +181,20 @@ class RunningNode:
     def step_down(self) -> None:
         """Report that the store rejected the token of ``leading``, and let the next candidate lead.
 
-        The next token has to be a guess. Prefer ``rejected`` and ``step_down`` of an ``election``.
+        The stored token is unknown here, so the next token is an estimate. Prefer
+        ``Election.rejected`` and ``Election.step_down``.
         """
         self._native.step_down()
 
     def set_meta(self, meta: Mapping[str, str]) -> None:
         """Replace this node's metadata, keeping its name.
 
-        Call it as often as you like. Members learn the latest, and may skip earlier ones.
+        Updates are coalesced: peers receive the latest value and may skip earlier ones.
 
         Raises:
-            TypeError: if a key or a value is not text.
-            ValueError: if it is longer than 65,535 bytes.
-            EndedError: if this member has ended.
+            TypeError: if a key or a value is not a string.
+            ValueError: if the metadata exceeds 65,535 bytes.
+            EndedError: if the node has stopped.
 
         """
         self._native.set_meta(checked_meta(meta))
@@ -205,43 +205,43 @@ class RunningNode:
         Each of them receives it once from ``events``. Members that join later do not.
 
         Raises:
-            ValueError: if it is longer than about 1,000 bytes.
-            RuntimeError: if 64 events of this member are still on their way.
+            ValueError: if the event exceeds about 1,000 bytes.
+            RuntimeError: if 64 events from this node are still pending.
 
         """
         self._native.send_event(name, payload)
 
     def prometheus(self) -> str:
-        """Return all counters and the state of the members in the text format of Prometheus.
+        """Return all counters and member states in the Prometheus text format.
 
-        Answer it as ``text/plain; version=0.0.4``.
+        Serve it as ``text/plain; version=0.0.4``.
         """
         return self._native.prometheus()
 
     def stats(self) -> dict[str, float]:
-        """Return all counters by name, for your metrics."""
+        """Return all counters by name."""
         return dict(self._native.stats())
 
     def __repr__(self) -> str:
         """Return the address for debugging."""
         return f"<foca_cluster node {self.addr}>"
 
-    def _at_least(self, count: int) -> tuple[Member, ...]:
-        """Return the members if there are ``count`` and this one is among them, else none."""
+    def _members_if_at_least(self, count: int) -> tuple[Member, ...]:
+        """Return the members if at least ``count`` are active, including this node, else ``()``."""
         members = self.members
-        is_in = any(member.is_me for member in members)
-        return members if is_in and len(members) >= count else ()
+        has_self = any(member.is_me for member in members)
+        return members if has_self and len(members) >= count else ()
 
-    def _ready_by_now(self, timeout: float | None) -> tuple[Member, ...]:
+    def _members_if_ready(self, timeout: float | None) -> tuple[Member, ...]:
         """Return the members if the node is ready, or raise ``TimeoutError``."""
         if reason := self.not_ready:
             msg = f"not ready after {timeout} s: {reason}"
             raise TimeoutError(msg)
         return self.members
 
-    def _too_few(self, count: int, timeout: float | None) -> TimeoutError:
-        there = ", ".join(member.addr for member in self.members)
-        return TimeoutError(f"not {count} members after {timeout} s, only {there}")
+    def _members_timeout_error(self, count: int, timeout: float | None) -> TimeoutError:
+        addrs = ", ".join(member.addr for member in self.members)
+        return TimeoutError(f"not {count} members after {timeout} s, only {addrs}")
 
 
 def changes(raw: list[_native.RawChange]) -> list[Change]:
@@ -249,18 +249,18 @@ def changes(raw: list[_native.RawChange]) -> list[Change]:
     return [Change(kind, Member(*member)) for kind, member in raw]
 
 
-def forget(native: _native.Node) -> None:
+def unregister(native: _native.Node) -> None:
     """Unregister a stopped node, so that dropping it closes its file descriptors."""
     _running.discard(native)
 
 
-def wait_for_end(native: _native.Node) -> None:
+def wait_until_stopped(native: _native.Node) -> None:
     """Wait until a leaving node has stopped, at most for its leave timeout."""
     with suppress(_native.EndedError):
         listener = native.listen()
         while wait(listener):
             pass
-    forget(native)
+    unregister(native)
 
 
 @atexit.register
@@ -268,28 +268,28 @@ def _leave_all() -> None:
     for native in _running.copy():
         native.begin_leave(LEAVE_TIMEOUT)
     for native in _running.copy():
-        wait_for_end(native)
+        wait_until_stopped(native)
 
 
-def _leave_with_worker() -> None:
-    """Leave at the end of a process of ``multiprocessing``, which runs no ``atexit``."""
-    global _worker_end
+def _leave_on_worker_exit() -> None:
+    """Leave when a ``multiprocessing`` worker exits, because workers skip ``atexit``."""
+    global _worker_finalizer
     util = sys.modules.get("multiprocessing.util")
-    # Forked processes forget it.
-    if util and not (_worker_end and _worker_end.still_active()):
-        _worker_end = util.Finalize(None, _leave_all, exitpriority=-100)
+    # A forked worker clears the finalizers that it inherited, so register again.
+    if util and not (_worker_finalizer and _worker_finalizer.still_active()):
+        _worker_finalizer = util.Finalize(None, _leave_all, exitpriority=-100)
 
 
-def _close_files() -> None:
+def _close_inherited_files() -> None:
     """Close the sockets and lock files that a forked child inherited from the parent's nodes."""
     files = {file for native in _running for file in native.files}
     _running.clear()
     for file in map(int, os.listdir("/dev/fd") if files else ()):
-        # The one that lists them is closed already.
+        # The descriptor that `listdir` used is already closed.
         with suppress(OSError):
             found = os.fstat(file)
             if (found.st_dev, found.st_ino) in files:
                 os.close(file)
 
 
-os.register_at_fork(after_in_child=_close_files)
+os.register_at_fork(after_in_child=_close_inherited_files)

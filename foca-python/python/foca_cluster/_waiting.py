@@ -7,8 +7,8 @@ from math import inf
 from time import monotonic
 from typing import Protocol, TypeVar, overload
 
-PAUSE_MAX = 86_400.0
-"""Seconds that the system can wait at once."""
+POLL_TIMEOUT_MAX = 86_400.0
+"""Longest timeout passed to a single ``poll`` call, in seconds."""
 
 Value = TypeVar("Value", covariant=True)
 
@@ -34,16 +34,16 @@ def wait(source: Source[Value], timeout: float | None) -> Value | None: ...
 def wait(source: Source[Value], timeout: float | None = None) -> Value | None:
     """Wait for the source's next value, or return ``None`` after ``timeout`` seconds.
 
-    Only this thread waits, or this greenlet if gevent has replaced ``select``.
+    Blocks only the calling thread, or the calling greenlet if gevent has patched ``select``.
     """
     timeout = inf if timeout is None else checked_timeout(timeout)
     deadline = monotonic() + timeout
     while (value := source.poll()) is None:
-        if (left := deadline - monotonic()) <= 0:
+        if (remaining := deadline - monotonic()) <= 0:
             return None
         poller = select.poll()
         poller.register(source, select.POLLIN)
-        poller.poll(min(left, PAUSE_MAX) * 1_000)
+        poller.poll(min(remaining, POLL_TIMEOUT_MAX) * 1_000)
     return value
 
 

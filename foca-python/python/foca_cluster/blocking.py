@@ -1,6 +1,6 @@
 """The blocking API, for threads and scripts.
 
-Like this::
+Example::
 
     with foca_cluster.blocking.join("10.0.0.5:7000", seeds=["10.0.0.6:7000"]) as node:
         for change in node.watch():
@@ -17,13 +17,13 @@ from ._election import BaseElection, Leadership
 from ._messages import Event, addr_of
 from ._running import (
     LEAVE_TIMEOUT,
-    LEFT,
+    LEFT_MESSAGE,
     Plaintext,
     Profile,
     RunningNode,
     changes,
     start,
-    wait_for_end,
+    wait_until_stopped,
 )
 from ._waiting import wait
 
@@ -85,13 +85,13 @@ class Node(RunningNode):
         self.leave()
 
     def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
-        """Flush events and metadata, leave and end, within ``timeout`` seconds.
+        """Flush events and metadata, leave and stop, within ``timeout`` seconds.
 
         Return whether the peers have acknowledged everything and the leave was sent. A failed flush
-        is also logged as a warning. The port is free afterwards.
+        is also logged as a warning. The port is released on return.
         """
         self._native.begin_leave(timeout)
-        wait_for_end(self._native)
+        wait_until_stopped(self._native)
         return self._native.has_left_cleanly
 
     @overload
@@ -104,7 +104,7 @@ class Node(RunningNode):
         """Yield membership changes, starting with ``"up"`` for every active member.
 
         With a timeout, it yields ``None`` after that many seconds without a change, so that a loop
-        can do other work. ``foca_cluster.Node.watch`` describes the rest.
+        can do other work. ``foca_cluster.Node.watch`` has the details.
         """
         listener = self._native.listen()
         while (raw := wait(listener, timeout)) != []:
@@ -120,9 +120,9 @@ class Node(RunningNode):
         """Return an iterator over the user events received from now on.
 
         With a timeout, it yields ``None`` after that many seconds without an event.
-        ``foca_cluster.Node.events`` describes the rest.
+        ``foca_cluster.Node.events`` has the details.
         """
-        events = _each(self._native.events(), timeout)
+        events = _iterate(self._native.events(), timeout)
         return (None if raw is None else Event(*raw) for raw in events)
 
     @overload
@@ -135,9 +135,9 @@ class Node(RunningNode):
         """Return an iterator over the queries received from now on, each delivered once.
 
         With a timeout, it yields ``None`` after that many seconds without a query.
-        ``foca_cluster.Node.queries`` describes the rest.
+        ``foca_cluster.Node.queries`` has the details.
         """
-        return _each(self._native.queries(), timeout)
+        return _iterate(self._native.queries(), timeout)
 
     def query(
         self, member: Member | str, name: str, payload: bytes | str = b"", timeout: float = 5
@@ -155,74 +155,74 @@ class Node(RunningNode):
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.
 
-        ``foca_cluster.Node.election`` describes the rest.
+        ``foca_cluster.Node.election`` has the details.
         """
         return Election(self, tags, quorum)
 
     def ready(self, timeout: float | None = None) -> tuple[Member, ...]:
         """Wait until the node has synchronized with the cluster, and return the members.
 
-        Then it can serve. That usually takes less than a second. If no seed answers for the
-        ``join_timeout`` of ``join``, it counts as the first member. It stays ready until it leaves.
+        This usually takes less than a second. If no seed responds within ``join_timeout``, the node
+        assumes that it is the first member. It stays ready until it leaves.
 
         Raises:
-            TimeoutError: if that takes longer than ``timeout`` seconds. The message says why.
+            TimeoutError: after ``timeout`` seconds. The message gives the reason.
             EndedError: if the node stops first.
 
         """
         is_ready = wait(self._native.ready(), timeout)
         if is_ready is None:
-            return self._ready_by_now(timeout)
+            return self._members_if_ready(timeout)
         if not is_ready:
-            # Raises the reason if the node failed.
+            # If the node failed, watching raises the error.
             for _ in self.watch():
                 pass
-            raise _native.EndedError(LEFT)
+            raise _native.EndedError(LEFT_MESSAGE)
         return self.members
 
     def wait_for_members(self, count: int, timeout: float | None = None) -> tuple[Member, ...]:
-        """Wait until ``count`` members are active, this one included, and return all of them.
+        """Wait until ``count`` members are active, including this node, and return all of them.
 
         Raises:
-            TimeoutError: if that takes longer than ``timeout`` seconds.
+            TimeoutError: after ``timeout`` seconds.
             EndedError: if the node stops first.
 
         """
         deadline = None if timeout is None else monotonic() + timeout
         listener = self._native.listen()
-        while not (members := self._at_least(count)):
-            left = None if deadline is None else max(0.0, deadline - monotonic())
-            raw = wait(listener, left)
+        while not (members := self._members_if_at_least(count)):
+            remaining = None if deadline is None else max(0.0, deadline - monotonic())
+            raw = wait(listener, remaining)
             if raw is None:
-                raise self._too_few(count, timeout)
+                raise self._members_timeout_error(count, timeout)
             if not raw:
-                raise _native.EndedError(LEFT)
+                raise _native.EndedError(LEFT_MESSAGE)
         return members
 
 
 class Election(BaseElection):
-    """A leader election. ``Node.election`` makes one."""
+    """A leader election. Created by ``Node.election``."""
 
     def changed(self, timeout: float | None = None) -> None:
         """Wait until ``leader`` or ``leadership`` differs from when this method last returned.
 
         ``foca_cluster.Election.changed`` describes the errors.
         """
-        self._within(self._until_changed(), timeout, "no change of the leader")
+        self._wait(self._until_changed(), timeout, "no change of leader")
 
     def elected(self, timeout: float | None = None) -> Leadership:
-        """Wait until this member leads. Return at once if it does.
+        """Wait until this node is the leader, and return its credentials.
 
         ``foca_cluster.Election.elected`` describes the errors.
         """
-        return self._within(self._until_elected(), timeout, "not elected")
+        return self._wait(self._until_elected(), timeout, "not elected")
 
-    def _within(self, source: Source[Item], timeout: float | None, failure: str) -> Item:
+    def _wait(self, source: Source[Item], timeout: float | None, failure: str) -> Item:
         if (value := wait(source, timeout)) is None:
-            raise self._timed_out(failure, timeout)
+            raise self._timeout_error(failure, timeout)
         return value
 
 
-def _each(source: Source[list[Item]], timeout: float | None) -> Iterator[Item | None]:
+def _iterate(source: Source[list[Item]], timeout: float | None) -> Iterator[Item | None]:
     while (items := wait(source, timeout)) != []:
         yield from [None] if items is None else items
