@@ -1,4 +1,4 @@
-//! Members as JSON.
+//! JSON serialization of views.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;

@@ -1,4 +1,4 @@
-//! A node without a driver, driven by hand in virtual time.
+//! Tests of the sans-I/O `Node` in virtual time.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -28,7 +28,7 @@ fn node(n: u16, seeds: &[u16]) -> PlainNode {
     Node::new(config, Instant::ZERO).expect("a valid configuration")
 }
 
-/// Handles what is due, and returns the datagrams to send.
+/// Handles expired timers and returns the datagrams to send.
 fn serve(node: &mut PlainNode, now: Instant) -> Vec<(SocketAddr, Vec<u8>)> {
     node.handle_timeout(now);
     let mut out = [0; 1_500];
@@ -62,7 +62,7 @@ fn default_random_seed_differs_between_nodes() {
         serve(&mut node, Instant::ZERO)
     };
     let config = || NodeConfig::new(NodeId::new(addr(0), 1), PostcardCodec);
-    // Each announcement has a random number.
+    // Each announce carries a random nonce.
     assert_ne!(announcement(config()), announcement(config()));
     let repeated = || announcement(config().random_seed(1));
     assert_eq!(repeated(), repeated());
@@ -91,7 +91,7 @@ fn early_datagram_keeps_first_announcement() {
 }
 
 #[test]
-fn node_without_seeds_announces_to_nobody() {
+fn node_without_seeds_sends_nothing() {
     let mut first = node(0, &[]);
     let mut now = Instant::ZERO;
     while let Some(due) = first.poll_timeout()
@@ -104,24 +104,23 @@ fn node_without_seeds_announces_to_nobody() {
 
 #[test]
 fn joined_nodes_stop_announcing_to_seeds() {
-    // Only the seeds have a deadline within minutes.
-    let patient = Config::simple().with(|settings| {
+    // Slow down probing, so that only seed retries are due during the test.
+    let slow = Config::simple().with(|settings| {
         settings.probe_period = Duration::from_secs(3_600);
         settings.probe_rtt = Duration::from_secs(1_800);
     });
-    let patient = patient.expect("valid settings");
+    let slow = slow.expect("valid settings");
     let mut nodes = [node(0, &[]), node(1, &[0, 2])];
     let mut now = Instant::ZERO;
     for node in &mut nodes {
-        node.set_config(now, patient.clone())
-            .expect("valid settings");
+        node.set_config(now, slow.clone()).expect("valid settings");
     }
     let exchange = |nodes: &mut [PlainNode; 2], now: Instant| {
-        let mut strangers = 0;
+        let mut dead_seed_attempts = 0;
         for from in [1, 0] {
             for (to, datagram) in serve(&mut nodes[from], now) {
                 if to == addr(2) {
-                    strangers += 1;
+                    dead_seed_attempts += 1;
                     continue;
                 }
                 assert_eq!(to, addr(1 - from as u16));
@@ -129,7 +128,7 @@ fn joined_nodes_stop_announcing_to_seeds() {
                 assert_eq!(accepted, Ok(()));
             }
         }
-        strangers
+        dead_seed_attempts
     };
     for _ in 0..8 {
         exchange(&mut nodes, now);
@@ -140,23 +139,27 @@ fn joined_nodes_stop_announcing_to_seeds() {
     let known = nodes[1].member(&addr(0)).map(|member| member.id);
     assert_eq!(known, Some(NodeId::new(addr(0), 1)));
 
-    // After its backoff, the seed that is not a member is tried every minute at the latest, the other one never.
+    // After its backoff the dead seed is retried at least once a minute. The active seed is not
+    // retried.
     for _ in 0..64 {
         now = now + Duration::from_secs(1);
         exchange(&mut nodes, now);
     }
     let sent_before = nodes.each_ref().map(|node| node.stats().datagrams_sent);
-    let mut strangers = 0;
+    let mut dead_seed_attempts = 0;
     for _ in 0..600 {
         now = now + Duration::from_secs(1);
-        strangers += exchange(&mut nodes, now);
+        dead_seed_attempts += exchange(&mut nodes, now);
     }
     assert!(
-        (10..=20).contains(&strangers),
-        "{strangers} attempts in ten minutes"
+        (10..=20).contains(&dead_seed_attempts),
+        "{dead_seed_attempts} attempts in ten minutes"
     );
     let sent_after = nodes.each_ref().map(|node| node.stats().datagrams_sent);
-    assert_eq!(sent_after, [sent_before[0], sent_before[1] + strangers]);
+    assert_eq!(
+        sent_after,
+        [sent_before[0], sent_before[1] + dead_seed_attempts]
+    );
 }
 
 #[test]
@@ -170,11 +173,11 @@ fn junk_is_rejected_with_its_reason() {
 }
 
 #[test]
-fn unreachable_identity_is_refused() {
+fn unreachable_identity_is_rejected() {
     let nowhere: SocketAddr = "0.0.0.0:7000".parse().expect("an address");
     let config = NodeConfig::new(NodeId::new(nowhere, 1), PostcardCodec);
-    let refused = Node::new(config, Instant::ZERO).err();
-    assert_eq!(refused, Some(StartError::Unreachable(nowhere)));
+    let error = Node::new(config, Instant::ZERO).err();
+    assert_eq!(error, Some(StartError::Unreachable(nowhere)));
 }
 
 #[test]
@@ -206,7 +209,7 @@ fn names_keep_addresses_until_replaced() {
     assert!(!destinations(&mut node, due).is_empty());
 }
 
-/// What a node logs when it is made.
+/// Returns what a node logs when it is created.
 fn logged(config: NodeConfig<NodeId, PostcardCodec>) -> String {
     let log = Log::begin();
     Node::new(config, Instant::ZERO).expect("a valid configuration");
@@ -214,7 +217,7 @@ fn logged(config: NodeConfig<NodeId, PostcardCodec>) -> String {
 }
 
 #[test]
-fn open_cluster_is_logged_beyond_loopback() {
+fn unencrypted_cluster_is_logged_except_on_loopback() {
     let warns = |addr: &str| {
         let id = NodeId::new(addr.parse().expect("an address"), 1);
         logged(NodeConfig::new(id, PostcardCodec)).contains("nothing is encrypted")

@@ -1,4 +1,4 @@
-//! Nodes with a secret, driven by hand.
+//! Tests of the sans-I/O `Node` with encryption.
 
 use std::net::SocketAddr;
 
@@ -26,7 +26,7 @@ fn started(config: Configured) -> PlainNode {
     Node::new(config, NOW).expect("a valid configuration")
 }
 
-/// The `Announce` of a node to member 0.
+/// Returns the `Announce` that a node with this configuration sends to member 0.
 fn announce(config: Configured) -> Vec<u8> {
     let mut node = started(config);
     node.join(NOW, id(0).addr()).expect("room");
@@ -55,10 +55,10 @@ fn secret_and_cluster_work_in_any_order() {
 }
 
 #[test]
-fn combinations_that_protect_nothing_are_refused() {
+fn insecure_combinations_are_rejected() {
     let both = || {
         Config::lan()
-            .with(|it| it.accept = Accept::Both)
+            .with(|settings| settings.accept = Accept::Both)
             .expect("valid")
     };
     let start = |config: Configured| Node::new(config, NOW).map(|_| ());
@@ -110,7 +110,7 @@ fn combinations_that_protect_nothing_are_refused() {
 }
 
 #[test]
-fn refused_secret_changes_nothing() {
+fn rejected_secret_changes_nothing() {
     let mut node = started(configured(0).secret(ONE));
     let own = announce(configured(1).secret(ONE));
     let other = announce(configured(2).secret(TWO));
@@ -125,7 +125,7 @@ fn refused_secret_changes_nothing() {
 
     let mut unsealed = started(configured(0).envelope(CheckedEnvelope::default()));
     assert_eq!(unsealed.set_secret(NOW, ONE), Err(SecretError::Envelope));
-    // A member without a secret can get one.
+    // A secret can be added to a running node.
     let mut unsealed = started(configured(0));
     assert_eq!(unsealed.handle_datagram(NOW, &own), Err(Reject::Sealed));
     assert_eq!(unsealed.set_secret(NOW, ONE), Ok(()));
@@ -134,26 +134,26 @@ fn refused_secret_changes_nothing() {
     assert_eq!(unsealed.handle_datagram(NOW, &plain), Err(Reject::Unsealed));
 }
 
-/// Copies of a virtual machine have the same state, and so have starts with one random seed.
+/// Cloned virtual machines, and nodes with the same random seed, must not reuse nonces.
 #[test]
-fn every_datagram_has_random_numbers_of_its_own() {
+fn every_datagram_has_a_fresh_nonce() {
     let mut node = started(configured(1).secret(ONE));
-    let numbers = |node: &mut PlainNode| {
+    let nonce = |node: &mut PlainNode| {
         node.join(NOW, id(0).addr()).expect("room");
         let mut out = [0; 1_500];
         let (_, len) = node.poll_transmit(NOW, &mut out).expect("an `Announce`");
         assert!(len > 39);
         out[11..19].to_vec()
     };
-    let first = numbers(&mut node);
-    assert_ne!(first, numbers(&mut node));
-    assert_ne!(first, numbers(&mut started(configured(1).secret(ONE))));
+    let first = nonce(&mut node);
+    assert_ne!(first, nonce(&mut node));
+    assert_ne!(first, nonce(&mut started(configured(1).secret(ONE))));
 }
 
-/// Numbers that are the same on every machine.
-struct Numbers(u64);
+/// A deterministic pseudo-random generator.
+struct Lcg(u64);
 
-impl Numbers {
+impl Lcg {
     fn next(&mut self) -> u64 {
         self.0 = self
             .0
@@ -175,11 +175,11 @@ fn hostile_datagrams_change_only_counters() {
     let known: Vec<_> = node.all_members().copied().collect();
     let before = node.stats();
 
-    let mut numbers = Numbers(7);
+    let mut numbers = Lcg(7);
     for round in 0..RANDOM {
         let mut datagram = vec![0; numbers.next() as usize % 1_300];
         datagram.fill_with(|| numbers.next() as u8);
-        // Most look like ours at first sight.
+        // Give most datagrams a plausible header.
         if round % 4 > 0 && datagram.len() > 3 {
             datagram[..3].copy_from_slice(&[0xF0, 0xCA, (round % 4) as u8]);
         }

@@ -1,4 +1,4 @@
-//! What a program asks its member changes nothing that the others notice.
+//! Read-only handle methods do not affect a node's traffic.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A hash of all that six members send, of which one crashes and returns.
-fn traffic(keep_gone: Duration, mut ask: impl FnMut(&Member)) -> u64 {
+/// Returns a hash of the traffic of six members, one of which crashes and restarts.
+fn traffic(keep_gone: Duration, mut inspect: impl FnMut(&Member)) -> u64 {
     let net = Net::new();
     let start = |n, generation| {
         net.start(n, generation, |config| {
@@ -25,9 +25,9 @@ fn traffic(keep_gone: Duration, mut ask: impl FnMut(&Member)) -> u64 {
             _ => {}
         }
         for member in &members {
-            // Joining an election and taking the lead are published. Further calls are not.
+            // Joining an election and becoming leader are gossiped, so both runs must do it.
             let _ = member.handle.leading(|_| true);
-            ask(member);
+            inspect(member);
         }
         net.run(&mut members.iter_mut().collect::<Vec<_>>(), SECOND);
     }
@@ -35,13 +35,13 @@ fn traffic(keep_gone: Duration, mut ask: impl FnMut(&Member)) -> u64 {
 }
 
 #[test]
-fn questions_to_a_member_change_none_of_its_datagrams() {
-    let asked = traffic(30 * SECOND, |member| {
+fn getters_do_not_change_traffic() {
+    let inspected = traffic(30 * SECOND, |member| {
         let handle = &member.handle;
         let ring = handle.view().ring(|_| true);
         assert!(!ring.owners("user:42", 2).is_empty());
         drop((handle.leading(|_| true), handle.not_ready()));
         assert!(handle.prometheus().contains("foca_members"));
     });
-    assert_eq!(asked, traffic(Duration::ZERO, |_| {}));
+    assert_eq!(inspected, traffic(Duration::ZERO, |_| {}));
 }

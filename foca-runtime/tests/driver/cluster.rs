@@ -1,4 +1,4 @@
-//! Several real drivers on one simulated network.
+//! Clusters of drivers on a simulated network.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn drivers_detect_leaving_and_crashing() {
         member.events();
     }
 
-    // One process dies without a goodbye, one leaves.
+    // One member crashes and one leaves gracefully.
     let killed = members.remove(4).handle.identity();
     let leaver = members.remove(3);
     leaver.handle.leave();
@@ -40,7 +40,7 @@ fn drivers_detect_leaving_and_crashing() {
 
 #[test]
 fn crash_of_the_only_other_member_is_detected() {
-    // Only the probe's own deadlines wake the driver, and sending sets them.
+    // Only the probe deadlines wake the driver, and they are set when the probe is sent.
     let net = Net::new();
     let mut first = net.member(0);
     let mut second = net.member(1);
@@ -56,7 +56,7 @@ fn crash_of_the_only_other_member_is_detected() {
 #[test]
 fn separate_halves_merge_through_seeds() {
     let net = Net::new();
-    // Their seed, the first member, does not answer at the start.
+    // Member 0, a seed of both, is not running yet.
     let seeds = [Net::addr(0), Net::addr(3)];
     let mut members = vec![
         net.member_with(2, |config| config.seeds(seeds)),
@@ -70,7 +70,7 @@ fn separate_halves_merge_through_seeds() {
     );
     members.push(net.member(0));
     members.push(net.member(1));
-    // Its only seed is itself, so it is found and does not search.
+    // Member 0 has no seed but itself, so the others must find it.
     run(&net, &mut members, Duration::from_secs(90));
     for member in &members {
         assert_eq!(member.handle.members_count(), 3, "{:?}", member.handle);

@@ -1,4 +1,4 @@
-//! Handles, used from any place.
+//! Commands and getters of `Handle`.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use crate::sim::Net;
 #[test]
 fn commands_wake_the_driver() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let later = second
         .handle
@@ -33,9 +34,10 @@ fn commands_wake_the_driver() {
 }
 
 #[test]
-fn questions_do_not_wake_the_driver() {
+fn getters_do_not_wake_the_driver() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let handle = &first.handle;
     assert_eq!(handle.identity(), NodeId::new(Net::addr(0), 1));
@@ -52,7 +54,7 @@ fn questions_do_not_wake_the_driver() {
 }
 
 #[test]
-fn datagrams_can_become_longer() {
+fn datagram_limit_can_be_raised() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
     let long = Config::simple().with(|settings| settings.datagram_bytes_max = 9_000);
@@ -63,13 +65,18 @@ fn datagrams_can_become_longer() {
     let item = [7; 5_000];
     assert_eq!(first.handle.broadcast(&item), Ok(Accepted::Spread));
     net.run(&mut [&mut first, &mut second], Duration::from_secs(10));
-    assert!(second.handle.with_broadcasts(|heard| heard.has(&item)));
+    assert!(
+        second
+            .handle
+            .with_broadcasts(|received| received.has(&item))
+    );
 }
 
 #[test]
-fn panic_in_a_policy_does_not_end_the_member() {
+fn panic_in_a_callback_does_not_stop_the_node() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let handle = first.handle.clone();
     let panics = move || handle.with_broadcasts(|_| panic!("on purpose"));
@@ -78,14 +85,19 @@ fn panic_in_a_policy_does_not_end_the_member() {
     assert_eq!(first.handle.broadcast(b"fine"), Ok(Accepted::Spread));
     assert_eq!(first.handle.broadcast(b""), Err(BroadcastError::Empty));
     net.run(&mut [&mut first, &mut second], Duration::from_secs(10));
-    assert!(second.handle.with_broadcasts(|heard| heard.has(b"fine")));
+    assert!(
+        second
+            .handle
+            .with_broadcasts(|received| received.has(b"fine"))
+    );
     assert_eq!(first.handle.status(), Status::Joined);
 }
 
 #[test]
 fn saved_members_are_rejoined_without_seeds() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let saved = second.handle.all_members();
     assert_eq!(saved.len(), 1);

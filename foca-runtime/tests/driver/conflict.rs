@@ -1,4 +1,4 @@
-//! A member that cannot outrank the generation that its peers remember.
+//! A node that cannot outrank the generation that its peers have stored for its address.
 
 use std::time::Duration;
 

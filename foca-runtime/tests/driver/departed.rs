@@ -1,4 +1,4 @@
-//! Members that went, as an application sees them.
+//! Retention of departed members in views.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -8,22 +8,22 @@ use foca_runtime::{Change, State, Updates, View, Why};
 use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
-const KEPT: Duration = Duration::from_secs(100);
+const RETENTION: Duration = Duration::from_secs(100);
 
-/// Two members that know the metadata of each other. The first one keeps who is gone.
+/// Starts two members and waits for their metadata. The first retains departed members.
 fn pair(net: &Net, keep_gone: Duration) -> (Member, Member) {
     let mut first = net.member_with(0, |config| config.keep_gone(keep_gone).meta(&0_u8));
     let mut second = net.member_with(1, |config| config.seeds([Net::addr(0)]).meta(&1_u8));
     let handle = first.handle.clone();
     let known = handle.wait_until(|view| view.with_meta::<u8>().count() == 2);
     net.wait(&mut [&mut first, &mut second], 30 * SECOND, known)
-        .expect("it runs");
+        .expect("node is running");
     (first, second)
 }
 
-/// The states of those that are gone, with their metadata.
+/// Returns the state and metadata of each departed member.
 fn gone(view: &View) -> Vec<(State, Option<u8>)> {
-    let shown = |it: &foca_runtime::MemberView| (it.state, it.meta::<u8>().copied());
+    let shown = |member: &foca_runtime::MemberView| (member.state, member.meta::<u8>().copied());
     view.gone().map(shown).collect()
 }
 
@@ -33,27 +33,28 @@ fn changes(listener: &mut Updates) -> Vec<Change> {
 }
 
 #[test]
-fn gone_members_stay_with_their_metadata_for_a_time() {
+fn departed_members_are_retained_with_metadata() {
     let net = Net::new();
-    let (mut first, second) = pair(&net, KEPT);
-    let (start, handle) = (SystemTime::now(), first.handle.clone());
+    let (mut first, second) = pair(&net, RETENTION);
+    let start = SystemTime::now();
+    let handle = first.handle.clone();
     let mut listener = handle.watch();
     drop((changes(&mut listener), second));
     net.run(&mut [&mut first], 60 * SECOND);
     let view = handle.view();
     assert_eq!((view.len(), gone(&view)), (1, vec![(State::Down, Some(1))]));
-    assert!(view.gone().all(|it| it.since() >= start));
+    assert!(view.gone().all(|member| member.since() >= start));
     let changed = changes(&mut listener);
     assert!(matches!(changed[..], [.., Change::Gone(_, Why::Down)]));
 
-    // Nothing else happens to the only member, so this wakes its listener.
+    // The member is alone, so only the end of the retention period can wake the listener.
     let mut next = listener.clone();
-    let update = net.wait(&mut [&mut first], KEPT, next.next());
-    let update = update.expect("it runs");
-    let [Change::Forgotten(it)] = &update.changes[..] else {
+    let update = net.wait(&mut [&mut first], RETENTION, next.next());
+    let update = update.expect("node is running");
+    let [Change::Forgotten(member)] = &update.changes[..] else {
         panic!("{:?}", update.changes);
     };
-    assert_eq!(it.meta(), Some(&1_u8));
+    assert_eq!(member.meta(), Some(&1_u8));
     assert_eq!(
         update.changes[0].to_string(),
         "10.0.0.1:7001#1 is not expected any more"
@@ -62,9 +63,9 @@ fn gone_members_stay_with_their_metadata_for_a_time() {
 }
 
 #[test]
-fn gone_members_that_return_are_members_again() {
+fn departed_member_can_rejoin() {
     let net = Net::new();
-    let (mut first, mut second) = pair(&net, KEPT);
+    let (mut first, mut second) = pair(&net, RETENTION);
     let handle = first.handle.clone();
     let mut listener = handle.watch();
     second.handle.leave();
@@ -79,23 +80,24 @@ fn gone_members_that_return_are_members_again() {
     assert_eq!((view.len(), gone(&view)), (2, vec![]));
     let changed = changes(&mut listener);
     assert!(matches!(changed[..], [Change::Up(_)]), "{changed:?}");
-    net.run(&mut [&mut first, &mut second], 2 * KEPT);
+    net.run(&mut [&mut first, &mut second], 2 * RETENTION);
     assert_eq!(changes(&mut listener), []);
 }
 
-/// Work that is divided by name stays where it is.
+/// Work that is sharded by name must not move during a restart.
 #[test]
-fn gone_members_and_active_ones_have_the_same_names_during_a_restart() {
+fn names_are_stable_during_a_restart() {
     let net = Net::new();
     let join = |n, generation, name| {
         net.start(n, generation, |config| {
-            config.seeds([Net::addr(0)]).keep_gone(KEPT).name(name)
+            config.seeds([Net::addr(0)]).keep_gone(RETENTION).name(name)
         })
     };
-    let (mut first, mut second) = (join(0, 1, "a"), join(1, 1, "b"));
+    let mut first = join(0, 1, "a");
+    let mut second = join(1, 1, "b");
     let handle = first.handle.clone();
     let both = |view: &View| {
-        let names = view.iter().chain(view.gone()).map(|it| it.name());
+        let names = view.iter().chain(view.gone()).map(|member| member.name());
         let names = names.filter(|name| !name.is_empty());
         names.collect::<BTreeSet<_>>() == ["a", "b"].into()
     };
@@ -104,8 +106,8 @@ fn gone_members_and_active_ones_have_the_same_names_during_a_restart() {
         30 * SECOND,
         handle.wait_until(both),
     )
-    .expect("it runs");
-    // A quick restart, and one that takes so long that the member is down.
+    .expect("node is running");
+    // A quick restart, then one that is slow enough for the member to be declared down.
     for (generation, pause) in [(2, Duration::ZERO), (3, 50 * SECOND)] {
         drop(second);
         net.run(&mut [&mut first], pause);
@@ -114,14 +116,14 @@ fn gone_members_and_active_ones_have_the_same_names_during_a_restart() {
         net.run_until(&mut [&mut first, &mut second], 5 * SECOND, |_| {
             let view = handle.view();
             assert!(both(&view), "{view:?}");
-            let all = view.all().map(|it| it.id.socket_addr());
+            let all = view.all().map(|member| member.id.socket_addr());
             assert!(all.eq([0, 1].map(Net::addr)), "each once, by address");
             false
         });
         let view = handle.view();
         assert_eq!((view.len(), view.gone().count()), (2, 0));
     }
-    // A member without that name only reuses the address.
+    // A member with another name reuses the address, but does not replace the departed one.
     drop(second);
     second = net.restarted_member(1, 4);
     net.run(&mut [&mut first, &mut second], 20 * SECOND);
@@ -132,18 +134,19 @@ fn gone_members_and_active_ones_have_the_same_names_during_a_restart() {
     );
 }
 
-/// As pods do, which get another address.
+/// A restarted pod keeps its name but gets a new address.
 #[test]
-fn gone_member_is_replaced_by_a_later_one_with_its_name() {
-    // The later one starts before the others know of the crash, or long after.
+fn departed_member_is_replaced_by_name() {
+    // The replacement starts either before the crash is detected or long after.
     for pause in [Duration::ZERO, 50 * SECOND] {
         let net = Net::new();
         let named = |n, generation, name: &str| {
             net.start(n, generation, |config| {
-                config.seeds([Net::addr(0)]).keep_gone(KEPT).name(name)
+                config.seeds([Net::addr(0)]).keep_gone(RETENTION).name(name)
             })
         };
-        let (mut first, mut second) = (named(0, 1, "a"), named(1, 2, "b"));
+        let mut first = named(0, 1, "a");
+        let mut second = named(1, 2, "b");
         net.run(&mut [&mut first, &mut second], 60 * SECOND);
         let handle = first.handle.clone();
         let mut listener = handle.watch();
@@ -160,15 +163,16 @@ fn gone_member_is_replaced_by_a_later_one_with_its_name() {
 }
 
 #[test]
-fn gone_member_is_not_replaced_by_one_that_shared_its_name() {
+fn departed_member_is_not_replaced_after_a_name_conflict() {
     let net = Net::new();
     let named = |n, generation| {
         net.start(n, generation, |config| {
-            config.seeds([Net::addr(0)]).keep_gone(KEPT).name("b")
+            config.seeds([Net::addr(0)]).keep_gone(RETENTION).name("b")
         })
     };
-    let mut first = net.member_with(0, |config| config.keep_gone(KEPT).name("a"));
-    let (mut second, mut third) = (named(1, 2), named(2, 3));
+    let mut first = net.member_with(0, |config| config.keep_gone(RETENTION).name("a"));
+    let mut second = named(1, 2);
+    let mut third = named(2, 3);
     let handle = first.handle.clone();
     drop(handle.watch());
     net.run(&mut [&mut first, &mut second, &mut third], 40 * SECOND);
@@ -176,11 +180,11 @@ fn gone_member_is_not_replaced_by_one_that_shared_its_name() {
     net.run(&mut [&mut first, &mut third], 50 * SECOND);
     let gone = || {
         let view = handle.view();
-        let addrs = view.gone().map(|it| it.id.socket_addr());
+        let addrs = view.gone().map(|member| member.id.socket_addr());
         addrs.collect::<Vec<_>>()
     };
     assert_eq!(gone(), [Net::addr(1)]);
-    // Nor does it take the other's place later, when it changes or restarts.
+    // A later metadata change or restart does not make it a replacement either.
     third
         .handle
         .set_tags([("zone", "a")])
@@ -193,10 +197,11 @@ fn gone_member_is_not_replaced_by_one_that_shared_its_name() {
 }
 
 #[test]
-fn gone_members_can_be_forgotten_early() {
+fn departed_members_can_be_forgotten_early() {
     let net = Net::new();
-    let (mut first, second) = pair(&net, KEPT);
-    let (handle, id) = (first.handle.clone(), second.handle.identity());
+    let (mut first, second) = pair(&net, RETENTION);
+    let handle = first.handle.clone();
+    let id = second.handle.identity();
     assert!(!handle.forget(&id), "it is active");
     drop(second);
     net.run(&mut [&mut first], 60 * SECOND);
@@ -209,7 +214,7 @@ fn gone_members_can_be_forgotten_early() {
 }
 
 #[test]
-fn gone_members_are_not_kept_by_default() {
+fn departed_members_are_not_retained_by_default() {
     let net = Net::new();
     let (mut first, second) = pair(&net, Duration::ZERO);
     drop(second);
@@ -219,9 +224,9 @@ fn gone_members_are_not_kept_by_default() {
 }
 
 #[test]
-fn gone_members_that_nobody_saw_are_in_the_next_view() {
+fn unobserved_departure_appears_in_the_next_view() {
     let net = Net::new();
-    let mut first = net.member_with(0, |config| config.keep_gone(KEPT));
+    let mut first = net.member_with(0, |config| config.keep_gone(RETENTION));
     let mut listener = first.handle.watch();
     assert!(listener.try_next().is_some());
     let mut second = net.member(1);

@@ -1,4 +1,4 @@
-//! Leader election under faults. `foca-sim check --runtime` checks the same guarantees at random.
+//! Leader election under faults. `foca-sim check --runtime` fuzzes the same guarantees.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -28,7 +28,7 @@ struct Workers {
 }
 
 impl Workers {
-    /// Worker 0 is the most senior one, and leads.
+    /// Starts `count` workers. Worker 0 is the most senior and becomes the leader.
     fn start(count: u16) -> Self {
         let mut workers = Self {
             net: Net::new(),
@@ -55,7 +55,7 @@ impl Workers {
         self.net.run(&mut Vec::from_iter(&mut self.members), time);
     }
 
-    /// The workers that lead, with their tokens.
+    /// Returns the index and fencing token of each worker that believes it leads.
     fn leaders(&self) -> Vec<(usize, u64)> {
         let members = self.members.iter().enumerate();
         let tokens = members.map(|(n, member)| Some((n, member.handle.leading(is_worker)?)));
@@ -76,7 +76,7 @@ impl Workers {
         });
     }
 
-    /// Follows the recipe that compares tokens only. Returns the accepted writes.
+    /// Simulates a store that fences by token only. Returns the accepted writes.
     fn write_for(&mut self, stored: &mut u64, seconds: u32) -> Vec<(usize, u64)> {
         let mut accepted = Vec::new();
         for _ in 0..2 * seconds {
@@ -127,7 +127,7 @@ fn rejected_leader_outbids_any_token_after_the_handover_delay() {
     assert!(leadership.token > 2 * EPOCH);
     assert_eq!(leadership.holder, format!("10.0.0.1:7000#{EPOCH}"));
 
-    // The successor needs no rejection of its own.
+    // The successor's token is greater without another rejection.
     workers.run(2 * SECOND);
     workers.members[0].driver = None;
     workers.run(15 * SECOND);
@@ -263,7 +263,7 @@ fn waiting_task_is_woken_after_a_stall() {
         });
         assert!(woken.0.swap(false, Ordering::Relaxed), "a lost wake-up");
     }
-    panic!("it is never elected");
+    panic!("never elected");
 }
 
 #[derive(Default)]
@@ -276,7 +276,7 @@ impl Wake for Woken {
 }
 
 #[test]
-fn change_of_leader_is_no_change_of_members() {
+fn leader_change_emits_no_membership_update() {
     let mut workers = Workers::start(3);
     let mut updates = workers.members[2].handle.watch();
     let mut election = workers.members[2].handle.election(is_worker);
@@ -334,7 +334,7 @@ fn senior_member_that_becomes_a_candidate_waits_for_the_leader_to_stop() {
     assert!(workers.leader().0 == 0 && workers.leader().1 > token);
 }
 
-/// Released versions compare generations.
+/// Released versions publish no election record and rank candidates by generation.
 #[test]
 fn rank_moves_into_the_generation_for_a_candidate_without_a_record() {
     let mut workers = Workers::start(1);

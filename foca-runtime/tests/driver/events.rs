@@ -1,4 +1,4 @@
-//! Events that are not read in time.
+//! Overflow of the event queue.
 
 use std::time::Duration;
 
@@ -17,8 +17,7 @@ fn lost_events_are_reported() {
     net.run(&mut all, Duration::from_secs(5));
     assert_eq!(first.handle.members_count(), usize::from(OTHERS));
 
-    // Each other member caused a `MemberUp`, and there was one `Joined`. Two events are queued, the
-    // others were lost.
+    // There is one `MemberUp` per peer and one `Joined`. The queue holds two of them.
     let lost = u64::from(OTHERS) + 1 - 2;
     let events = first.events();
     assert!(
@@ -27,7 +26,7 @@ fn lost_events_are_reported() {
     );
     assert_eq!(first.handle.driver_stats().events_lost, lost);
 
-    // After the loss was read, events arrive again.
+    // Delivery resumes once the `Lost` event has been read.
     others[0].handle.leave();
     let mut all: Vec<&mut Member> = others.iter_mut().collect();
     all.push(&mut first);

@@ -21,16 +21,18 @@ fn start(net: &Net, n: u16) -> Member {
     })
 }
 
-/// Two members whose names have settled.
+/// Starts two members and runs until their metadata has converged.
 fn pair(net: &Net) -> (Member, Member) {
-    let (mut stayer, mut leaver) = (start(net, 0), start(net, 1));
+    let mut stayer = start(net, 0);
+    let mut leaver = start(net, 1);
     net.run(&mut [&mut stayer, &mut leaver], 5 * SECOND);
     (stayer, leaver)
 }
 
-/// Makes the first member leave. Returns the outcome and how long it took.
+/// Makes the first member leave. Returns the result and the elapsed time.
 fn leave(net: &Net, members: &mut [&mut Member]) -> (Result<(), LeaveError>, Duration) {
-    let (handle, start) = (members[0].handle.clone(), net.now());
+    let handle = members[0].handle.clone();
+    let start = net.now();
     let outcome = net.wait(members, TIMEOUT, handle.leave_gracefully(TIMEOUT));
     (outcome, net.now().duration_since(start))
 }

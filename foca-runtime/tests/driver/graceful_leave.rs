@@ -1,4 +1,4 @@
-//! Which goodbye `left` waits for.
+//! Completion of `Handle::left`.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use crate::sim::Net;
 use crate::termination::is_ready;
 
 #[test]
-fn defunct_member_says_no_goodbye() {
+fn defunct_member_leaves_immediately() {
     let net = Net::new();
     let mut first = net.member_with(0, |config| config);
-    // No generation is higher than this one.
+    // This generation cannot be outranked.
     let last = Member::alive(NodeId::new(Net::addr(0), u64::MAX));
     let mut forger = net.member_with(1, |config| config.seeds([Net::addr(0)]).saved([last]));
     net.run(&mut [&mut first, &mut forger], Duration::from_secs(30));
@@ -20,18 +20,19 @@ fn defunct_member_says_no_goodbye() {
 
     let handle = first.handle.clone();
     let mut left = pin!(handle.left());
-    assert!(!is_ready(left.as_mut()), "nobody wants to leave yet");
+    assert!(!is_ready(left.as_mut()), "leave was not requested");
     handle.leave();
     first.run();
     assert!(is_ready(left));
 }
 
 #[test]
-fn goodbye_of_former_identity_does_not_count() {
+fn leave_of_former_identity_does_not_count() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member_with(0, |config| config), net.member(1));
+    let mut first = net.member_with(0, |config| config);
+    let mut second = net.member(1);
     let next = first.handle.identity().renew().expect("a later generation");
-    // No member is known yet, so the first goodbye is complete at once.
+    // There are no peers yet, so the first leave completes immediately.
     first.handle.leave();
     first.handle.set_identity(next).expect("a later generation");
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
@@ -40,7 +41,7 @@ fn goodbye_of_former_identity_does_not_count() {
     let handle = first.handle.clone();
     let mut left = pin!(handle.left());
     handle.leave();
-    assert!(!is_ready(left.as_mut()), "nobody has heard it");
+    assert!(!is_ready(left.as_mut()), "leave notice was not sent yet");
     net.run_until(
         &mut [&mut first, &mut second],
         Duration::from_secs(30),
@@ -54,7 +55,7 @@ fn goodbye_of_former_identity_does_not_count() {
 }
 
 #[test]
-fn held_back_goodbye_of_former_identity_does_not_count() {
+fn blocked_leave_of_former_identity_does_not_count() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
     net.socket(0, |socket| socket.is_blocked = true);

@@ -1,4 +1,4 @@
-//! What the log says about joining, and about names.
+//! Log messages about joining and name conflicts.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use foca_runtime::{Member as Record, NodeId};
 use crate::log::Log;
 use crate::sim::{Member, Net};
 
-/// The lines about joining and names that the members cause.
+/// Runs `scenario` and returns its log lines about joining and name conflicts.
 fn lines(scenario: impl FnOnce()) -> Vec<String> {
     let log = Log::begin();
     scenario();
@@ -29,7 +29,7 @@ fn run(net: &Net, members: &mut [&mut Member], seconds: u64) {
 }
 
 #[test]
-fn joining_in_vain_is_explained_until_it_succeeds() {
+fn failed_join_is_logged_until_it_succeeds() {
     let net = Net::new();
     let lines = lines(|| {
         let mut first = net.member_with(0, |config| config.cluster("one"));
@@ -61,7 +61,7 @@ fn joining_in_vain_is_explained_until_it_succeeds() {
 }
 
 #[test]
-fn joining_without_another_seed_is_not_warned_about() {
+fn node_without_other_seeds_logs_no_warning() {
     let net = Net::new();
     let lines = lines(|| {
         let mut first = net.member(0);
@@ -70,9 +70,9 @@ fn joining_without_another_seed_is_not_warned_about() {
     assert_eq!(lines, Vec::<String>::new());
 }
 
-/// Anybody who can send to a member can make up others.
+/// Any sender can forge members, so joins must not be able to flood the log.
 #[test]
-fn joining_again_and_again_is_one_line() {
+fn repeated_joins_are_logged_once() {
     let net = Net::new();
     let lines = lines(|| {
         let mut first = net.member_with(0, |config| config);
@@ -89,7 +89,7 @@ fn joining_again_and_again_is_one_line() {
 }
 
 #[test]
-fn name_of_two_members_is_warned_about_once_a_minute() {
+fn name_conflict_is_logged_once_a_minute() {
     let net = Net::new();
     let named = |n: u16, name: &str| {
         net.start(n, u64::from(n) + 1, |config| {
@@ -97,22 +97,27 @@ fn name_of_two_members_is_warned_about_once_a_minute() {
         })
     };
     let lines = lines(|| {
-        let (mut first, mut second, mut third) = (named(0, "a"), named(1, "b"), named(2, "b"));
+        let mut first = named(0, "a");
+        let mut second = named(1, "b");
+        let mut third = named(2, "b");
         run(&net, &mut [&mut first, &mut second, &mut third], 29);
         drop(third);
-        // It restarts elsewhere.
+        // The member restarts at another address.
         let mut third = named(3, "b");
         run(&net, &mut [&mut first, &mut second, &mut third], 115);
     });
     let warnings = |n| {
         let line = format!("WARN {} is called b as well: ", Net::addr(n));
-        lines.iter().filter(|it| it.starts_with(&line)).count()
+        lines
+            .iter()
+            .filter(|logged| logged.starts_with(&line))
+            .count()
     };
     assert_eq!([0, 1, 2, 3].map(warnings), [0, 2, 0, 2], "{lines:?}");
 }
 
 #[test]
-fn saved_members_that_are_gone_do_not_delay_joining() {
+fn dead_saved_members_do_not_delay_joining() {
     for saved in [0..0, 5..6, 5..25, 0..25] {
         let net = Net::new();
         let records = saved
@@ -121,18 +126,19 @@ fn saved_members_that_are_gone_do_not_delay_joining() {
         let mut member = net.member_with(30, |config| config.seeds([Net::addr(0)]).saved(records));
         let log = lines(|| {
             run(&net, &mut [&mut member], 1);
-            // Somebody asks, and is gone before it hears anything.
+            // An unverified sender announces itself and exits before it receives the response.
             let mut stranger = net.member_with(40, |config| config.seeds([Net::addr(30)]));
             stranger.run();
             drop(stranger);
             run(&net, &mut [&mut member], 1);
         });
-        assert_eq!(log, Vec::<String>::new(), "nobody has answered");
+        assert_eq!(log, Vec::<String>::new(), "no peer has responded");
         assert!(member.handle.unanswered().is_some(), "{saved:?}");
         assert!(member.handle.not_ready().is_some(), "{saved:?}");
         let mut seed = net.start(0, 2, |config| config);
-        let (handle, id) = (member.handle.clone(), seed.handle.identity());
-        let is_known = |_| handle.members().iter().any(|it| it.id == id);
+        let handle = member.handle.clone();
+        let id = seed.handle.identity();
+        let is_known = |_| handle.members().iter().any(|peer| peer.id == id);
         net.run_until(
             &mut [&mut member, &mut seed],
             Duration::from_secs(4),
@@ -143,7 +149,7 @@ fn saved_members_that_are_gone_do_not_delay_joining() {
 }
 
 #[test]
-fn member_that_comes_back_counts_on_nobody_that_it_knew() {
+fn rejoining_node_waits_for_a_new_response() {
     let net = Net::new();
     let seeds = [Net::addr(1), Net::addr(2)];
     let mut member = net.member_with(0, |config| config.seeds(seeds));
@@ -154,7 +160,10 @@ fn member_that_comes_back_counts_on_nobody_that_it_knew() {
     run(&net, &mut [&mut member, &mut other], 4);
     drop(other);
     let next = NodeId::new(Net::addr(0), 1_000);
-    member.handle.set_identity(next).expect("a later life");
+    member
+        .handle
+        .set_identity(next)
+        .expect("a later generation");
     run(&net, &mut [&mut member], 2);
     assert!(member.handle.unanswered().is_some());
 }

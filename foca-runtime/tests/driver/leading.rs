@@ -1,4 +1,4 @@
-//! The oldest member runs a job, and members share keys.
+//! `Handle::leading` and ring ownership.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Members that start at the same moment, each with its own generation. Those from another `first` on draw other random
-/// numbers.
+/// Starts one member per generation, all at once. Their indices, and therefore their random seeds,
+/// begin at `first`.
 fn started(net: &Net, first: u16, generations: &[u64]) -> Vec<Member> {
     let start = |(n, generation): (u16, &u64)| {
         net.start(n, *generation, |config| {
@@ -26,15 +26,15 @@ fn is_worker(member: &MemberView<NodeId>) -> bool {
     member.tag("role") == "worker"
 }
 
-/// Lets the time pass and asks all members ten times a second. Returns the tokens in their order.
+/// Runs for `time`, polling each member ten times a second. Returns the successive leader tokens.
 fn tokens(net: &Net, members: &mut [Member], time: Duration) -> Vec<u64> {
     let mut tokens = Vec::new();
     let end = net.now() + time;
     while net.now() < end {
         net.run(&mut members.iter_mut().collect::<Vec<_>>(), SECOND / 10);
-        let leading = members.iter().filter(|it| it.driver.is_some());
+        let leading = members.iter().filter(|member| member.driver.is_some());
         let leading: Vec<_> = leading
-            .filter_map(|it| it.handle.leading(is_worker))
+            .filter_map(|member| member.handle.leading(is_worker))
             .collect();
         assert!(leading.len() <= 1, "two members lead: {leading:?}");
         tokens.extend(leading);
@@ -55,7 +55,7 @@ fn oldest_worker_leads_alone_until_it_steps_down_or_crashes() {
     let third = tokens(&net, &mut members, 30 * SECOND);
     assert_eq!(third, [members[2].handle.leading(is_worker).unwrap()]);
     assert!(10 < second[0] && second[0] < third[0]);
-    // An observer is older, and no candidate.
+    // The observer is more senior, but is not a candidate.
     let observer = net.start(9, 5, |config| {
         config.config(Config::lan()).seeds([Net::addr(0)])
     });
@@ -67,7 +67,7 @@ fn oldest_worker_leads_alone_until_it_steps_down_or_crashes() {
 fn members_that_start_at_once_never_lead_together() {
     for run in 0..20 {
         let net = Net::new();
-        // The oldest is another one each time.
+        // Rotate which member is the most senior.
         let generations = [0, 1, 2, 3, 4, 5].map(|n| (n + run) % 6 + 1);
         let mut members = started(&net, run as u16 * 6, &generations);
         assert_eq!(tokens(&net, &mut members, 6 * SECOND), [1], "{run}");
@@ -75,7 +75,7 @@ fn members_that_start_at_once_never_lead_together() {
 }
 
 #[test]
-fn members_of_one_age_get_different_tokens() {
+fn equal_generations_get_different_tokens() {
     let net = Net::new();
     let mut members = started(&net, 0, &[7, 7, 7]);
     assert_eq!(tokens(&net, &mut members, 20 * SECOND), [7]);
@@ -92,7 +92,9 @@ fn members_with_one_view_agree_on_the_owners_of_a_key() {
     let owners = |member: &Member| {
         let ring = member.handle.view().ring(is_worker);
         let owners = ring.owners("user:42", 2).into_iter();
-        owners.map(|it| it.name().to_owned()).collect::<Vec<_>>()
+        owners
+            .map(|member| member.name().to_owned())
+            .collect::<Vec<_>>()
     };
     let first = owners(&members[0]);
     assert_eq!(first.len(), 2);

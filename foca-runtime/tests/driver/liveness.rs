@@ -1,4 +1,4 @@
-//! `Handle::liveness` tells a stalled driver from one that has nothing to do.
+//! `Handle::liveness` distinguishes a stalled driver from an idle one.
 
 use std::time::Duration;
 

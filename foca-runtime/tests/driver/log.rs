@@ -1,4 +1,4 @@
-//! What a member logs on the thread of its test.
+//! Per-thread log capture.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber, set_default};
 
-/// Collects log output as bytes.
+/// A shared buffer for log output.
 #[derive(Clone, Default)]
 struct Bytes(Arc<Mutex<Vec<u8>>>);
 
@@ -19,12 +19,12 @@ impl Write for Bytes {
     }
 }
 
-/// Collects the lines of this thread until it is dropped.
+/// Captures the current thread's log lines until it is dropped.
 pub(crate) struct Log {
     bytes: Bytes,
     _guard: DefaultGuard,
-    /// With a single subscriber, `tracing` asks only the thread that reaches a line first. If another test does, the line
-    /// is off for all.
+    /// With a single subscriber, `tracing` caches a callsite's interest from the first thread that
+    /// reaches it. If that thread runs another test, the callsite is disabled for all threads.
     _second: Dispatch,
 }
 

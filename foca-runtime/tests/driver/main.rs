@@ -1,4 +1,4 @@
-//! The driver over a simulated socket in virtual time: no executor, no thread, no real clock.
+//! Driver tests on a simulated socket in virtual time, without an executor.
 
 mod asking;
 mod blocked_socket;

@@ -1,4 +1,4 @@
-//! Metadata of members and events between them, used as in an application.
+//! Metadata and user events through the public API.
 
 use std::time::Duration;
 
@@ -14,42 +14,44 @@ use crate::termination::now_or_never;
 const SECOND: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Deserialize, PartialEq, Serialize)]
-struct Facts {
+struct Metadata {
     zone: String,
     load: u8,
 }
 
-fn facts(zone: &str, load: u8) -> Facts {
+fn metadata(zone: &str, load: u8) -> Metadata {
     let zone = zone.to_owned();
-    Facts { zone, load }
+    Metadata { zone, load }
 }
 
 #[test]
 fn metadata_shows_in_views_and_changes() {
     let net = Net::new();
-    let join = |n, facts| net.member_with(n, |config| config.seeds([Net::addr(0)]).meta(&facts));
-    let (mut first, mut second) = (join(0, facts("a", 1)), join(1, facts("b", 2)));
+    let join =
+        |n, metadata| net.member_with(n, |config| config.seeds([Net::addr(0)]).meta(&metadata));
+    let mut first = join(0, metadata("a", 1));
+    let mut second = join(1, metadata("b", 2));
     let handle = first.handle.clone();
     let mut listener = handle.watch();
     let view = listener.try_next().expect("the first update").view;
-    assert_eq!(view.me().and_then(|me| me.meta()), Some(&facts("a", 1)));
+    assert_eq!(view.me().and_then(|me| me.meta()), Some(&metadata("a", 1)));
 
     let knows = |load| {
         let arrived = handle.wait_until(move |view| {
-            let mut known = view.with_meta::<Facts>();
-            known.any(|(_, facts)| facts.load == load)
+            let mut known = view.with_meta::<Metadata>();
+            known.any(|(_, metadata)| metadata.load == load)
         });
-        async move { arrived.await.expect("it runs") }
+        async move { arrived.await.expect("node is running") }
     };
     let view = net.wait(&mut [&mut first, &mut second], 30 * SECOND, knows(2));
     let other = view.get(&Net::addr(1)).expect("a member");
-    assert_eq!(other.meta(), Some(&facts("b", 2)));
+    assert_eq!(other.meta(), Some(&metadata("b", 2)));
     assert_eq!(other.meta::<u8>(), None, "it was decoded as another type");
     while listener.try_next().is_some() {}
 
     second
         .handle
-        .set_meta(&facts("b", 3))
+        .set_meta(&metadata("b", 3))
         .expect("short enough");
     net.wait(&mut [&mut first, &mut second], 30 * SECOND, knows(3));
     let changes = listener.try_next().expect("an update").changes;
@@ -58,71 +60,74 @@ fn metadata_shows_in_views_and_changes() {
     };
     assert_eq!((from.state, to.state), (State::Alive, State::Alive));
     assert_eq!(
-        [from, to].map(|it| it.meta()),
-        [&facts("b", 2), &facts("b", 3)].map(Some)
+        [from, to].map(|member| member.meta()),
+        [&metadata("b", 2), &metadata("b", 3)].map(Some)
     );
     assert_eq!(changes[0].to_string(), "10.0.0.1:7001#1 has other metadata");
 }
 
 #[test]
-fn tags_are_beside_the_type_of_the_program() {
+fn tags_coexist_with_typed_metadata() {
     let net = Net::new();
-    let mut program = net.member_with(0, |config| {
+    let mut app = net.member_with(0, |config| {
         let config = config.name("cache-0").tags([("zone", "a")]);
-        config.meta(&facts("a", 1))
+        config.meta(&metadata("a", 1))
     });
     let mut agent = net.member_with(1, |config| {
         let config = config.seeds([Net::addr(0)]);
         config.tags([("zone", "b"), ("load", "7")])
     });
-    let handles = [program.handle.clone(), agent.handle.clone()];
+    let handles = [app.handle.clone(), agent.handle.clone()];
     let knows_all = async {
         for handle in &handles {
-            let all =
-                |view: &View<NodeId>| view.iter().filter(|it| !it.tag("zone").is_empty()).count();
+            let all = |view: &View<NodeId>| {
+                view.iter()
+                    .filter(|member| !member.tag("zone").is_empty())
+                    .count()
+            };
             handle
                 .wait_until(|view| all(view) == 2)
                 .await
-                .expect("it runs");
+                .expect("node is running");
         }
     };
-    net.wait(&mut [&mut program, &mut agent], 30 * SECOND, knows_all);
+    net.wait(&mut [&mut app, &mut agent], 30 * SECOND, knows_all);
     let view = agent.handle.view();
     let member = view.get(&Net::addr(0)).expect("a member");
     assert_eq!((member.name(), member.tag("zone")), ("cache-0", "a"));
-    assert_eq!(member.meta(), Some(&facts("a", 1)));
-    // Its type has other fields than texts.
-    let view = program.handle.view();
+    assert_eq!(member.meta(), Some(&metadata("a", 1)));
+    // The agent's tags do not decode as the application's type, which has a non-string field.
+    let view = app.handle.view();
     let agents = view.get(&Net::addr(1)).expect("a member");
-    assert_eq!((agents.name(), agents.meta::<Facts>()), ("", None));
+    assert_eq!((agents.name(), agents.meta::<Metadata>()), ("", None));
 
-    let mut listener = program.handle.watch();
+    let mut listener = app.handle.watch();
     drop(listener.try_next());
-    let set = program.handle.set_tags([("zone", "c")]);
-    set.and_then(|()| program.handle.set_meta(&facts("c", 2)))
+    let set = app.handle.set_tags([("zone", "c")]);
+    set.and_then(|()| app.handle.set_meta(&metadata("c", 2)))
         .expect("short enough");
-    let view = program.handle.view();
-    let me = view.me().expect("it runs");
+    let view = app.handle.view();
+    let me = view.me().expect("node is running");
     assert_eq!((me.name(), me.tag("zone")), ("cache-0", "c"));
-    assert_eq!(me.meta(), Some(&facts("c", 2)));
+    assert_eq!(me.meta(), Some(&metadata("c", 2)));
     let changes = listener.try_next().expect("an update").changes;
     let line = "10.0.0.1:7000#1 (cache-0) has other metadata";
     assert_eq!(changes[0].to_string(), line);
 }
 
 #[test]
-fn views_for_tests_have_metadata() {
+fn from_meta_builds_a_view_with_metadata() {
     let ids = [1, 2].map(|n| NodeId::new(Net::addr(n), 1));
-    let members = [(ids[0], facts("a", 1)), (ids[1], facts("b", 2))];
+    let members = [(ids[0], metadata("a", 1)), (ids[1], metadata("b", 2))];
     let view = View::from_meta(members);
-    let shown: Vec<_> = view.with_meta::<Facts>().collect();
+    let shown: Vec<_> = view.with_meta::<Metadata>().collect();
     assert_eq!(shown.len(), 2);
-    assert_eq!((shown[1].0.id, shown[1].1), (ids[1], &facts("b", 2)));
+    assert_eq!((shown[1].0.id, shown[1].1), (ids[1], &metadata("b", 2)));
 }
 
 #[test]
 #[should_panic(expected = "attribute in driver::metadata::")]
-fn views_for_tests_refuse_a_variant_that_becomes_another() {
+fn from_meta_rejects_a_value_that_does_not_round_trip() {
     #[derive(Deserialize, Serialize)]
     enum Stage {
         #[serde(skip)]
@@ -138,7 +143,7 @@ fn views_for_tests_refuse_a_variant_that_becomes_another() {
 #[test]
 fn values_of_another_type_are_counted() {
     let net = Net::new();
-    let mut member = net.member_with(0, |config| config.meta(&facts("a", 1)));
+    let mut member = net.member_with(0, |config| config.meta(&metadata("a", 1)));
     let mut events = member.handle.user_events::<u128>();
     let count = || member.handle.driver_stats().undecodable;
     for _ in 0..3 {
@@ -149,7 +154,7 @@ fn values_of_another_type_are_counted() {
     member
         .handle
         .send_event(&[0xFF_u8; 30])
-        .expect("not too many");
+        .expect("queue has room");
     net.run(&mut [&mut member], SECOND);
     assert!(now_or_never(events.next()).is_none());
     assert_eq!(member.handle.driver_stats().undecodable, 2);
@@ -166,14 +171,14 @@ fn new_identity_keeps_the_metadata() {
 }
 
 #[test]
-fn unusable_metadata_is_refused() {
+fn invalid_metadata_is_rejected() {
     let net = Net::new();
     let config = |n| NodeConfig::new(NodeId::new(Net::addr(n), 1), PostcardCodec);
-    let refused = |config: NodeConfig<_, _>| start(config, net.io(9)).err();
+    let rejected = |config: NodeConfig<_, _>| start(config, net.io(9)).err();
     let long = vec![0_u8; 70_000];
-    let too_long = refused(config(0).meta(&long));
+    let too_long = rejected(config(0).meta(&long));
     assert_eq!(too_long, Some(StartError::Meta(MetaError::TooLong)));
-    let foca2 = refused(config(0).config(Config::lan().foca2()).meta(&()));
+    let foca2 = rejected(config(0).config(Config::lan().foca2()).meta(&()));
     assert_eq!(foca2, Some(StartError::Config(ConfigError::Extensions)));
 
     let mut ended = net.member(3);
@@ -186,21 +191,22 @@ fn unusable_metadata_is_refused() {
     let handle = &member.handle;
     assert_eq!(handle.set_meta(&1), Err(MetaError::NeedsNative));
     assert_eq!(handle.send_event(&1), Err(EventError::NeedsNative));
-    // A plain configuration does not end the metadata of a member that has some.
+    // A new configuration keeps extensions enabled on a node that has metadata.
     let member = net.member_with(2, |config| config.meta(&1_u8));
     member.handle.set_config(Config::wan()).expect("valid");
     assert!(member.handle.config().extensions);
-    let refused = member.handle.set_config(Config::lan().foca2());
-    assert_eq!(refused, Err(ConfigError::Extensions));
+    let rejected = member.handle.set_config(Config::lan().foca2());
+    assert_eq!(rejected, Err(ConfigError::Extensions));
 }
 
 #[test]
-fn event_from_before_a_suspension_is_old() {
+fn events_expire_during_a_host_suspend() {
     for (slept, expected) in [(Duration::ZERO, 1), (3_600 * SECOND, 0)] {
         let net = Net::new();
-        let (mut first, mut second) = (net.member(0), net.member_with(1, |config| config));
+        let mut first = net.member(0);
+        let mut second = net.member_with(1, |config| config);
         let mut events = second.handle.user_events::<u8>();
-        first.handle.send_event(&7_u8).expect("not too many");
+        first.handle.send_event(&7_u8).expect("queue has room");
         net.run(&mut [&mut first, &mut second], SECOND);
         net.socket(0, |socket| socket.suspended += slept);
         second.handle.join(Net::addr(0)).expect("another member");
@@ -211,12 +217,12 @@ fn event_from_before_a_suspension_is_old() {
 }
 
 #[test]
-fn listeners_receive_all_events_from_their_beginning() {
+fn listeners_receive_events_sent_after_subscribing() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
     let mut early = second.handle.user_events::<u16>();
     for number in 0..600_u16 {
-        first.handle.send_event(&number).expect("not too many");
+        first.handle.send_event(&number).expect("queue has room");
         net.run(&mut [&mut first, &mut second], SECOND / 4);
     }
     net.run(&mut [&mut first, &mut second], 20 * SECOND);
@@ -234,7 +240,7 @@ fn listeners_receive_all_events_from_their_beginning() {
     );
     let mut late = second.handle.user_events::<u16>();
     assert!(now_or_never(late.next()).is_none());
-    first.handle.send_event(&u64::MAX).expect("not too many");
+    first.handle.send_event(&u64::MAX).expect("queue has room");
     net.run(&mut [&mut first, &mut second], 5 * SECOND);
     assert!(now_or_never(late.next()).is_none());
     assert_eq!(late.undecodable(), 1);

@@ -1,4 +1,4 @@
-//! A member whose socket returns raw OS errors on demand, and whose handles can read the clock.
+//! A member with injectable OS errors and a clock that its handles can read.
 
 use std::future::Future as _;
 use std::io;

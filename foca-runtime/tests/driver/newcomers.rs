@@ -29,7 +29,7 @@ fn wait_ready(net: &Net, members: &mut [Member], index: usize) -> (Duration, usi
     let mut members: Vec<_> = members.iter_mut().collect();
     let view = net.wait(&mut members, 90 * SECOND, handle.ready());
     let elapsed = net.now().duration_since(started);
-    (elapsed, view.expect("it runs").len())
+    (elapsed, view.expect("node is running").len())
 }
 
 fn established(net: &Net, size: u16) -> Vec<Member> {
@@ -71,7 +71,7 @@ fn newcomers_wait_for_every_address_of_a_name() {
                 .resolver(|_| Ok([0, 1, 2].map(Net::addr).to_vec()))
         })
     }));
-    // Lookups run on real threads, so virtual time stands still until both have announced.
+    // Lookups run on real threads, so hold virtual time until both nodes have announced.
     net.socket(0, |socket| socket.is_held = true);
     for index in [1, 2] {
         while members[index].handle.stats().datagrams_sent < 2 {
@@ -163,7 +163,7 @@ fn seed_that_never_answered_is_retried_with_backoff() {
     assert!((5..=7).contains(&attempts()));
     run(&net, &mut members, 62 * SECOND);
     attempts();
-    // The pause is now between half of the seed period and all of it.
+    // The backoff is now between half the seed period and the full period.
     run(&net, &mut members, 300 * SECOND);
     assert!((5..=10).contains(&attempts()));
 }
@@ -174,7 +174,7 @@ fn newcomers_wait_for_the_members_of_a_seed_that_answers_slowly() {
     let mut members = established(&net, 6);
     let newcomers = [6, 7, 8, 9];
     members.extend(newcomers.map(|n| start(&net, n, &[0, 6, 7, 8, 9])));
-    // The seed has sent its challenges, so it is a member for the newcomers, but its feeds are late.
+    // The seed's challenges have arrived, so the newcomers list it, but its feeds are delayed.
     run(&net, &mut members, Duration::from_micros(1_500));
     net.socket(0, |socket| socket.is_held = true);
     run(&net, &mut members, SECOND / 4);

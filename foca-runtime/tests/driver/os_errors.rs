@@ -23,7 +23,7 @@ const ICMP_ERRNOS: [i32; 10] = [
     libc::EPROTO,       // parameter problem, unknown ICMPv6 code
 ];
 
-/// Every `errno` that the driver attributes to its own host.
+/// Every `errno` that the driver treats as a local error.
 const LOCAL_ERRNOS: [i32; 5] = [
     libc::EAGAIN,
     libc::EINTR,
@@ -36,7 +36,7 @@ const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// A member with two peers. It also has a seed at which nothing runs.
+/// Starts a member with two peers and one dead seed.
 fn cluster(config: Config) -> (MockMember, [Member; 2]) {
     let net = Net::new();
     let mut member = MockMember::new(&net, config.clone(), &[Net::addr(9)]);

@@ -1,4 +1,4 @@
-//! Metrics of a cluster.
+//! The Prometheus output of a running cluster.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::sim::{Member, Net};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The values by name and labels. Each sample has a type and a help text of its own name before it.
+/// Parses samples by name and labels, checking that each follows its `HELP` and `TYPE` lines.
 fn parse(text: &str) -> BTreeMap<&str, f64> {
     let mut described = "";
     let mut values = BTreeMap::new();
@@ -44,8 +44,10 @@ fn prometheus_has_counters_and_members() {
             config.keep_gone(3_600 * SECOND)
         })
     };
-    let (mut first, mut second, mut third) = (join(0, "a"), join(1, "b"), join(2, "c\nd"));
-    let handles = [&first, &second].map(|it: &Member| it.handle.clone());
+    let mut first = join(0, "a");
+    let mut second = join(1, "b");
+    let mut third = join(2, "c\nd");
+    let handles = [&first, &second].map(|member: &Member| member.handle.clone());
     drop(handles.each_ref().map(|handle| handle.view()));
     net.run(&mut [&mut first, &mut second, &mut third], 30 * SECOND);
     drop(third);

@@ -1,4 +1,4 @@
-//! Questions between members, asked and answered as in an application.
+//! Queries and responses through the public API.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -10,87 +10,88 @@ use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-type Answer = Result<Vec<u8>, AskError>;
+type Response = Result<Vec<u8>, AskError>;
 
-/// Asks the second member, while its program answers `ping` and fails at `fail`.
-fn ask(net: &Net, (first, second): (&mut Member, &mut Member), name: &str) -> Answer {
-    let (node, other) = (first.handle.clone(), second.handle.identity());
-    let mut questions = second.handle.questions();
-    let mut asked = pin!(node.ask(&other, name, b"there?", 5 * SECOND));
-    let mut answer = None;
+/// Queries the second member, whose handler responds to `ping` and fails `fail`.
+fn send_query(net: &Net, (first, second): (&mut Member, &mut Member), name: &str) -> Response {
+    let node = first.handle.clone();
+    let other = second.handle.identity();
+    let mut queries = second.handle.questions();
+    let mut pending = pin!(node.ask(&other, name, b"there?", 5 * SECOND));
+    let mut response = None;
     net.run_until(&mut [first, second], 10 * SECOND, |_| {
-        while let Some(Some(question)) = now_or_never(questions.next()) {
-            assert_eq!(question.from, node.identity());
-            assert!(question.within <= 5 * SECOND && question.within > 4 * SECOND);
-            assert_eq!(question.payload, b"there?");
-            match question.name.as_str() {
-                "ping" => assert_eq!(question.answer("pong"), Ok(())),
-                "fail" => question.fail(0, [b'x'; 2_000]),
-                "long" => assert_eq!(question.answer([0; 2_000]), Err(AskError::TooLong)),
+        while let Some(Some(query)) = now_or_never(queries.next()) {
+            assert_eq!(query.from, node.identity());
+            assert!(query.within <= 5 * SECOND && query.within > 4 * SECOND);
+            assert_eq!(query.payload, b"there?");
+            match query.name.as_str() {
+                "ping" => assert_eq!(query.answer("pong"), Ok(())),
+                "fail" => query.fail(0, [b'x'; 2_000]),
+                "long" => assert_eq!(query.answer([0; 2_000]), Err(AskError::TooLong)),
                 _ => {}
             }
         }
-        answer = answer.take().or_else(|| now_or_never(asked.as_mut()));
-        answer.is_some()
+        response = response.take().or_else(|| now_or_never(pending.as_mut()));
+        response.is_some()
     });
-    answer.expect("it takes too long")
+    response.expect("timed out")
 }
 
 #[test]
-fn questions_are_answered_by_the_program_of_a_member() {
+fn application_responds_to_queries() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
-    let mut ask = |name| ask(&net, (&mut first, &mut second), name);
-    assert_eq!(ask("ping"), Ok(b"pong".to_vec()));
-    assert_eq!(ask("other"), Err(AskError::Unanswered));
+    let mut send_query = |name| send_query(&net, (&mut first, &mut second), name);
+    assert_eq!(send_query("ping"), Ok(b"pong".to_vec()));
+    assert_eq!(send_query("other"), Err(AskError::Unanswered));
     let failed = |code, text: &[u8]| {
         let text = text.to_vec();
         Err(AskError::Failed { code, text })
     };
-    assert_eq!(ask("fail"), failed(1, &[b'x'; ANSWER_BYTES_MAX]));
+    assert_eq!(send_query("fail"), failed(1, &[b'x'; ANSWER_BYTES_MAX]));
     let too_long = AskError::TooLong.to_string();
-    assert_eq!(ask("long"), failed(1, too_long.as_bytes()));
-    assert_eq!(ask(&"x".repeat(65)), Err(AskError::TooLong));
+    assert_eq!(send_query("long"), failed(1, too_long.as_bytes()));
+    assert_eq!(send_query(&"x".repeat(65)), Err(AskError::TooLong));
 }
 
 #[test]
-fn questions_that_nobody_reads_end_at_once() {
+fn queries_without_a_listener_fail_immediately() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
-    // Until there is no news, and pings say who takes part.
+    // Let gossip settle, so that probes advertise which members support queries.
     net.run(&mut [&mut first, &mut second], 30 * SECOND);
-    let (node, other) = (first.handle.clone(), second.handle.identity());
+    let node = first.handle.clone();
+    let other = second.handle.identity();
     let start = net.now();
-    let asked = || node.ask(&other, "ping", b"", 5 * SECOND);
-    let answer = net.wait(&mut [&mut first, &mut second], SECOND, asked());
-    assert_eq!(answer, Err(AskError::TakesNoPart));
-    // It takes part now, and the only reader is gone.
+    let pending = || node.ask(&other, "ping", b"", 5 * SECOND);
+    let response = net.wait(&mut [&mut first, &mut second], SECOND, pending());
+    assert_eq!(response, Err(AskError::TakesNoPart));
+    // The peer now supports queries, but its only listener has been dropped.
     drop(second.handle.questions());
     net.run(&mut [&mut first, &mut second], SECOND);
-    let answer = net.wait(&mut [&mut first, &mut second], SECOND, asked());
-    assert_eq!(answer, Err(AskError::Unanswered));
+    let response = net.wait(&mut [&mut first, &mut second], SECOND, pending());
+    assert_eq!(response, Err(AskError::Unanswered));
     let me = node.identity();
     let own = node.ask(&me, "ping", b"", 5 * SECOND);
-    let answer = net.wait(&mut [&mut first, &mut second], SECOND, own);
-    assert_eq!(answer, Err(AskError::Unanswered));
+    let response = net.wait(&mut [&mut first, &mut second], SECOND, own);
+    assert_eq!(response, Err(AskError::Unanswered));
     let waited = net.now().duration_since(start);
     assert!(waited < SECOND + SECOND / 10, "{waited:?}");
 }
 
 #[test]
-fn questions_end_with_either_member() {
+fn queries_fail_when_either_node_stops() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
-    let mut questions = second.handle.questions();
-    let (node, other) = (first.handle.clone(), second.handle.identity());
-    let mut asked = pin!(node.ask(&other, "ping", b"", 60 * SECOND));
-    assert!(now_or_never(asked.as_mut()).is_none());
+    let mut queries = second.handle.questions();
+    let node = first.handle.clone();
+    let other = second.handle.identity();
+    let mut pending = pin!(node.ask(&other, "ping", b"", 60 * SECOND));
+    assert!(now_or_never(pending.as_mut()).is_none());
     net.run(&mut [&mut first, &mut second], SECOND);
-    let question = now_or_never(questions.next())
-        .flatten()
-        .expect("a question");
-    assert!(question.within < 60 * SECOND && question.within > 57 * SECOND);
-    // Nobody waits for this one when it is read.
+    let query = now_or_never(queries.next()).flatten().expect("a query");
+    assert!(query.within < 60 * SECOND && query.within > 57 * SECOND);
+    // This query expires before it is read.
     let late = net.wait(
         &mut [&mut first, &mut second],
         3 * SECOND,
@@ -98,20 +99,20 @@ fn questions_end_with_either_member() {
     );
     assert_eq!(late, Err(AskError::NoAnswer));
     net.run(&mut [&mut first, &mut second], SECOND);
-    assert!(now_or_never(questions.next()).is_none());
+    assert!(now_or_never(queries.next()).is_none());
     second.handle.stop();
     net.run(&mut [&mut first, &mut second], SECOND);
-    assert!(matches!(now_or_never(questions.next()), Some(None)));
-    assert_eq!(question.answer("late"), Ok(()));
-    let answer = net.wait(&mut [&mut first], 30 * SECOND, asked);
-    assert_eq!(answer, Err(AskError::Down));
+    assert!(matches!(now_or_never(queries.next()), Some(None)));
+    assert_eq!(query.answer("late"), Ok(()));
+    let response = net.wait(&mut [&mut first], 30 * SECOND, pending);
+    assert_eq!(response, Err(AskError::Down));
 
     let silent = node.silent();
     assert_eq!(silent.len(), 1);
     assert!(silent[0].id == other && silent[0].times > 0, "{silent:?}");
 
     let me = node.identity();
-    let _questions = node.questions();
+    let _queries = node.questions();
     let mut own = pin!(node.ask(&me, "ping", b"", 60 * SECOND));
     assert!(now_or_never(own.as_mut()).is_none());
     node.stop();

@@ -1,4 +1,4 @@
-//! An answer that waits in the socket counts before its time-out.
+//! Queued acks are read before probe timeouts are handled.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -7,26 +7,27 @@ use foca_runtime::{Event, Instant, POLL_TIME_MAX, RECEIVE_ERRORS_MAX};
 
 use crate::sim::{MemberEvent, Net, is_suspicion};
 
-/// How a scenario differs from the basic one.
+/// Parameters of a scenario.
 #[derive(Default)]
-struct Variant {
-    /// When the datagrams for the first member arrive, if ever.
+struct Scenario {
+    /// When the held datagrams are delivered to the first member, if ever.
     release: Option<Instant>,
-    /// Invalid datagrams in the socket before the answer.
+    /// Number of invalid datagrams queued ahead of the ack.
     junk: usize,
-    /// The time to read each of them.
+    /// Time taken to read each datagram.
     reading_takes: Duration,
-    /// Errors on receiving shortly before the release, enough to suspend it.
+    /// Number of receive errors injected just before the release, to pause receiving.
     errors: usize,
-    /// Whether the first attempt to read finds nothing, as if deadlines were judged first.
+    /// Makes the first read return nothing, as if timeouts were handled before reading.
     is_late: bool,
 }
 
-/// Two members join. From then on nothing reaches the first until `release`. Returns its events
-/// about the other, and when it first suspects it.
-fn silence(variant: &Variant) -> (Vec<MemberEvent>, Option<Instant>) {
+/// Joins two members, then holds the first one's incoming datagrams until `release`. Returns its
+/// events and the time of its first suspicion.
+fn run_scenario(scenario: &Scenario) -> (Vec<MemberEvent>, Option<Instant>) {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     assert!(first.events().contains(&Event::Joined));
 
@@ -41,24 +42,24 @@ fn silence(variant: &Variant) -> (Vec<MemberEvent>, Option<Instant>) {
         if events.iter().any(is_suspicion) {
             suspected = Some(net.now());
         }
-        let next = net.next_moment().expect("somebody waits for something");
-        if variant.release == Some(next) {
+        let next = net.next_moment().expect("a pending timer");
+        if scenario.release == Some(next) {
             net.advance(Instant::from_micros(next.as_micros() - 1));
             net.socket(0, |socket| {
-                let errors = std::iter::repeat_n(ErrorKind::ConnectionReset, variant.errors);
+                let errors = std::iter::repeat_n(ErrorKind::ConnectionReset, scenario.errors);
                 socket.receive_errors.extend(errors);
             });
             first.run();
         }
         net.advance(next);
-        if variant.release.is_some_and(|release| net.now() == release) {
-            // The answers and the deadline come at the same time; the next run decides.
-            net.reading_takes(variant.reading_takes);
+        if scenario.release.is_some_and(|release| net.now() == release) {
+            // The acks arrive exactly at the deadline, so the next poll sees both.
+            net.reading_takes(scenario.reading_takes);
             net.socket(0, |socket| {
-                socket.is_late = variant.is_late;
+                socket.is_late = scenario.is_late;
                 socket
                     .inbox
-                    .extend((0..variant.junk).map(|_| (vec![0; 8], Net::addr(1))));
+                    .extend((0..scenario.junk).map(|_| (vec![0; 8], Net::addr(1))));
             });
             net.release(0);
         }
@@ -66,63 +67,63 @@ fn silence(variant: &Variant) -> (Vec<MemberEvent>, Option<Instant>) {
     (events, suspected)
 }
 
-/// The moment at which silence becomes a suspicion.
+/// Returns the time at which an unresponsive peer becomes suspect.
 fn suspicion_time() -> Option<Instant> {
-    let (_, suspected) = silence(&Variant::default());
-    assert!(suspected.is_some(), "lasting silence leads to a suspicion");
+    let (_, suspected) = run_scenario(&Scenario::default());
+    assert!(suspected.is_some(), "unresponsive peer must become suspect");
     suspected
 }
 
 #[test]
-fn waiting_answer_beats_its_time_out() {
-    let (events, suspected) = silence(&Variant {
+fn queued_ack_is_read_before_its_timeout() {
+    let (events, suspected) = run_scenario(&Scenario {
         release: suspicion_time(),
-        ..Variant::default()
+        ..Scenario::default()
     });
     assert_eq!(suspected, None, "{events:?}");
 }
 
 #[test]
-fn waiting_answer_counts_behind_a_burst() {
-    let variant = Variant {
+fn queued_ack_counts_behind_a_burst() {
+    let scenario = Scenario {
         release: suspicion_time(),
         junk: 1_024,
-        ..Variant::default()
+        ..Scenario::default()
     };
-    let (events, suspected) = silence(&variant);
+    let (events, suspected) = run_scenario(&scenario);
     assert_eq!(suspected, None, "{events:?}");
 }
 
 #[test]
-fn waiting_answer_counts_behind_a_long_burst() {
-    let variant = Variant {
+fn queued_ack_counts_behind_a_slow_burst() {
+    let scenario = Scenario {
         release: suspicion_time(),
         junk: 1_024,
         reading_takes: POLL_TIME_MAX / 100,
-        ..Variant::default()
+        ..Scenario::default()
     };
-    let (events, suspected) = silence(&variant);
+    let (events, suspected) = run_scenario(&scenario);
     assert_eq!(suspected, None, "{events:?}");
 }
 
 #[test]
-fn waiting_answer_counts_while_suspended() {
-    let variant = Variant {
+fn queued_ack_counts_while_receiving_is_paused() {
+    let scenario = Scenario {
         release: suspicion_time(),
         errors: RECEIVE_ERRORS_MAX,
-        ..Variant::default()
+        ..Scenario::default()
     };
-    let (events, suspected) = silence(&variant);
+    let (events, suspected) = run_scenario(&scenario);
     assert_eq!(suspected, None, "{events:?}");
 }
 
 #[test]
-fn answer_that_is_read_after_its_time_out_comes_too_late() {
+fn ack_read_after_its_timeout_causes_suspicion() {
     let release = suspicion_time();
-    let (events, suspected) = silence(&Variant {
+    let (events, suspected) = run_scenario(&Scenario {
         release,
         is_late: true,
-        ..Variant::default()
+        ..Scenario::default()
     });
     assert_eq!(suspected, release, "{events:?}");
     assert!(

@@ -1,4 +1,4 @@
-//! When a member knows what the others know.
+//! Readiness after joining.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Runs the members until the last one is ready. Returns how long that takes, and how many members it knows then.
+/// Runs until the last member is ready. Returns the elapsed time and the size of its view.
 fn until_ready(net: &Net, members: &mut [&mut Member]) -> (Duration, usize) {
     let start = net.now();
     let handle = members.last().expect("a member").handle.clone();
@@ -17,18 +17,18 @@ fn until_ready(net: &Net, members: &mut [&mut Member]) -> (Duration, usize) {
     assert_eq!(handle.not_ready(), None);
     (
         net.now().duration_since(start),
-        view.expect("it runs").len(),
+        view.expect("node is running").len(),
     )
 }
 
-fn compares(net: &Net, n: u16) -> Member {
+fn with_anti_entropy(net: &Net, n: u16) -> Member {
     net.member_with(n, |config| {
         config.config(Config::lan()).seeds([Net::addr(0)])
     })
 }
 
 #[test]
-fn ready_is_who_has_nobody_to_join_through() {
+fn ready_immediately_without_seeds() {
     let net = Net::new();
     let first = net.member(0);
     assert_eq!(first.handle.not_ready(), None);
@@ -36,7 +36,7 @@ fn ready_is_who_has_nobody_to_join_through() {
 }
 
 #[test]
-fn ready_is_who_has_the_list_and_the_metadata_of_another() {
+fn ready_after_syncing_members_and_metadata() {
     let net = Net::new();
     let mut others: Vec<Member> = (0..8)
         .map(|n| {
@@ -51,7 +51,7 @@ fn ready_is_who_has_the_list_and_the_metadata_of_another() {
         let config = config.config(Config::lan()).seeds([Net::addr(0)]);
         config.meta(&8_u16)
     });
-    let why = last.handle.not_ready().expect("nobody has answered");
+    let why = last.handle.not_ready().expect("no peer has responded");
     assert_eq!(why, format!("no answer yet from {}", Net::addr(0)));
     let handle = last.handle.clone();
     let mut all: Vec<&mut Member> = others.iter_mut().chain([&mut last]).collect();
@@ -64,7 +64,7 @@ fn ready_is_who_has_the_list_and_the_metadata_of_another() {
 #[test]
 fn ready_takes_a_second_more_if_a_member_has_no_metadata() {
     let net = Net::new();
-    let mut first = compares(&net, 0);
+    let mut first = with_anti_entropy(&net, 0);
     let mut second = net.member_with(1, |config| {
         config
             .config(Config::lan())
@@ -77,33 +77,34 @@ fn ready_takes_a_second_more_if_a_member_has_no_metadata() {
 }
 
 #[test]
-fn ready_is_who_had_an_answer_where_nobody_compares() {
+fn ready_after_a_response_without_anti_entropy() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     let (took, members) = until_ready(&net, &mut [&mut first, &mut second]);
     assert!((SECOND..3 * SECOND).contains(&took), "{took:?}");
     assert_eq!(members, 2);
 }
 
 #[test]
-fn ready_is_who_has_waited_for_silent_seeds() {
+fn ready_after_the_join_timeout() {
     let net = Net::new();
-    for patience in [None, Some(3 * SECOND), Some(Duration::ZERO)] {
-        let mut first = net.member_with(1, |config| match patience {
-            Some(patience) => config.seeds([Net::addr(0)]).patience(patience),
+    for timeout in [None, Some(3 * SECOND), Some(Duration::ZERO)] {
+        let mut first = net.member_with(1, |config| match timeout {
+            Some(timeout) => config.seeds([Net::addr(0)]).patience(timeout),
             None => config.seeds([Net::addr(0)]),
         });
         let (took, members) = until_ready(&net, &mut [&mut first]);
-        assert_eq!((took, members), (patience.unwrap_or(10 * SECOND), 1));
+        assert_eq!((took, members), (timeout.unwrap_or(10 * SECOND), 1));
     }
 }
 
 #[test]
-fn ready_in_the_end_is_who_never_finds_the_same_list() {
+fn ready_eventually_without_a_matching_digest() {
     let net = Net::new();
-    // The first one does not compare, so it answers no comparison.
+    // The first member has anti-entropy disabled, so it never responds to a digest.
     let mut first = net.member(0);
-    let mut second = compares(&net, 1);
+    let mut second = with_anti_entropy(&net, 1);
     let (took, members) = until_ready(&net, &mut [&mut first, &mut second]);
     assert!((60 * SECOND..62 * SECOND).contains(&took), "{took:?}");
     assert_eq!(members, 2);
@@ -123,19 +124,20 @@ fn ready_waits_for_saved_members() {
 #[test]
 fn ready_lasts_until_the_member_leaves() {
     let net = Net::new();
-    let (mut first, mut second) = (compares(&net, 0), compares(&net, 1));
+    let mut first = with_anti_entropy(&net, 0);
+    let mut second = with_anti_entropy(&net, 1);
     until_ready(&net, &mut [&mut first, &mut second]);
     drop(first);
     net.run(&mut [&mut second], 60 * SECOND);
     let handle = second.handle.clone();
     assert_eq!((handle.members_count(), handle.not_ready()), (0, None));
-    assert_eq!(handle.unanswered(), None, "the first one did");
+    assert_eq!(handle.unanswered(), None, "a peer has responded");
 
     handle.leave();
     net.run(&mut [&mut second], SECOND);
     let why = handle.not_ready();
     assert_eq!(why.as_deref(), Some("this member has left the cluster"));
-    assert_eq!(handle.unanswered(), None, "it waits for nobody");
+    assert_eq!(handle.unanswered(), None, "node has left");
     assert!(now_or_never(handle.ready()).is_some_and(|view| view.is_err()));
     handle
         .set_identity(NodeId::new(Net::addr(1), 2))
@@ -149,10 +151,10 @@ fn ready_lasts_until_the_member_leaves() {
 }
 
 #[test]
-fn ready_again_is_who_has_the_present_list() {
+fn ready_after_rejoining_needs_the_current_members() {
     let net = Net::new();
     let mut first = net.member_with(0, |config| config.config(Config::lan()));
-    let mut second = compares(&net, 1);
+    let mut second = with_anti_entropy(&net, 1);
     until_ready(&net, &mut [&mut first, &mut second]);
     first.handle.leave();
     let mut third = net.member_with(2, |config| {
@@ -165,9 +167,9 @@ fn ready_again_is_who_has_the_present_list() {
     assert_eq!(members, 3);
 }
 
-/// A member that nobody asks whether it is ready wakes up as rarely as before.
+/// Readiness tracking adds no wakeups until the application first checks it.
 #[test]
-fn ready_costs_nothing_until_somebody_asks() {
+fn readiness_adds_no_wakeups_until_checked() {
     let net = Net::new();
     let mut member = net.member_with(1, |config| {
         config.seeds([Net::addr(0)]).seed_period(60 * SECOND)
@@ -182,6 +184,6 @@ fn ready_costs_nothing_until_somebody_asks() {
     };
     let before = wakes(&net, &mut member);
     let _ = member.handle.not_ready();
-    let asked = wakes(&net, &mut member);
-    assert!(before < 20 && asked >= 40, "{before} and {asked}");
+    let after = wakes(&net, &mut member);
+    assert!(before < 20 && after >= 40, "{before} and {after}");
 }

@@ -153,7 +153,7 @@ fn own_loopback_alias_is_like_the_own_address() {
 }
 
 #[test]
-fn announce_replayed_to_another_node_makes_nobody_join() {
+fn replayed_announce_causes_no_join() {
     let now = Instant::ZERO;
     // The announce is part of a handshake with a peer that is not a seed.
     let mut peer = node(0, &[Net::addr(1)]);
@@ -170,7 +170,7 @@ fn announce_replayed_to_another_node_makes_nobody_join() {
             recorded.push(datagram);
         }
     }
-    // These go to a seed that is an active member, and to one that is not.
+    // One announce goes to a seed that is an active member, and one to a seed that is not.
     sender.handle_timeout(now);
     let late = transmits(&mut sender, now).into_iter();
     let late: Vec<_> = late.map(|(_, datagram)| datagram).collect();

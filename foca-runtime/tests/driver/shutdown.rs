@@ -1,4 +1,4 @@
-//! Leaving and ending in one call.
+//! `Handle::shut_down`, which leaves and stops in one call.
 
 use std::time::Duration;
 
@@ -9,28 +9,28 @@ use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Shuts the first member down. Returns whether a member can have received the goodbye, and how
-/// long it took.
-fn shut_down(net: &Net, members: &mut [&mut Member], within: Duration) -> (bool, Duration) {
-    let (handle, start) = (members[0].handle.clone(), net.now());
-    let was_heard = net.wait(members, within + SECOND, handle.shut_down(within));
+/// Shuts down the first member. Returns whether the leave was sent, and the elapsed time.
+fn shut_down(net: &Net, members: &mut [&mut Member], timeout: Duration) -> (bool, Duration) {
+    let handle = members[0].handle.clone();
+    let start = net.now();
+    let was_sent = net.wait(members, timeout + SECOND, handle.shut_down(timeout));
     assert!(handle.has_ended());
-    (was_heard, net.now().duration_since(start))
+    (was_sent, net.now().duration_since(start))
 }
 
 #[test]
-fn shutdown_says_goodbye_and_frees_the_port() {
+fn shutdown_leaves_and_frees_the_port() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
     let mut listener = second.handle.watch();
-    let (was_heard, took) = shut_down(&net, &mut [&mut second, &mut first], 3 * SECOND);
-    assert!(was_heard && took < 3 * SECOND);
+    let (was_sent, took) = shut_down(&net, &mut [&mut second, &mut first], 3 * SECOND);
+    assert!(was_sent && took < 3 * SECOND);
     assert!(net.is_free(1));
     assert!(matches!(second.outcome, Some(Ok(()))));
-    // The other one is still in the view, but does not count without this one.
+    // The peer is still in the view, but the wait requires the local node to be active.
     let waited = now_or_never(second.handle.wait_for_members(1));
     assert!(matches!(waited, Some(Err(_))));
-    // A second call returns at once.
+    // A second call returns immediately.
     assert_eq!(now_or_never(second.handle.shut_down(SECOND)), Some(true));
 
     let last = listener.try_next().expect("an update").view;
@@ -49,7 +49,7 @@ fn shutdown_without_members_is_immediate() {
 }
 
 #[test]
-fn shutdown_after_leaving_needs_no_new_goodbye() {
+fn shutdown_after_leaving_is_immediate() {
     let net = Net::new();
     let mut member = net.member_with(0, |config| config);
     member.handle.leave();

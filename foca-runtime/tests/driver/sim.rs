@@ -1,4 +1,4 @@
-//! A simulated network with sockets, a virtual clock, and the members on it.
+//! A simulated network with sockets, a virtual clock and manually polled members.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -20,10 +20,10 @@ use foca_runtime::{
 
 use crate::termination::now_or_never;
 
-/// How often a driver may wake itself without time passing.
+/// Limit on consecutive self-wakeups of a driver while no time passes.
 const SELF_WAKES_MAX: usize = 1_000;
 
-/// All clocks start long after zero, so that a default of zero does not pass for a time.
+/// The initial time. It is far from zero to expose timestamps that were left at their default.
 const START: Instant = Instant::from_micros(1_000_000_000);
 
 pub(crate) type MemberHandle = Handle<NodeId, PostcardCodec, Heard>;
@@ -38,20 +38,20 @@ pub(crate) struct Net(Rc<RefCell<State>>);
 struct State {
     now: Instant,
     latency: Duration,
-    /// The time that a member takes to read one datagram.
+    /// Time taken to read one datagram.
     reading_takes: Duration,
-    /// Each `loss_every`th datagram is lost; 0 loses none.
+    /// Drops every `loss_every`th datagram; 0 disables loss.
     loss_every: u64,
     sent: u64,
-    /// A hash of all datagrams, with their times and receivers.
+    /// A hash of all sent datagrams, with their arrival times and destinations.
     traffic: u64,
-    flying: BTreeMap<(Instant, u64), (SocketAddr, Datagram)>,
+    in_flight: BTreeMap<(Instant, u64), (SocketAddr, Datagram)>,
     sockets: BTreeMap<SocketAddr, Socket>,
 }
 
 type Datagram = (Vec<u8>, SocketAddr);
 
-/// One socket: its datagrams and its faults.
+/// The queues and injected faults of one socket.
 #[derive(Default)]
 pub(crate) struct Socket {
     pub(crate) inbox: VecDeque<Datagram>,
@@ -60,15 +60,15 @@ pub(crate) struct Socket {
     pub(crate) receives_fail: Option<io::ErrorKind>,
     pub(crate) sends_fail: Option<io::ErrorKind>,
     pub(crate) is_blocked: bool,
-    /// Datagrams for this socket wait in `held`.
+    /// Diverts incoming datagrams to `held`.
     pub(crate) is_held: bool,
     pub(crate) held: Vec<Datagram>,
     /// Delivered repeatedly, so that the socket is never empty.
     pub(crate) flood: Option<Vec<u8>>,
     pub(crate) receives: u64,
-    /// The next attempt to read finds nothing yet.
+    /// Makes the next read return `Pending`.
     pub(crate) is_late: bool,
-    /// How long its machine was suspended, which the clock does not show.
+    /// Total time that the host was suspended, which the clock does not include.
     pub(crate) suspended: Duration,
     receiver: Option<Waker>,
     sender: Option<Waker>,
@@ -81,7 +81,7 @@ impl Socket {
         errors || self.flood.is_some() || !self.inbox.is_empty()
     }
 
-    /// Wakes the tasks that can go on.
+    /// Wakes the tasks that can make progress.
     fn notify(&mut self, now: Instant) {
         let readable = self.is_readable().then(|| self.receiver.take());
         let writable = (!self.is_blocked).then(|| self.sender.take());
@@ -102,7 +102,7 @@ impl Net {
             loss_every: 0,
             sent: 0,
             traffic: 0,
-            flying: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             sockets: BTreeMap::new(),
         })))
     }
@@ -115,7 +115,7 @@ impl Net {
         self.0.borrow_mut().reading_takes = duration;
     }
 
-    /// The address of the `n`th socket.
+    /// Returns the address of the `n`th socket.
     pub(crate) fn addr(n: u16) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, 1], 7_000 + n))
     }
@@ -128,7 +128,7 @@ impl Net {
         self.0.borrow().traffic
     }
 
-    /// Whether the `n`th address is free.
+    /// Returns whether the `n`th address is unbound.
     pub(crate) fn is_free(&self, n: u16) -> bool {
         !self.0.borrow().sockets.contains_key(&Self::addr(n))
     }
@@ -158,12 +158,12 @@ impl Net {
         self.start(n, 1, change)
     }
 
-    /// Starts the `n`th member again, with this generation.
+    /// Restarts the `n`th member with the given generation.
     pub(crate) fn restarted_member(&self, n: u16, generation: u64) -> Member {
         self.start(n, generation, |config| config.seeds([Self::addr(0)]))
     }
 
-    /// Starts the `n`th member with this generation.
+    /// Starts the `n`th member with the given generation.
     pub(crate) fn start(
         &self,
         n: u16,
@@ -205,7 +205,7 @@ impl Net {
         let mut state = self.0.borrow_mut();
         assert!(now >= state.now, "the clock runs backwards");
         state.now = now;
-        while let Some(entry) = state.flying.first_entry()
+        while let Some(entry) = state.in_flight.first_entry()
             && entry.key().0 <= now
         {
             let (to, datagram) = entry.remove();
@@ -220,11 +220,11 @@ impl Net {
         }
     }
 
-    /// The next moment at which something happens by itself. Deadlines of members that do not run
-    /// do not count.
+    /// Returns the time of the next arrival or timer. Overdue timers of stalled members are
+    /// ignored.
     pub(crate) fn next_moment(&self) -> Option<Instant> {
         let state = self.0.borrow();
-        let arrival = state.flying.keys().map(|(at, _)| *at).next();
+        let arrival = state.in_flight.keys().map(|(at, _)| *at).next();
         let wakes = state.sockets.values().filter_map(|socket| socket.wakes_at);
         wakes
             .chain(arrival)
@@ -237,7 +237,7 @@ impl Net {
         self.run_until(members, duration, |_| false);
     }
 
-    /// Runs members until `done` at some moment, or until `duration` has passed.
+    /// Runs members until `done` returns true or `duration` has passed.
     pub(crate) fn run_until(
         &self,
         members: &mut [&mut Member],
@@ -259,7 +259,7 @@ impl Net {
 }
 
 impl Net {
-    /// Runs members until a future is ready, which must happen within `duration`.
+    /// Runs members until `future` completes. Panics if that takes longer than `duration`.
     pub(crate) fn wait<F: Future>(
         &self,
         members: &mut [&mut Member],
@@ -268,18 +268,19 @@ impl Net {
     ) -> F::Output {
         let mut future = pin!(future);
         let mut poll = || now_or_never(future.as_mut());
-        // A command takes effect at this moment, not at the next.
+        // Poll first, so that a command in the future takes effect before time advances.
         let mut output = poll();
         self.run_until(members, duration, |_| {
             output = output.take().or_else(&mut poll);
             output.is_some()
         });
-        output.expect("it takes too long")
+        output.expect("timed out")
     }
 
-    /// The first two members, which know each other.
+    /// Starts members 0 and 1, and runs until they have joined.
     pub(crate) fn pair(&self) -> (Member, Member) {
-        let (mut first, mut second) = (self.member(0), self.member(1));
+        let mut first = self.member(0);
+        let mut second = self.member(1);
         let both = [first.handle.clone(), second.handle.clone()];
         let known = |_| both.iter().all(|handle| handle.members_count() == 1);
         self.run_until(
@@ -287,12 +288,12 @@ impl Net {
             Duration::from_secs(30),
             known,
         );
-        assert!(known(self.now()), "they do not meet");
+        assert!(known(self.now()), "members did not join");
         (first, second)
     }
 }
 
-/// A handle and its driver, polled by hand.
+/// A handle and its manually polled driver.
 pub(crate) struct Member {
     pub(crate) handle: MemberHandle,
     pub(crate) driver: Option<MemberDriver>,
@@ -321,12 +322,12 @@ impl Member {
         }
     }
 
-    /// Whether the driver was woken since its last poll.
+    /// Returns whether the driver was woken since its last poll.
     pub(crate) fn is_woken(&self) -> bool {
         self.wake.0.load(Ordering::Relaxed)
     }
 
-    /// Polls the driver for as long as it is woken, as an executor does.
+    /// Polls the driver until it is no longer woken, as an executor does.
     pub(crate) fn run(&mut self) {
         for _ in 0..SELF_WAKES_MAX {
             if !self.is_woken() {
@@ -342,7 +343,7 @@ impl Member {
     }
 }
 
-/// Whether an event is a suspicion or a Down declaration.
+/// Returns whether an event reports a member as suspect or down.
 pub(crate) fn is_suspicion(event: &MemberEvent) -> bool {
     matches!(event, Event::MemberSuspect(_) | Event::MemberDown(_))
 }
@@ -408,13 +409,14 @@ impl Io for SimIo {
         }
         let mut state = self.net.0.borrow_mut();
         state.sent += 1;
-        let (sent, at) = (state.sent, state.now + state.latency);
+        let sent = state.sent;
+        let at = state.now + state.latency;
         let mut hasher = DefaultHasher::new();
         (state.traffic, at, to, datagram).hash(&mut hasher);
         state.traffic = hasher.finish();
-        if state.loss_every == 0 || sent % state.loss_every != 0 {
+        if state.loss_every == 0 || !sent.is_multiple_of(state.loss_every) {
             let datagram = (datagram.to_vec(), self.addr);
-            state.flying.insert((at, sent), (to, datagram));
+            state.in_flight.insert((at, sent), (to, datagram));
         }
         Poll::Ready(Ok(()))
     }

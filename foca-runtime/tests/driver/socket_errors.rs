@@ -1,4 +1,4 @@
-//! Errors of a socket that still works.
+//! Non-fatal socket errors.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -23,7 +23,8 @@ const TRANSIENT: [(ErrorKind, SocketError); 9] = [
 #[test]
 fn transient_errors_are_only_counted() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let probes_before = first.handle.stats().probes_started;
     for (kind, counted) in TRANSIENT {
@@ -60,14 +61,15 @@ fn transient_errors_are_only_counted() {
 }
 
 #[test]
-fn unreachable_member_counts_as_silent() {
+fn unreachable_member_is_declared_down() {
     for kind in [
         ErrorKind::HostUnreachable,
         ErrorKind::PermissionDenied,
         ErrorKind::InvalidInput,
     ] {
         let net = Net::new();
-        let (mut first, mut second) = (net.member(0), net.member(1));
+        let mut first = net.member(0);
+        let mut second = net.member(1);
         net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
         assert_eq!(first.handle.members_count(), 1);
         net.socket(0, |socket| socket.sends_fail = Some(kind));
@@ -79,9 +81,10 @@ fn unreachable_member_counts_as_silent() {
 }
 
 #[test]
-fn send_errors_never_end_the_driver() {
+fn send_errors_never_stop_the_driver() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.socket(0, |socket| {
         socket.sends_fail = Some(ErrorKind::InvalidInput)
     });
@@ -103,19 +106,20 @@ fn send_errors_never_end_the_driver() {
 #[test]
 fn failing_socket_is_retried_after_a_pause() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
-    let asked_before = net.socket(0, |socket| socket.receives);
+    let receives_before = net.socket(0, |socket| socket.receives);
     net.socket(0, |socket| {
         socket.receives_fail = Some(ErrorKind::ConnectionReset)
     });
     let failing = Duration::from_secs(2);
     net.run(&mut [&mut first], failing);
-    let asked = net.socket(0, |socket| socket.receives) - asked_before;
-    // Once per pause, and once more per deadline, of which there are a few per second.
+    let receives = net.socket(0, |socket| socket.receives) - receives_before;
+    // One batch of attempts per pause, plus one for each of the few deadlines per second.
     let pauses = failing.div_duration_f64(RECEIVE_PAUSE) as u64;
-    let bound = (pauses + 20) * RECEIVE_ERRORS_MAX as u64;
-    assert!(asked <= bound, "{asked} of at most {bound}");
+    let limit = (pauses + 20) * RECEIVE_ERRORS_MAX as u64;
+    assert!(receives <= limit, "{receives} of at most {limit}");
     assert!(first.handle.driver_stats().receive_pauses >= pauses / 2);
 
     net.socket(0, |socket| socket.receives_fail = None);

@@ -1,4 +1,4 @@
-//! A process that stalls for a while.
+//! Recovery from a process stall.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use foca_runtime::{Instant, Status};
 use crate::log::Log;
 use crate::sim::{Member, Net, is_suspicion};
 
-/// Lets the second member run alone for `duration`.
+/// Stalls the first member by running only the second for `duration`.
 fn stall_first(net: &Net, second: &mut Member, duration: Duration) {
     let end = net.now() + duration;
     loop {
@@ -19,15 +19,15 @@ fn stall_first(net: &Net, second: &mut Member, duration: Duration) {
     }
 }
 
-/// Stalls the first member at each of many moments of its probes. Returns the suspicions that
-/// follow.
+/// Stalls the first member at many offsets in its probe cycle. Returns the resulting suspicions.
 fn suspicions_after(stall: Duration, in_between: fn(&Net)) -> Vec<(Instant, String)> {
     let mut suspicions = Vec::new();
     for offset_ms in (0..3_000).step_by(250) {
         let net = Net::new();
-        let (mut first, mut second) = (net.member(0), net.member(1));
-        let meeting = Duration::from_secs(4) + Duration::from_millis(offset_ms);
-        net.run(&mut [&mut first, &mut second], meeting);
+        let mut first = net.member(0);
+        let mut second = net.member(1);
+        let settle_time = Duration::from_secs(4) + Duration::from_millis(offset_ms);
+        net.run(&mut [&mut first, &mut second], settle_time);
         first.events();
         stall_first(&net, &mut second, stall);
         in_between(&net);
@@ -55,7 +55,7 @@ fn stalled_process_causes_no_suspicion() {
 }
 
 #[test]
-fn stalled_process_tolerates_lost_answers() {
+fn stalled_process_tolerates_lost_acks() {
     for stall_ms in [2_000, 10_000] {
         let lose = |net: &Net| net.socket(0, |socket| socket.inbox.clear());
         assert_eq!(suspicions_after(Duration::from_millis(stall_ms), lose), []);
@@ -63,14 +63,15 @@ fn stalled_process_tolerates_lost_answers() {
 }
 
 #[test]
-fn member_that_flaps_says_why() {
+fn flapping_member_logs_the_cause() {
     let log = Log::begin();
     let lines = |what: &str| {
         let text = log.text();
         text.lines().filter(|line| line.contains(what)).count()
     };
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(30));
     assert_eq!(lines("this process") + lines("other members"), 0);
     for _ in 0..3 {
@@ -79,7 +80,7 @@ fn member_that_flaps_says_why() {
     }
     assert_eq!(lines("this process stood still for "), 1);
     assert_eq!(lines("other members suspected this one"), 1);
-    // A suspension stops the clock as well.
+    // A host suspend also stops the clock.
     net.run(&mut [&mut first, &mut second], Duration::from_secs(60));
     net.socket(0, |socket| socket.suspended += Duration::from_secs(600));
     net.run(&mut [&mut first, &mut second], Duration::from_secs(1));

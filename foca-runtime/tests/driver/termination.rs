@@ -1,4 +1,4 @@
-//! The events end with the driver, however it ends.
+//! The event stream closes however the driver stops.
 
 use std::future::Future;
 use std::io;
@@ -24,13 +24,14 @@ pub(crate) fn now_or_never<T>(future: impl Future<Output = T>) -> Option<T> {
 }
 
 fn joined_pair(net: &Net) -> (Member, Member) {
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     assert_eq!(first.handle.status(), Status::Joined);
     (first, second)
 }
 
-/// Reads the queued events, and asserts that the end follows.
+/// Asserts that the stream yields `queued` and then closes, and that commands fail.
 fn assert_ended(member: &Member, queued: &[Event<NodeId>]) {
     let mut events = member.handle.events();
     for event in queued {
@@ -63,7 +64,7 @@ fn stop_completes_driver_and_events() {
 }
 
 #[test]
-fn dropped_driver_ends_the_events() {
+fn dropping_the_driver_closes_the_event_stream() {
     let net = Net::new();
     let (mut first, _second) = joined_pair(&net);
     first.events();
@@ -76,17 +77,17 @@ fn dropped_driver_ends_the_events() {
 }
 
 #[test]
-fn dropped_driver_reports_what_has_just_happened() {
+fn dropping_the_driver_delivers_pending_events() {
     let net = Net::new();
     let mut member = net.member_with(0, |config| config);
-    // No other member is known, so the goodbye is complete at once.
+    // There are no peers, so the leave completes immediately.
     member.handle.leave();
     member.driver = None;
     assert_ended(&member, &[Event::Left]);
 }
 
 #[test]
-fn fatal_socket_error_ends_the_driver() {
+fn fatal_socket_error_stops_the_driver() {
     let net = Net::new();
     let (mut first, _second) = joined_pair(&net);
     first.events();
@@ -101,7 +102,7 @@ fn fatal_socket_error_ends_the_driver() {
 }
 
 #[test]
-fn waiting_for_a_goodbye_ends_with_the_driver() {
+fn left_resolves_when_the_driver_is_dropped() {
     let net = Net::new();
     let (mut first, _second) = joined_pair(&net);
     let handle = first.handle.clone();
@@ -124,7 +125,7 @@ fn member_outlives_its_handles() {
         let driver = Pin::new(driver.as_mut().expect("a driver"));
         assert!(!is_ready(driver));
         second.run();
-        net.advance(net.next_moment().expect("somebody waits for something"));
+        net.advance(net.next_moment().expect("a pending timer"));
     }
     assert_eq!(second.handle.status(), Status::Joined);
 }

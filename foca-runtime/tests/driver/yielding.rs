@@ -1,4 +1,4 @@
-//! A driver with endless work yields, and still handles its deadlines.
+//! A flooded driver yields to other tasks and still handles its deadlines.
 
 use std::time::Duration;
 
@@ -7,18 +7,19 @@ use foca_runtime::{POLL_TIME_MAX, RECEIVES_PER_ROUND_MAX};
 use crate::sim::Net;
 
 #[test]
-fn flood_is_read_in_portions() {
+fn flood_is_read_in_batches() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let probes_before = first.handle.stats().probes_started;
-    let asked_before = net.socket(0, |socket| socket.receives);
+    let receives_before = net.socket(0, |socket| socket.receives);
 
     net.socket(0, |socket| socket.flood = Some(b"junk".to_vec()));
     first.poll();
-    assert!(first.is_woken(), "it has to ask for the next turn itself");
-    let asked = net.socket(0, |socket| socket.receives) - asked_before;
-    assert_eq!(asked, RECEIVES_PER_ROUND_MAX as u64);
+    assert!(first.is_woken(), "driver must wake itself");
+    let receives = net.socket(0, |socket| socket.receives) - receives_before;
+    assert_eq!(receives, RECEIVES_PER_ROUND_MAX as u64);
     assert_eq!(first.handle.driver_stats().yields, 1);
 
     for _ in 0..30 {
@@ -27,13 +28,14 @@ fn flood_is_read_in_portions() {
         second.run();
     }
     assert!(first.handle.stats().probes_started > probes_before);
-    assert!(first.handle.stats().datagrams_rejected.total() >= asked);
+    assert!(first.handle.stats().datagrams_rejected.total() >= receives);
 }
 
 #[test]
 fn slow_flood_does_not_block_other_tasks() {
     let net = Net::new();
-    let (mut first, mut second) = (net.member(0), net.member(1));
+    let mut first = net.member(0);
+    let mut second = net.member(1);
     net.run(&mut [&mut first, &mut second], Duration::from_secs(4));
     let probes_before = first.handle.stats().probes_started;
 
@@ -44,7 +46,7 @@ fn slow_flood_does_not_block_other_tasks() {
     while net.now() < start + Duration::from_secs(3) {
         let before = net.now();
         first.poll();
-        assert!(first.is_woken(), "it has to ask for the next turn itself");
+        assert!(first.is_woken(), "driver must wake itself");
         assert!(net.now().duration_since(before) <= POLL_TIME_MAX + takes);
         net.advance(net.now());
         second.run();
@@ -58,9 +60,9 @@ fn idle_driver_waits() {
     let net = Net::new();
     let mut first = net.member(0);
     first.run();
-    let asked = net.socket(0, |socket| socket.receives);
+    let receives = net.socket(0, |socket| socket.receives);
     first.poll();
     assert!(!first.is_woken());
-    assert_eq!(net.socket(0, |socket| socket.receives), asked + 1);
+    assert_eq!(net.socket(0, |socket| socket.receives), receives + 1);
     assert!(net.next_moment().is_some_and(|moment| moment > net.now()));
 }
