@@ -1,6 +1,5 @@
 //! Driver tests on a simulated socket in virtual time, without an executor.
 
-mod asking;
 mod blocked_socket;
 mod cluster;
 mod commands;
@@ -9,6 +8,7 @@ mod departed;
 mod election;
 mod events;
 mod flush;
+mod getters;
 mod graceful_leave;
 mod joining;
 mod leading;
@@ -21,7 +21,7 @@ mod newcomers;
 mod os_errors;
 mod prometheus;
 mod queries;
-mod reading_first;
+mod read_priority;
 mod ready;
 mod roster;
 mod seed_aliases;
