@@ -4,7 +4,6 @@ use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
 
 use crate::Failure;
 use crate::cli::args::MemberOptions;
-use crate::commands::run::node_config;
 use crate::daemon::address;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http as web;
@@ -30,7 +29,9 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
     let startup = Startup::load(options, tags, OnDamage::Report)?;
     Files::probe(options, &startup.state)?;
     // Only the node knows whether the name and the saved tags still fit beside the others.
-    let config = node_config(options, &startup, bound).plaintext(Plaintext::Send);
+    let config = startup
+        .node_config(options, bound)
+        .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {
         Sealing::warn_if_open(options.plaintext, &options.run, bound);

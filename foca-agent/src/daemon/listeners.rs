@@ -1,62 +1,64 @@
-//! Where others ask the agent: the web address and the control socket.
+//! HTTP and control-socket listeners.
 
 use std::net::SocketAddr;
 
 use foca_http::Board;
-use foca_runtime_tokio::Handle;
 
 use crate::Failure;
 use crate::cli::args::MemberOptions;
 #[cfg(unix)]
 use crate::control::Control;
+use crate::daemon::context::Context;
 use crate::daemon::http::Web;
 use crate::daemon::tasks::Tasks;
-use crate::tags::overrides::OwnTags;
 
-/// Those that the options ask for. Nobody answers there yet.
-pub(crate) struct Doors {
-    web: Option<Web>,
+/// The configured listeners, bound but not yet serving.
+pub(crate) struct Listeners {
+    http: Option<Web>,
     #[cfg(unix)]
     control: Option<Control>,
 }
 
-impl Doors {
-    /// An error is best found before others know of us. The member is `bound` to this address.
+impl Listeners {
+    /// Binds the listeners. Call this before joining, so that peers never see a failed start.
+    ///
+    /// `bound` is the node's UDP address, after which the default control socket is named.
     #[cfg_attr(
         not(unix),
         expect(unused_variables, reason = "there is no control socket")
     )]
     pub(crate) fn bind(options: &MemberOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
-            web: Web::bind(options)?,
+            http: Web::bind(options)?,
             #[cfg(unix)]
             control: Control::bind(options, bound)?,
         })
     }
 
-    /// The control socket.
+    /// Returns the path of the control socket, if there is one.
     #[cfg(unix)]
-    pub(crate) fn socket(&self) -> Option<&std::path::Path> {
+    pub(crate) fn control_path(&self) -> Option<&std::path::Path> {
         self.control.as_ref().map(Control::path)
     }
 
-    /// Shows these boards from now on: one to everybody, and one at the control socket. Without a door nobody keeps
-    /// them, which ends their history.
+    /// Serves `public` over TCP and `private` on the control socket.
+    ///
+    /// Without any listener no clone of the services is kept, which stops their history recorder.
     #[cfg_attr(
         not(unix),
         expect(unused_variables, reason = "there is no control socket")
     )]
-    pub(crate) fn open(
+    pub(crate) fn serve(
         self,
-        [board, own]: [Board; 2],
-        handle: &Handle,
-        tags: &OwnTags,
+        context: &Context,
+        public: &Board,
+        private: Board,
         tasks: &mut Tasks,
     ) -> Result<(), Failure> {
         #[cfg(unix)]
         if let Some(control) = self.control {
-            tasks.spawn(control.serve(own, tags.clone(), handle.clone()));
+            tasks.spawn(control.serve(private, context.clone()));
         }
-        self.web.map_or(Ok(()), |web| web.serve(&board))
+        self.http.map_or(Ok(()), |http| http.serve(public))
     }
 }

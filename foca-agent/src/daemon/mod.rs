@@ -2,10 +2,12 @@
 
 pub(crate) mod address;
 pub(crate) mod bind;
+pub(crate) mod context;
 pub(crate) mod event_log;
 pub(crate) mod forget;
 pub(crate) mod http;
 pub(crate) mod internal_queries;
+pub(crate) mod lifecycle;
 pub(crate) mod listeners;
 pub(crate) mod node;
 pub(crate) mod reload;

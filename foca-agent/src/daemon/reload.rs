@@ -1,6 +1,5 @@
-//! What SIGHUP does: everything that can be read is read again.
+//! Reloading of the config file, the secret and the tags on SIGHUP.
 
-use foca_runtime_tokio::Handle;
 use tokio::join;
 use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
@@ -8,6 +7,7 @@ use tracing::{error, info, warn};
 use crate::Failure;
 use crate::cli::args::{Action, Arguments, MemberOptions};
 use crate::cli::config_file::in_one_line;
+use crate::daemon::context::Context;
 use crate::daemon::signals::HangUps;
 use crate::daemon::systemd::Notify;
 use crate::keyring::rotation::Rotation;
@@ -15,47 +15,67 @@ use crate::keyring::source::Source;
 use crate::tags::overrides::OwnTags;
 use crate::tags::parse::{self as tags, Tags, describe};
 
-/// Options that take effect while the agent runs.
+/// Options that a reload applies. All others need a restart.
 const READ_AGAIN: [&str; 3] = ["secret-file", "tag", "tags"];
 
-pub(crate) struct Reload {
-    pub(crate) hang_ups: HangUps,
-    /// Those of the last reading.
-    pub(crate) options: MemberOptions,
-    pub(crate) handle: Handle,
-    pub(crate) tags: OwnTags,
-    pub(crate) notify: Notify,
+/// The task that reloads the config file, the secret and the tags.
+pub(crate) struct Reloader {
+    context: Context,
+    /// The options as last loaded.
+    options: MemberOptions,
+    hangups: HangUps,
+    notifier: Notify,
     /// `None` without a secret.
-    pub(crate) rotation: Option<Rotation>,
+    rotation: Option<Rotation>,
 }
 
-impl Reload {
-    /// Serves every SIGHUP.
-    pub(crate) async fn follow(mut self) {
-        let started_with = self.options.settings.clone();
+impl Reloader {
+    pub(crate) fn new(
+        context: Context,
+        hangups: HangUps,
+        notifier: Notify,
+        rotation: Option<Rotation>,
+    ) -> Self {
+        Self {
+            options: MemberOptions::clone(&context.options),
+            context,
+            hangups,
+            notifier,
+            rotation,
+        }
+    }
+
+    /// Reloads on every SIGHUP. Never returns.
+    pub(crate) async fn run(mut self) {
         loop {
-            self.hang_ups.next().await;
-            self.notify.reloading(&self.handle);
+            self.hangups.next().await;
+            self.notifier.reloading(&self.context.handle);
             if self.options.config.is_some() {
                 self.read_options().await;
-                let changed = self.options.settings.changed(&started_with);
-                let is_fixed = |key: &&str| !READ_AGAIN.contains(key);
-                let fixed: Vec<&str> = changed.into_iter().filter(is_fixed).collect();
-                if !fixed.is_empty() {
-                    warn!("SIGHUP: only a restart changes {}", fixed.join(", "));
-                }
+                self.warn_if_restart_needed();
             }
-            // Either can be a pipe that nobody writes to.
+            // Concurrently, because either file can be a pipe that blocks forever.
             join!(
-                read_secret(&mut self.rotation, &self.options, &self.hang_ups),
-                read_tags(&self.tags, &self.options)
+                read_secret(&mut self.rotation, &self.options, &self.hangups),
+                read_tags(&self.context.tags, &self.options)
             );
-            self.notify.reloaded(&self.handle);
+            self.notifier.reloaded(&self.context.handle);
+        }
+    }
+
+    fn warn_if_restart_needed(&self) {
+        let mut changed = self
+            .options
+            .settings
+            .changed(&self.context.options.settings);
+        changed.retain(|key| !READ_AGAIN.contains(key));
+        if !changed.is_empty() {
+            warn!("SIGHUP: only a restart changes {}", changed.join(", "));
         }
     }
 
     async fn read_options(&mut self) {
-        // The file can be a pipe, and the member runs on this thread.
+        // The file can be a pipe, which must not block the thread that drives the node.
         let read = spawn_blocking(|| Arguments::of(std::env::args_os().collect()));
         match read.await {
             Ok(Ok(Arguments { action })) => {
@@ -75,7 +95,7 @@ impl Reload {
 }
 
 async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, hang_ups: &HangUps) {
-    // Under `nohup`, only what the command line names.
+    // Under `nohup`, only files named on the command line are reloaded.
     if hang_ups.is_unasked() && options.secret_file.is_none() {
         return;
     }

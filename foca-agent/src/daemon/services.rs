@@ -1,58 +1,76 @@
-//! What runs beside a member for as long as it takes part.
+//! Background tasks of a running agent.
 
 use foca_http::Board;
 
 use crate::Failure;
+use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Answering;
-use crate::daemon::listeners::Doors;
-use crate::daemon::reload::Reload;
+use crate::daemon::listeners::Listeners;
+use crate::daemon::reload::Reloader;
+use crate::daemon::signals::HangUps;
 use crate::daemon::systemd::Notify;
 use crate::daemon::tasks::Tasks;
 #[cfg(unix)]
 use crate::handlers::Handlers;
+use crate::keyring::rotation::Rotation;
 use crate::persist::files::Files;
 use crate::persist::writer::Keeper;
 
-/// What runs beside the member. Its tasks end when this is dropped.
-pub(crate) struct Company {
-    pub(crate) notify: Notify,
-    /// What writes the files for a last time when the member has ended.
-    pub(crate) keepers: Vec<Keeper>,
+/// The tasks that run beside the node. Dropping this aborts all but the file writers, which stop
+/// with the node.
+pub(crate) struct Services {
+    pub(crate) notifier: Notify,
+    /// File writers, which write once more after the node has stopped.
+    pub(crate) writers: Vec<Keeper>,
     /// Handlers for `member-leave`, which finish after this agent's own leave.
     pub(crate) leave_handlers: Tasks,
-    #[expect(dead_code, reason = "its end is noticed")]
-    tasks: Tasks,
+    _tasks: Tasks,
 }
 
-impl Company {
-    pub(crate) fn begin(files: Files, doors: Doors, reload: Reload) -> Result<Self, Failure> {
-        let (mut tasks, notify) = (Tasks::default(), reload.notify.clone());
-        let handle = &reload.handle;
-        tasks.spawn(notify.clone().follow(handle.clone()));
-        if let Some(rotation) = &reload.rotation {
+impl Services {
+    /// Starts systemd notification, handlers, file writers, listeners and reloading on SIGHUP.
+    pub(crate) fn start(
+        mut context: Context,
+        files: Files,
+        listeners: Listeners,
+        hangups: HangUps,
+        rotation: Option<Rotation>,
+    ) -> Result<Self, Failure> {
+        let mut tasks = Tasks::default();
+        let notifier = Notify::find();
+        tasks.spawn(notifier.clone().follow(context.handle.clone()));
+        if let Some(rotation) = &rotation {
             tasks.spawn(rotation.watch());
         }
-        let answering = Answering::begin(handle);
-        let (board, history) = Board::without_thread(handle);
+        let dispatcher = Answering::begin(&context.handle);
+        let (service, history) = Board::without_thread(&context.handle);
         tasks.spawn(history);
+
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
         let mut leave_handlers = Tasks::default();
+        #[cfg(unix)]
+        let [public, private] = {
+            let socket = listeners.control_path();
+            let handlers = Handlers::begin(&context, socket, &mut tasks, &mut leave_handlers);
+            let services = handlers.shown_on(&service);
+            tasks.spawn(handlers.hear(dispatcher));
+            services
+        };
         #[cfg(not(unix))]
-        let (boards, heard) = ([board.clone(), board], answering.follow(drop, |_, _, _| {}));
-        #[cfg(unix)]
-        let handlers = Handlers::begin(&reload, doors.socket(), &mut tasks, &mut leave_handlers);
-        #[cfg(unix)]
-        let (boards, heard) = (handlers.shown_on(&board), handlers.hear(answering));
-        tasks.spawn(heard);
-        let mut tags = reload.tags.clone();
-        let keepers = files.follow(handle, &mut tags);
-        doors.open(boards, handle, &tags, &mut tasks)?;
-        tasks.spawn(reload.follow());
+        let [public, private] = {
+            tasks.spawn(dispatcher.follow(drop, |_, _, _| {}));
+            [service.clone(), service]
+        };
+
+        // Before the listeners, because the control socket flushes the state file through the tags.
+        let writers = files.follow(&context.handle, &mut context.tags);
+        listeners.serve(&context, &public, private, &mut tasks)?;
+        tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {
-            notify,
-            keepers,
+            notifier,
+            writers,
             leave_handlers,
-            tasks,
+            _tasks: tasks,
         })
     }
 }

@@ -1,11 +1,14 @@
-//! The part of a start that `run` and `run --check` share, so that both report the same.
+//! Startup steps shared by `run` and `run --check`, so that both report the same problems.
 
 use std::env;
+use std::net::SocketAddr;
+use std::time::Duration;
 
+use foca_runtime_tokio::{MetaSettings, NodeConfig, NodeId, PostcardCodec};
 use tracing::warn;
 
 use crate::Failure;
-use crate::cli::args::MemberOptions;
+use crate::cli::args::{MemberOptions, RETENTION_DEFAULT};
 use crate::persist::files::check_apart;
 use crate::persist::snapshot::{Owner, State};
 use crate::persist::snapshot_load::{self as state_file, OnDamage};
@@ -13,20 +16,24 @@ use crate::tags::overrides::Layers;
 use crate::tags::parse::{NAME, Tags};
 use crate::util::names::parse_name;
 
-/// Names an agent that has no other name. Unlike an option, it does not keep an earlier version
-/// from starting under the same service unit.
+/// Environment variable with a fallback name for the agent. It is not a flag because earlier
+/// versions, run from the same service unit, would reject an unknown flag.
 pub(crate) const DEFAULT_NAME: &str = "FOCA_DEFAULT_NAME";
+
+/// How long a user event is held back for earlier ones, which gossip can reorder. Handlers then get
+/// `deploy v2` before `deploy v3`.
+const EVENTS_WAIT: Duration = Duration::from_millis(500);
 
 /// The identity, tags and state that an agent starts with.
 pub(crate) struct Startup {
-    /// Has no name if the tag `name`, which a reload can change, provides it.
+    /// The name is `None` if it comes from the `name` tag, which a reload can change.
     pub(crate) owner: Owner,
     pub(crate) state: State,
     pub(crate) layers: Layers,
 }
 
 impl Startup {
-    /// Loads the state file. `tags` are the configured ones.
+    /// Loads the state file and layers its tag overrides over the configured `tags`.
     pub(crate) fn load(
         options: &MemberOptions,
         tags: Tags,
@@ -50,6 +57,31 @@ impl Startup {
             state,
             layers,
         })
+    }
+
+    /// Returns the configuration of a node that advertises `addr`, without seeds and secret.
+    pub(crate) fn node_config(
+        &self,
+        options: &MemberOptions,
+        addr: SocketAddr,
+    ) -> NodeConfig<NodeId, PostcardCodec> {
+        let mut meta_settings = MetaSettings::default();
+        meta_settings.events_wait = EVENTS_WAIT;
+        let mut config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
+            .config(options.run.profile.config())
+            .meta_settings(meta_settings)
+            .tags(self.layers.merged())
+            // Publish metadata even without a name or tags, so that peers do not wait for it.
+            .meta(&())
+            .retain_failed(options.retain_failed.unwrap_or(RETENTION_DEFAULT))
+            .retain_left(options.retain_left.unwrap_or(RETENTION_DEFAULT));
+        if let Some(name) = &options.run.cluster {
+            config = config.cluster(name);
+        }
+        match &self.owner.name {
+            Some(name) => config.name(name),
+            None => config,
+        }
     }
 }
 

@@ -1,0 +1,155 @@
+//! The agent's main loop and its shutdown.
+
+use std::time::Duration;
+
+use foca_runtime_tokio::{Event, Handle, Status, Updates};
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use crate::Failure;
+use crate::daemon::event_log::Report;
+use crate::daemon::node::Member;
+use crate::daemon::services::Services;
+use crate::daemon::signals::Signals;
+
+/// Timeout of a graceful leave, including the flush of events and tags.
+pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// How long handlers may take for this agent's own `member-leave`.
+const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
+
+const DEFUNCT: &str = "declared down for good: somebody else uses our address, or pretends to";
+
+/// Logs events until a signal arrives or the node fails, then shuts the agent down.
+///
+/// The first signal starts a graceful leave. A second one interrupts it.
+pub(crate) async fn run_until_signal(
+    member: Member,
+    mut services: Services,
+    mut signals: Signals,
+    mut report: Report,
+) -> Result<(), Failure> {
+    let handle = member.handle.clone();
+    let mut updates = handle.watch();
+    let outcome = tokio::select! {
+        outcome = log_events(&handle, &mut updates, &mut report) => outcome,
+        caught = signals.next() => {
+            services.notifier.stopping();
+            leave(&handle, caught.name, &mut signals).await
+        }
+    };
+    if matches!(outcome, Err(Failure::Interrupted(_))) {
+        return outcome;
+    }
+    handle.stop();
+    let ended = member.ended().await;
+    if let Some(update) = updates.try_next() {
+        report.log_update(&update);
+    }
+    while let Some(event) = handle.try_event() {
+        if event != Event::Left || handle.told_goodbye() > 0 {
+            report.log(&event);
+        }
+    }
+    report.conclude();
+    for writer in services.writers {
+        writer.finish().await;
+    }
+    let handlers = timeout(LEAVE_HANDLERS_TIMEOUT, services.leave_handlers.join());
+    tokio::select! {
+        finished = handlers => if finished.is_err() {
+            warn!("handlers for member-leave did not finish within {LEAVE_HANDLERS_TIMEOUT:?}");
+        },
+        caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
+    }
+    outcome.and(ended)
+}
+
+/// Logs events until the node stops or is permanently declared down.
+async fn log_events(
+    handle: &Handle,
+    updates: &mut Updates,
+    report: &mut Report,
+) -> Result<(), Failure> {
+    loop {
+        let event = tokio::select! {
+            event = handle.next_event() => event,
+            Some(update) = updates.next() => {
+                report.log_update(&update);
+                continue;
+            }
+            () = report.until_due() => {
+                report.conclude();
+                continue;
+            }
+        };
+        let Some(event) = event else {
+            return Ok(());
+        };
+        report.log(&event);
+        // Check the status, because a full queue may have dropped `Event::Defunct`.
+        if handle.status() == Status::Defunct {
+            return Err(Failure::Running(DEFUNCT.to_owned()));
+        }
+    }
+}
+
+/// Flushes events and tags and leaves the cluster, within [`LEAVE_TIME_MAX`].
+async fn leave(handle: &Handle, signal: &str, signals: &mut Signals) -> Result<(), Failure> {
+    info!("{signal}: leaving the cluster");
+    tokio::select! {
+        // The runtime logs a failed flush, and an unsent leave is logged below. Neither changes the exit code, because a
+        // service manager would take that for a crash.
+        _ = handle.leave_gracefully(LEAVE_TIME_MAX) => {}
+        caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
+    }
+    let others = handle.members_count();
+    match handle.told_goodbye() {
+        _ if others == 0 => info!("nobody to say goodbye to"),
+        0 => warn!("nobody was told goodbye: nothing could be sent to any of {others} members"),
+        told => info!("told goodbye to {told} of {others} members, who tell the others"),
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::args::LogFormat;
+    use crate::daemon::node::started;
+    use tokio::time::sleep;
+
+    const TIMEOUT: Duration = Duration::from_secs(20);
+
+    #[tokio::test]
+    async fn defunct_node_stops_the_agent() {
+        let victim = started(|config| config.cluster("defunct").events_max(1));
+        let addr = victim.identity().socket_addr();
+        // No generation is higher than this one.
+        let last = foca_runtime_tokio::Member::alive(NodeId::new(addr, u64::MAX));
+        let _impostor = started(|config| config.cluster("defunct").seeds([addr]).saved([last]));
+        let defunct = async {
+            while victim.status() != Status::Defunct {
+                sleep(Duration::from_millis(10)).await;
+            }
+        };
+        timeout(TIMEOUT, defunct)
+            .await
+            .expect("the node becomes defunct");
+
+        let outcome = timeout(
+            TIMEOUT,
+            log_events(
+                &victim,
+                &mut victim.watch(),
+                &mut Report::new(LogFormat::Text),
+            ),
+        )
+        .await;
+        assert!(
+            matches!(outcome, Ok(Err(Failure::Running(_)))),
+            "{outcome:?}"
+        );
+        assert!(victim.driver_stats().events_lost > 0);
+    }
+}
