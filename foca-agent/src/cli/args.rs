@@ -16,7 +16,7 @@ use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
 use crate::cli::effective::{BIND_ADDR, Settings};
 #[cfg(unix)]
-use crate::handlers::{Handler, parse_handler};
+use crate::handlers::spec::{Handler, parse_handler};
 use crate::tags::parse::parse_tag;
 use crate::util::names::parse_name;
 use crate::util::time::parse_time;

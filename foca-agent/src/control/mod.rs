@@ -17,12 +17,11 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use foca_http::{Board, Bounds, serve};
-use foca_runtime_tokio::Handle;
 use tracing::{info, warn};
 
 use crate::Failure;
 use crate::cli::args::MemberOptions;
-use crate::tags::overrides::OwnTags;
+use crate::daemon::context::Context;
 use listener::Listener;
 use routes::Routes;
 use socket::Socket;
@@ -83,7 +82,7 @@ impl Control {
     }
 
     /// Answers for as long as it is polled.
-    pub(crate) async fn serve(self, board: Board, tags: OwnTags, handle: Handle) {
+    pub(crate) async fn serve(self, board: Board, context: Context) {
         let path = self.path().to_owned();
         let listener = match Listener::new(self) {
             Ok(listener) => listener,
@@ -95,8 +94,8 @@ impl Control {
         let refused = board.refused();
         let routes = Routes {
             board,
-            tags,
-            handle,
+            tags: context.tags,
+            handle: context.handle,
         };
         serve(listener, routes, bounds, refused).await;
     }

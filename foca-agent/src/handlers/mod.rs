@@ -7,7 +7,7 @@ mod process;
 mod reaper;
 mod runner;
 mod serf_format;
-mod spec;
+pub(crate) mod spec;
 mod user_events;
 
 use std::path::Path;
@@ -17,14 +17,14 @@ use foca_http::Board;
 use serde::Serialize;
 use tokio::sync::mpsc;
 
+use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Answering;
-use crate::daemon::reload::Reload;
 use crate::daemon::tasks::Tasks;
 use metrics::{Shown, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
-pub(crate) use spec::{Handler, is_name, parse_handler};
+pub(crate) use spec::{Handler, is_name};
 use user_events::{Told, WAITING_MAX};
 
 /// All handlers of an agent. Clones are the same.
@@ -40,15 +40,15 @@ struct Info {
 impl Handlers {
     /// Starts all handlers. None waits for another. Those for `member-leave` go into `leave_handlers`.
     pub(crate) fn begin(
-        reload: &Reload,
+        context: &Context,
         socket: Option<&Path>,
         tasks: &mut Tasks,
         leave_handlers: &mut Tasks,
     ) -> Self {
-        let Reload {
+        let Context {
             options, handle, ..
-        } = reload;
-        let hears_anybody = reload.rotation.is_none() && options.plaintext.is_none();
+        } = context;
+        let hears_anybody = !context.has_secret && options.plaintext.is_none();
         let begin = |handler: &Handler| {
             let handler = handler.clone();
             let handler = match hears_anybody {
