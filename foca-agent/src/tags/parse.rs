@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use crate::Failure;
-use crate::util::names::{check_name_tag, parse_name};
+use crate::util::names::parse_name;
 use crate::util::text_file;
 
 /// The metadata of all agents. Programs that use the same type understand them.
@@ -91,7 +91,6 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
         }
     }
     tags.extend(from_line);
-    check_name_tag(&tags).map_err(Failure::Tags)?;
     let lengths = tags
         .iter()
         .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES);
@@ -294,11 +293,17 @@ mod tests {
 
     #[test]
     fn name_tag_obeys_the_rules_of_names() {
-        for line in ["name=a b", " name = a=b", "export name=\"a b\""] {
+        for line in [
+            "name=a b",
+            " name = a=b",
+            "export name=\"a b\"",
+            "name=a\u{202e}",
+        ] {
             assert!(parse(line).expect_err(line).contains("name: "), "{line}");
         }
         assert!(parse_tag("name=a b").is_err() && checked(" name", "a b").is_err());
         assert_eq!(parse("name='db1' # ours"), Ok(tags(&[("name", "db1")])));
+        assert_eq!(parse("name=' db1'"), Ok(tags(&[("name", "db1")])));
         assert_eq!(parse("name="), Ok(tags(&[("name", "")])));
     }
 
