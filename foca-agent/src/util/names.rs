@@ -1,6 +1,5 @@
 //! Validation, matching and display of member names.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use foca_runtime_tokio::text::sanitize;
@@ -24,21 +23,6 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
         return Err("a name cannot contain control or invisible characters".to_owned());
     }
     Ok(name.to_owned())
-}
-
-/// Applies the rules of `--name` to the tag `name`, which also names the agent.
-pub(crate) fn check_name_tag(tags: &BTreeMap<String, String>) -> Result<(), String> {
-    let Some(name) = tags.get("name").filter(|name| !name.is_empty()) else {
-        return Ok(());
-    };
-    let problem = match parse_name(name) {
-        Ok(trimmed) if trimmed == *name => return Ok(()),
-        Ok(_) => "a name cannot contain spaces".to_owned(),
-        Err(problem) => problem,
-    };
-    Err(format!(
-        "the tag name={name:?} sets the name of this agent, and {problem}; change the value or use another key"
-    ))
 }
 
 /// Truncates and sanitises untrusted text.
@@ -147,15 +131,6 @@ mod tests {
         }
         assert_eq!(printable("a\u{1b}[2J\n"), "a\u{fffd}[2J\u{fffd}");
         assert_eq!(printable("a\u{202e}b"), "a\u{fffd}b");
-    }
-
-    #[test]
-    fn name_tag_follows_the_rules_of_names() {
-        let check = |name: &str| check_name_tag(&[("name".to_owned(), name.to_owned())].into());
-        assert_eq!([check("db1"), check("")], [Ok(()), Ok(())]);
-        for bad in ["a b", " a", "a=b", "a\u{202e}"] {
-            assert!(check(bad).is_err(), "{bad:?}");
-        }
     }
 
     #[test]
