@@ -1,4 +1,4 @@
-//! Errors that end the agent, each with a line and an exit code.
+//! Fatal errors and their exit codes.
 
 use std::fmt;
 use std::io;
@@ -7,84 +7,85 @@ use std::path::PathBuf;
 
 use crate::Signal;
 
-/// Why the agent ended with an error. Prints as a single line. Exit code 2 is that of invalid
-/// command lines.
+/// An error that makes the agent exit. Displays as a single line.
+///
+/// No variant has exit code 2, which is reserved for usage errors.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Failure {
-    /// An error while running.
+    /// A runtime error that no other variant covers.
     Running(String),
     /// An address on the command line is invalid.
     BadAddress {
-        /// The argument that has it.
+        /// The name of the argument.
         argument: &'static str,
-        /// The given text.
+        /// The rejected value.
         text: String,
-        /// What is wrong with it.
+        /// Why it was rejected.
         problem: String,
     },
     /// The socket cannot be bound.
     Bind {
         /// The address to bind.
         addr: SocketAddr,
-        /// The error of the system.
+        /// The underlying I/O error.
         error: io::Error,
     },
     /// A seed can never be reached from this socket.
     Seed {
-        /// The given text.
+        /// The seed, with control characters escaped.
         seed: String,
-        /// What is wrong with it.
+        /// Why it is unreachable.
         problem: String,
     },
-    /// Other members could not send to the announced address.
+    /// Peers could not send to the advertised address.
     Identity(String),
-    /// The member file cannot be written at the start.
+    /// The member file cannot be written at startup.
     MemberFile {
         /// The path of the file.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         error: io::Error,
     },
-    /// The file of `--state` cannot be written at the start.
+    /// The state file cannot be written at startup.
     StateFile {
         /// The path of the file.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         error: io::Error,
     },
-    /// The file of `--state` cannot be read, or is not a state file. It was left untouched.
+    /// The state file is unreadable or belongs to another program. It was left untouched.
     UnusableState {
         /// The path of the file.
         path: PathBuf,
         /// The cause and the remedy.
         problem: String,
     },
-    /// The control socket cannot be made.
+    /// The control socket cannot be created.
     Control {
         /// The path of the socket.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         error: io::Error,
     },
-    /// No agent answers a command.
+    /// A client command cannot reach an agent.
     NoAgent(String),
-    /// A command names no member, or several.
+    /// A member name matches no member, or more than one.
     WhichMember(String),
-    /// What a command waits for did not happen in time.
+    /// A command timed out.
     TimeOver(String),
     /// The secret cannot be read or used.
     Secret(String),
     /// The tags cannot be read or used.
     Tags(String),
-    /// Nobody reads the output any more, as after `foca-agent demo | head`. That is no error.
+    /// Stdout was closed, as in `foca-agent demo | head`. The exit code is 0.
     Unread,
-    /// A signal asked to end at once.
+    /// A signal interrupted startup or shutdown.
     Interrupted(Signal),
 }
 
 impl Failure {
-    /// The exit code of the process.
+    /// Returns the process exit code for this error.
     #[must_use]
     pub const fn exit_code(&self) -> u8 {
         match self {

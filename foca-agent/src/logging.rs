@@ -1,6 +1,6 @@
-//! Log lines on stderr, selected by `RUST_LOG`.
+//! Logging to stderr, filtered by `RUST_LOG`.
 
-use std::fmt::Result as Written;
+use std::fmt::Result as FmtResult;
 use std::io::{self, IsTerminal as _};
 
 use tracing::level_filters::LevelFilter;
@@ -18,13 +18,13 @@ use crate::util::time::{now, time_of_day};
 /// The log targets of this project.
 const TARGETS: [&str; 3] = ["foca_agent", "foca_core", "foca_runtime"];
 
-/// Writes log lines to stderr: those that `RUST_LOG` selects, or `info` and above if it is unset or
-/// invalid.
+/// Installs a global subscriber that logs to stderr, filtered by `RUST_LOG`. The level is `info` if
+/// the variable is unset or invalid.
 pub fn log_to_stderr() {
     log_as(LogFormat::Text);
 }
 
-/// As [`log_to_stderr`], in this format.
+/// Like [`log_to_stderr`], with a choice of format.
 pub(crate) fn log_as(format: LogFormat) {
     install(format, "");
 }
@@ -35,9 +35,9 @@ pub(crate) fn log_warnings() {
 }
 
 fn install(format: LogFormat, default: &str) {
-    let asked = std::env::var_os(EnvFilter::DEFAULT_ENV).unwrap_or_default();
-    let asked = asked.to_string_lossy();
-    let (filter, problem) = match filter(if asked.is_empty() { default } else { &asked }) {
+    let spec = std::env::var_os(EnvFilter::DEFAULT_ENV).unwrap_or_default();
+    let spec = spec.to_string_lossy();
+    let (filter, problem) = match filter(if spec.is_empty() { default } else { &spec }) {
         Ok(filter) => (filter, None),
         Err(problem) => (EnvFilter::new("info"), Some(problem)),
     };
@@ -58,18 +58,18 @@ fn install(format: LogFormat, default: &str) {
             json.with_current_span(false).with_span_list(false).boxed()
         }
     };
-    // A subscriber that is already installed stays.
+    // Keep any subscriber that is already installed.
     let _ = tracing_subscriber::registry()
         .with(filter)
-        .with(filter_fn(is_not_said_twice))
+        .with(filter_fn(is_not_duplicate))
         .with(lines)
         .try_init();
     if let Some(problem) = problem {
-        warn!("RUST_LOG={asked:?} is not understood, so it is info: {problem}");
+        warn!("RUST_LOG={spec:?} is not understood, so it is info: {problem}");
     }
 }
 
-/// When a line was written, in UTC.
+/// Timestamp format of text logs, always in UTC.
 #[derive(Clone, Copy)]
 enum Time {
     Full,
@@ -78,7 +78,7 @@ enum Time {
 }
 
 impl FormatTime for Time {
-    fn format_time(&self, line: &mut Writer<'_>) -> Written {
+    fn format_time(&self, line: &mut Writer<'_>) -> FmtResult {
         match self {
             Self::Full => time::SystemTime.format_time(line),
             Self::OfDay => line.write_str(&time_of_day(now() as u64)),
@@ -87,10 +87,10 @@ impl FormatTime for Time {
 }
 
 /// Parses a value of `RUST_LOG`.
-fn filter(asked: &str) -> Result<EnvFilter, String> {
-    let directives: Vec<&str> = asked.split(',').map(str::trim).collect();
+fn filter(spec: &str) -> Result<EnvFilter, String> {
+    let directives: Vec<&str> = spec.split(',').map(str::trim).collect();
     for directive in &directives {
-        // The parser takes any other word for a target, and nothing would be logged.
+        // `EnvFilter` takes an unknown word for a target, which would silence the log.
         let is_word = !directive.contains(['=', '[', ':']);
         let is_level = directive.parse::<LevelFilter>().is_ok();
         if is_word && !directive.is_empty() && !is_level && !TARGETS.contains(directive) {
@@ -106,24 +106,25 @@ fn filter(asked: &str) -> Result<EnvFilter, String> {
         .map_err(|error| error.to_string())
 }
 
-/// As [`log_to_stderr`], but only if `RUST_LOG` is set.
+/// Calls [`log_to_stderr`] if `RUST_LOG` is set and not empty.
 pub fn log_if_asked() {
     if std::env::var_os(EnvFilter::DEFAULT_ENV).is_some_and(|filter| !filter.is_empty()) {
         log_to_stderr();
     }
 }
 
-/// Whether colours are allowed. See <https://no-color.org>.
+/// Returns whether colours are allowed. See <https://no-color.org>.
 pub(crate) fn wants_colour() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
-/// Drops lines of the protocol and its runtime at this level, because the agent logs the same events in its own words.
-fn is_not_said_twice(metadata: &Metadata<'_>) -> bool {
-    let is_below = ["foca_core", "foca_runtime"]
+/// Filters out `info` lines of the protocol and the runtime, because the agent logs the same
+/// events.
+fn is_not_duplicate(metadata: &Metadata<'_>) -> bool {
+    let is_library = ["foca_core", "foca_runtime"]
         .iter()
-        .any(|below| metadata.target().starts_with(below));
-    !(*metadata.level() == Level::INFO && is_below)
+        .any(|prefix| metadata.target().starts_with(prefix));
+    !(*metadata.level() == Level::INFO && is_library)
 }
 
 #[cfg(test)]
@@ -131,8 +132,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_levels_and_targets_are_refused() {
-        for asked in [
+    fn unknown_levels_and_targets_are_rejected() {
+        for spec in [
             "",
             "warn",
             "DEBUG",
@@ -142,9 +143,9 @@ mod tests {
             "info,tokio=debug",
             "foca_core",
         ] {
-            assert!(filter(asked).is_ok(), "{asked}");
+            assert!(filter(spec).is_ok(), "{spec}");
         }
-        for asked in [
+        for spec in [
             "verbose",
             "foca-agent",
             "warning",
@@ -153,7 +154,7 @@ mod tests {
             "foca_core=loud",
             "info=debug=trace",
         ] {
-            assert!(filter(asked).is_err(), "{asked}");
+            assert!(filter(spec).is_err(), "{spec}");
         }
         assert_eq!(filter("").expect("the default").to_string(), "info");
     }

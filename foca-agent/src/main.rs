@@ -1,4 +1,4 @@
-//! The program `foca-agent`.
+//! The `foca-agent` binary.
 
 #![forbid(unsafe_code)]
 

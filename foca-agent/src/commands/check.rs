@@ -1,4 +1,4 @@
-//! `run --check`: reports the errors and warnings of a start, without binding or changing anything.
+//! `run --check`, which reports startup errors and warnings without binding or changing anything.
 
 use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
 
@@ -6,25 +6,25 @@ use crate::Failure;
 use crate::cli::args::MemberOptions;
 use crate::daemon::address;
 use crate::daemon::bind::Addresses;
-use crate::daemon::http as web;
-use crate::daemon::startup::{DEFAULT_NAME, Startup};
-use crate::keyring::policy::Sealing;
+use crate::daemon::http;
+use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
+use crate::keyring::policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
 use crate::tags::parse as tags;
 use crate::util::stdout::put;
 
-/// Reads all files, and prints the settings without the secret.
+/// Validates the options and all files, and prints the effective settings without the secret.
 pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let bound = Addresses::parse(&options.run).map_err(locate)?.check()?;
     if let Some(text) = &options.http {
-        web::warn_if_public(address::parse("--http", text).map_err(locate)?);
+        http::warn_if_public(address::parse("--http", text).map_err(locate)?);
     }
     #[cfg(unix)]
     crate::control::Control::check(options)?;
-    let sealing = Sealing::choose(options)?;
-    let secret = sealing.read().await?;
+    let policy = EncryptionPolicy::from_options(options)?;
+    let secret = policy.read().await?;
     let tags = tags::read(&options.tag, options.tags.as_deref()).await?;
     let startup = Startup::load(options, tags, OnDamage::Report)?;
     Files::probe(options, &startup.state)?;
@@ -34,7 +34,7 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {
-        Sealing::warn_if_open(options.plaintext, &options.run, bound);
+        EncryptionPolicy::warn_if_unencrypted(options.plaintext, &options.run, bound);
         #[cfg(unix)]
         if options.plaintext.is_none() {
             for handler in &options.handler {
@@ -44,10 +44,10 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
         }
     }
     let keys = secret
-        .map(|secret| secret.keys(sealing.cluster()))
+        .map(|secret| secret.keys(policy.cluster()))
         .transpose();
     let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
-    let sealed = match (keys.as_deref(), sealing.source()) {
+    let sealed = match (keys.as_deref(), policy.source()) {
         (Some(keys), Some(source)) => {
             let ids: Vec<String> = keys
                 .iter()
@@ -58,9 +58,9 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
         }
         _ => "# no secret: nothing is encrypted or authenticated\n".to_owned(),
     };
-    let mut text = options.settings.to_toml(&startup.layers.settings) + &sealed;
+    let mut text = options.settings.to_toml(&startup.layers.configured) + &sealed;
     if let (None, Some(name)) = (&options.name, &startup.owner.name) {
-        text += &format!("# name {name}, from {DEFAULT_NAME}\n");
+        text += &format!("# name {name}, from {DEFAULT_NAME_VAR}\n");
     }
     if !startup.state.tags.is_empty() {
         let overrides = tags::describe(&startup.state.tags);

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use tracing::info;
 
 use crate::cli::args::MemberOptions;
-use crate::daemon::bind::{Addresses, introduce};
+use crate::daemon::bind::{Addresses, log_startup};
 use crate::daemon::context::Context;
-use crate::daemon::event_log::Report;
+use crate::daemon::event_log::EventLog;
 use crate::daemon::lifecycle::run_until_signal;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
 use crate::daemon::services::Services;
 use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
-use crate::keyring::policy::Sealing;
+use crate::keyring::policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
 use crate::tags::overrides::OwnTags;
@@ -41,14 +41,14 @@ pub(crate) async fn take_part(options: &MemberOptions) -> Result<(), Failure> {
     let has_reloadable_files =
         options.secret_file.is_some() || options.tags.is_some() || options.config.is_some();
     let hangups = signals
-        .separate_hang_ups(has_reloadable_files)
+        .enable_reload(has_reloadable_files)
         .map_err(signal_failure)?;
 
     let locate = |failure| options.locate(failure);
-    let endpoint = Addresses::parse(&options.run).map_err(locate)?.take()?;
+    let endpoint = Addresses::parse(&options.run).map_err(locate)?.bind()?;
     let listeners = Listeners::bind(options, endpoint.bound).map_err(locate)?;
 
-    let policy = Sealing::choose(options)?;
+    let policy = EncryptionPolicy::from_options(options)?;
     let read_tags = tags::read(&options.tag, options.tags.as_deref());
     let read_files = async { Ok((policy.read().await?, read_tags.await?)) };
     let (secret, configured_tags) = tokio::select! {
@@ -61,11 +61,11 @@ pub(crate) async fn take_part(options: &MemberOptions) -> Result<(), Failure> {
         .node_config(options, endpoint.addr)
         .join_through(endpoint.seeds.iter().cloned())
         .seeds(saved_peers.iter().copied());
-    let files = Files::begin(options, endpoint.addr, &startup.state, startup.owner)?;
+    let files = Files::create(options, endpoint.addr, &startup.state, startup.owner)?;
 
     let node = Member::start(policy.configure(config, secret), endpoint.socket)?;
     startup.state.restore(&node.handle);
-    introduce(
+    log_startup(
         &options.run,
         endpoint.bound,
         endpoint.addr,
@@ -77,7 +77,7 @@ pub(crate) async fn take_part(options: &MemberOptions) -> Result<(), Failure> {
         info!("{}", tags::describe(&merged_tags));
     }
 
-    let rotation = policy.begin(&options.run, endpoint.bound, &node.handle);
+    let rotation = policy.start(&options.run, endpoint.bound, &node.handle);
     let context = Context {
         handle: node.handle.clone(),
         options: Arc::new(options.clone()),
@@ -85,7 +85,7 @@ pub(crate) async fn take_part(options: &MemberOptions) -> Result<(), Failure> {
         has_secret: rotation.is_some(),
     };
     let services = Services::start(context, files, listeners, hangups, rotation)?;
-    run_until_signal(node, services, signals, Report::new(options.log)).await
+    run_until_signal(node, services, signals, EventLog::new(options.log)).await
 }
 
 fn signal_failure(error: io::Error) -> Failure {

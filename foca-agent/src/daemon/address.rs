@@ -1,4 +1,4 @@
-//! Checks the addresses of the command line: where to bind, what to announce, which seeds.
+//! Parsing and validation of the bind, advertised and seed addresses.
 
 use std::net::SocketAddr;
 
@@ -6,11 +6,11 @@ use foca_runtime_tokio::{AdvertisedError, Seed, SeedError};
 
 use crate::Failure;
 
-/// Parses the member's own address, which must be numeric: no name is looked up for it.
+/// Parses a local address, which must be `IP:PORT` because it is not resolved.
 pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Failure> {
     text.parse().map_err(|_| {
         let ip = text.rsplit_once(':').map(|(ip, _)| format!("{ip}:0"));
-        let has_ip = ip.is_some_and(|it| it.parse::<SocketAddr>().is_ok());
+        let has_ip = ip.is_some_and(|ip| ip.parse::<SocketAddr>().is_ok());
         let problem = if has_ip {
             "the port must be a number up to 65535"
         } else {
@@ -24,7 +24,7 @@ pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Fa
     })
 }
 
-/// Parses the address of another member.
+/// Parses a seed address.
 pub(crate) fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> {
     text.parse()
         .map_err(|error: SeedError| Failure::BadAddress {
@@ -34,7 +34,7 @@ pub(crate) fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> 
         })
 }
 
-/// Refuses seeds that can never work.
+/// Rejects a seed that a socket bound to `bound` can never reach.
 pub(crate) fn check(seed: &Seed, bound: SocketAddr) -> Result<(), Failure> {
     seed.check(bound).map_err(|error| Failure::Seed {
         // Escaped, so that the error stays on one line.
@@ -43,11 +43,11 @@ pub(crate) fn check(seed: &Seed, bound: SocketAddr) -> Result<(), Failure> {
     })
 }
 
-/// Returns the address that the member announces, for a socket bound to `bound`.
+/// Returns the address to advertise for a socket bound to `bound`.
 ///
 /// # Errors
 ///
-/// If members cannot send to the address, or it cannot belong to the socket.
+/// If peers cannot send to the address, or its family differs from the socket's.
 pub(crate) fn advertised(
     bound: SocketAddr,
     identity: Option<SocketAddr>,
@@ -64,9 +64,10 @@ pub(crate) fn advertised(
     })
 }
 
-/// Whether a socket bound to `bound` receives what it sends to `seed`. Hosts that share one list of
-/// seeds are in it themselves, and many have a loopback address for their own name.
-pub(crate) fn is_ourselves(seed: SocketAddr, bound: SocketAddr) -> bool {
+/// Returns whether `seed` is the socket bound to `bound` itself.
+///
+/// Hosts that share a seed list appear in it, and many resolve their own name to loopback.
+pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
     let is_every_address = bound.ip().is_unspecified() && seed.port() == bound.port();
     seed == bound || (is_every_address && seed.ip().is_loopback())
 }
@@ -80,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_argument_that_helps() {
+    fn errors_name_the_flag_to_change() {
         for (bound, identity, hint) in [
             ("0.0.0.0:8000", None, "say with -i/--identity"),
             ("127.0.0.1:8000", Some("0.0.0.0:8000"), "give -i/--identity"),
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn host_recognises_itself_among_seeds() {
+    fn own_address_is_detected_among_seeds() {
         for (seed, bound, expected) in [
             ("127.0.1.1:8000", "0.0.0.0:8000", true),
             ("[::1]:8000", "[::]:8000", true),
@@ -106,7 +107,7 @@ mod tests {
             ("127.0.0.1:8000", "127.0.0.2:8000", false),
             ("192.0.2.7:8000", "0.0.0.0:8000", false),
         ] {
-            let found = is_ourselves(addr(seed), addr(bound));
+            let found = is_local(addr(seed), addr(bound));
             assert_eq!(found, expected, "{seed} for a socket bound to {bound}");
         }
     }

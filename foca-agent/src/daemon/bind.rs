@@ -1,4 +1,4 @@
-//! Where a member listens, how others reach it, and whom it joins.
+//! Binding of the node's UDP socket.
 
 use std::net::SocketAddr;
 
@@ -10,18 +10,18 @@ use crate::daemon::node::bind_to;
 use crate::util::names::members;
 use crate::{Failure, RunOptions};
 
-/// A bound socket and checked addresses.
-pub(crate) struct Place {
+/// A bound UDP socket with its validated addresses.
+pub(crate) struct Endpoint {
     pub(crate) socket: TokioIo,
-    /// The address of the socket.
+    /// The socket's local address.
     pub(crate) bound: SocketAddr,
-    /// The address that others send to.
+    /// The address advertised to peers.
     pub(crate) addr: SocketAddr,
-    /// The seeds without this member itself.
+    /// The seeds, excluding this node.
     pub(crate) seeds: Vec<Seed>,
 }
 
-/// The addresses of the options.
+/// The bind, advertised and seed addresses from the options.
 pub(crate) struct Addresses {
     bind: SocketAddr,
     identity: Option<SocketAddr>,
@@ -31,11 +31,15 @@ pub(crate) struct Addresses {
 impl Addresses {
     pub(crate) fn parse(options: &RunOptions) -> Result<Self, Failure> {
         let bind = address::parse("BIND_ADDR", &options.bind_addr)?;
-        let identity = options.identity.as_deref();
-        let identity = identity.map(|text| address::parse("-i/--identity", text));
-        let identity = identity.transpose()?;
-        let seeds = options.announce.iter();
-        let seeds = seeds.map(|text| address::seed("-a/--announce", text));
+        let identity = options
+            .identity
+            .as_deref()
+            .map(|text| address::parse("-i/--identity", text))
+            .transpose()?;
+        let seeds = options
+            .announce
+            .iter()
+            .map(|text| address::seed("-a/--announce", text));
         Ok(Self {
             bind,
             identity,
@@ -43,7 +47,7 @@ impl Addresses {
         })
     }
 
-    /// Refuses what can never work for a socket at this address. Returns where others send to.
+    /// Validates the addresses against a socket bound to `bound`, and returns the advertised one.
     fn advertised(&self, bound: SocketAddr) -> Result<SocketAddr, Failure> {
         let addr = address::advertised(bound, self.identity)?;
         for seed in &self.seeds {
@@ -52,11 +56,11 @@ impl Addresses {
         Ok(addr)
     }
 
-    /// Checks them without a socket. Returns the address to bind.
+    /// Validates the addresses without binding, and returns the bind address.
     pub(crate) fn check(&self) -> Result<SocketAddr, Failure> {
         let mut bound = self.bind;
         if bound.port() == 0 {
-            // The system will choose one.
+            // Stands in for the port that the OS will assign.
             bound.set_port(1);
         }
         self.advertised(bound)?;
@@ -66,15 +70,16 @@ impl Addresses {
         Ok(bound)
     }
 
-    pub(crate) fn take(mut self) -> Result<Place, Failure> {
+    /// Binds the socket, and removes this node from the seeds.
+    pub(crate) fn bind(mut self) -> Result<Endpoint, Failure> {
         let (socket, bound) = bind_to(self.bind)?;
         let addr = self.advertised(bound)?;
-        let is_ourselves = |seed: &Seed| {
+        let is_local = |seed: &Seed| {
             let addr = seed.addr();
-            addr.is_some_and(|addr| address::is_ourselves(addr, bound))
+            addr.is_some_and(|addr| address::is_local(addr, bound))
         };
-        self.seeds.retain(|seed| !is_ourselves(seed));
-        Ok(Place {
+        self.seeds.retain(|seed| !is_local(seed));
+        Ok(Endpoint {
             socket,
             bound,
             addr,
@@ -83,13 +88,13 @@ impl Addresses {
     }
 }
 
-/// Logs where a member listens, the seeds that it announces to, and how many members it knew before a restart.
-pub(crate) fn introduce(
+/// Logs the listen address, the seeds and the number of peers saved in the state file.
+pub(crate) fn log_startup(
     options: &RunOptions,
     bound: SocketAddr,
     addr: SocketAddr,
     seeds: &[Seed],
-    known: usize,
+    saved_peers: usize,
 ) {
     let cluster = options.cluster.as_deref().map_or_else(
         || "the unnamed cluster".to_owned(),
@@ -104,16 +109,16 @@ pub(crate) fn introduce(
         warn_if_unreachable(bound, seed);
         info!("announcing to {seed}");
     }
-    if known > 0 {
-        info!("announcing to {} known before", members(known));
+    if saved_peers > 0 {
+        info!("announcing to {} known before", members(saved_peers));
     } else if seeds.is_empty() {
         info!("nobody to announce to: others join with -a {addr}");
     }
 }
 
 fn warn_if_unreachable(bound: SocketAddr, seed: &Seed) {
-    let elsewhere = |seed: SocketAddr| !seed.ip().is_loopback();
-    if bound.ip().is_loopback() && seed.addr().is_some_and(elsewhere) {
+    let is_remote = |seed: SocketAddr| !seed.ip().is_loopback();
+    if bound.ip().is_loopback() && seed.addr().is_some_and(is_remote) {
         warn!("a socket bound to {bound} reaches no other host, such as {seed}");
     }
 }

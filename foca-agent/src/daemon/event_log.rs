@@ -10,38 +10,40 @@ use tracing::{Level, error, info, warn};
 use crate::cli::args::LogFormat;
 use crate::util::names::{name, with_name};
 
-/// Maximum number of events logged in one [`LINES_INTERVAL`]. One more line has the number of the
-/// others.
+/// Maximum number of events logged per [`LINES_INTERVAL`]. The rest are counted in a summary line.
 const LINES_MAX: u32 = 1_000;
 
-/// The period of [`LINES_MAX`].
+/// The window of the rate limit.
 const LINES_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Logs membership events, one line each, within a bound: any host that can send to us can make up
-/// members that come and go as fast as datagrams arrive.
-pub(crate) struct Report {
+/// A log of membership events, one per line.
+///
+/// It is rate limited because any host that can reach the node can invent members that join and
+/// fail as fast as datagrams arrive.
+pub(crate) struct EventLog {
     format: LogFormat,
-    interval_ends: Instant,
+    window_end: Instant,
     lines: u32,
-    omitted: u64,
+    suppressed: u64,
     has_roster: bool,
 }
 
-impl Report {
+impl EventLog {
     pub(crate) fn new(format: LogFormat) -> Self {
         Self {
             format,
-            interval_ends: Instant::now() + LINES_INTERVAL,
+            window_end: Instant::now() + LINES_INTERVAL,
             lines: 0,
-            omitted: 0,
+            suppressed: 0,
             has_roster: false,
         }
     }
 
-    /// Logs an event about this agent. Other members are logged from the roster, which has their names.
+    /// Logs an event about the local node. Peers are logged by [`Self::log_update`], which has
+    /// their names.
     pub(crate) fn log(&mut self, event: &Event<NodeId>) {
-        match about(event) {
-            // Outside the limit: each kind occurs once at most, and says why the agent ends.
+        match describe(event) {
+            // Not rate limited: each occurs at most once and explains why the agent exits.
             Some((Level::ERROR, line)) => error!("{line}"),
             Some((Level::WARN, line)) if self.admit() => warn!("{line}"),
             Some((Level::INFO, line)) if self.admit() => info!("{line}"),
@@ -74,32 +76,32 @@ impl Report {
         }
     }
 
-    /// Counts a line, and returns whether it is within the limit.
+    /// Counts a line against the rate limit, and returns whether it may be logged.
     fn admit(&mut self) -> bool {
-        if Instant::now() >= self.interval_ends {
-            self.conclude();
+        if Instant::now() >= self.window_end {
+            self.flush_summary();
         }
         let is_admitted = self.lines < LINES_MAX;
         self.lines += u32::from(is_admitted);
-        self.omitted += u64::from(!is_admitted);
+        self.suppressed += u64::from(!is_admitted);
         is_admitted
     }
 
-    /// Waits until it is time to [`conclude`](Self::conclude); for ever if every event was logged.
-    pub(crate) async fn until_due(&self) {
-        if self.omitted == 0 {
+    /// Waits until a summary of suppressed events is due. Never completes if there are none.
+    pub(crate) async fn summary_due(&self) {
+        if self.suppressed == 0 {
             pending().await
         } else {
-            sleep_until(self.interval_ends).await;
+            sleep_until(self.window_end).await;
         }
     }
 
-    /// Logs how many events were left out, and begins a new period.
-    pub(crate) fn conclude(&mut self) {
-        if self.omitted > 0 {
-            let omitted = self.omitted;
+    /// Logs the number of suppressed events, if any, and starts a new window.
+    pub(crate) fn flush_summary(&mut self) {
+        if self.suppressed > 0 {
+            let suppressed = self.suppressed;
             warn!(
-                "{omitted} more events within a minute are not in this log: the member list is right"
+                "{suppressed} more events within a minute are not in this log: the member list is right"
             );
         }
         *self = Self {
@@ -109,7 +111,7 @@ impl Report {
     }
 }
 
-/// The words that the log has for a change, each with its member.
+/// Returns the events to log for a change, such as `up` or `down`, each with its member.
 fn member_events(change: &RosterChange) -> Vec<(&'static str, &MemberView)> {
     let member = change.member();
     let mut events = match (change.kind, change.before.as_deref()) {
@@ -132,7 +134,7 @@ fn member_events(change: &RosterChange) -> Vec<(&'static str, &MemberView)> {
     events
 }
 
-fn about(event: &Event<NodeId>) -> Option<(Level, String)> {
+fn describe(event: &Event<NodeId>) -> Option<(Level, String)> {
     Some(match event {
         Event::MemberUp(_)
         | Event::MemberSuspect(_)
@@ -156,7 +158,7 @@ fn about(event: &Event<NodeId>) -> Option<(Level, String)> {
             Level::WARN,
             format!("{events} events went by unread: the member list is right, its history is not"),
         ),
-        // Events of later versions.
+        // Variants added by later versions of the runtime.
         other => (Level::INFO, format!("{other:?}")),
     })
 }
@@ -191,30 +193,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn flood_of_changes_is_logged_within_a_bound() {
+    async fn flood_of_changes_is_rate_limited() {
         let log = Log::default();
         let writer = log.clone();
         let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
         let _guard = tracing::subscriber::set_default(subscriber.finish());
 
         let id = NodeId::new("127.0.0.1:8001".parse().expect("an address"), 7);
-        let mut report = Report::new(LogFormat::Text);
+        let mut event_log = EventLog::new(LogFormat::Text);
         let view = View::from_iter([id]);
         let member = view.iter().next().expect("a member");
         for _ in 0..LINES_MAX {
-            report.log_member("suspect", member);
-            report.log_member("refuted", member);
+            event_log.log_member("suspect", member);
+            event_log.log_member("refuted", member);
         }
-        report.log(&Event::Defunct);
+        event_log.log(&Event::Defunct);
         let lines = log.take();
         assert_eq!(lines.len(), LINES_MAX as usize + 1);
         assert!(lines[lines.len() - 1].contains("ERROR"), "{lines:?}");
 
         let start = Instant::now();
-        report.until_due().await;
+        event_log.summary_due().await;
         assert!(start.elapsed() >= LINES_INTERVAL);
-        report.conclude();
-        report.log_member("down", member);
+        event_log.flush_summary();
+        event_log.log_member("down", member);
         let lines = log.take();
         assert_eq!(lines.len(), 2, "{lines:?}");
         assert!(lines[0].contains(" 1000 more events"), "{lines:?}");
@@ -235,11 +237,11 @@ mod tests {
             let view =
                 |generation| View::from_meta([(NodeId::new(addr, generation), tags.clone())]);
             let views = [View::from_iter([]), view(6), view(7), View::from_iter([])];
-            let mut report = Report::new(LogFormat::Text);
+            let mut event_log = EventLog::new(LogFormat::Text);
             for (pair, event) in views.windows(2).zip(["up", "restarted", "down"]) {
                 for change in pair[1].roster_changes_since(&pair[0], |_| true) {
                     for (event, member) in member_events(&change) {
-                        report.log_member(event, member);
+                        event_log.log_member(event, member);
                     }
                 }
                 let lines = log.take();

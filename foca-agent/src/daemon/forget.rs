@@ -7,24 +7,29 @@ use tracing::info;
 
 use crate::util::names::{name, with_name};
 
-/// Forgets the members that departed at an address, up to a generation: `ADDR#GENERATION`.
+/// Name of the event that forgets the departed members at an address, up to a generation. Its
+/// payload is `ADDR#GENERATION`.
 ///
-/// Version 0.1.0 knows only this event. A copy of [`FORGET_MEMBERS`] for such agents has `ADDR#+GENERATION`, which they
-/// read as the same number. Later ones ignore it, because other members may have departed at that address.
+/// Version 0.1.0 knows only this event, so [`FORGET_MEMBERS`] is accompanied by copies of the form
+/// `ADDR#+GENERATION`, which that version parses as the same number. Later versions ignore the
+/// copies, because other members may have departed at that address.
 const FORGET: &str = "_forget";
 
-/// Forgets members by name: a JSON list of `["ADDR#GENERATION", "NAME"]`.
+/// Name of the event that forgets members by name. Its payload is a JSON list of
+/// `["ADDR#GENERATION", "NAME"]`.
 const FORGET_MEMBERS: &str = "_forget_members";
 
-/// Longest payload of one event. Leaves room for its name and the headers of a sealed datagram.
+/// Maximum payload of one event. Leaves room for its name and the headers of a sealed datagram.
 #[cfg(unix)]
 const PAYLOAD_BYTES_MAX: usize = 900;
 
-/// Bytes for the entries of one command, so that its events fit into the queue of a node. Beyond it, names are left out.
+/// Size budget for all entries of one `forget` command, so that its events fit in the node's queue.
+/// Names are omitted to stay within it.
 #[cfg(unix)]
 const ENTRIES_BYTES_MAX: usize = 56 * PAYLOAD_BYTES_MAX;
 
-/// Most members in one command for which agents of version 0.1.0 are notified too. Each takes an event of its own.
+/// Maximum number of members in one command for which copies for version 0.1.0 are sent. Each copy
+/// is a separate event.
 #[cfg(unix)]
 const COPIES_MAX: usize = 16;
 
@@ -33,9 +38,10 @@ pub(crate) fn address_event(id: &NodeId) -> NamedEvent {
     NamedEvent::new(FORGET, id.to_string())
 }
 
-/// The events that forget these members.
+/// Returns the events that make all agents forget `members`.
 ///
-/// They list members and not a filter, because an event can arrive late and must not hide a crash that happened since.
+/// The events list members rather than a filter, because one that arrives late must not hide a
+/// crash that happened since.
 #[cfg(unix)]
 pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
     let entry_bytes_max = (ENTRIES_BYTES_MAX / members.len().max(1)).min(PAYLOAD_BYTES_MAX);
@@ -66,7 +72,8 @@ pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
     lists.chain(copies).collect()
 }
 
-/// Applies one of these events, and ignores any other. Active members stay.
+/// Applies a forget event to the roster, and ignores other events. Active members are never
+/// removed.
 pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     let mut removed = Vec::new();
     if let Some(members) = forgotten_members(&event.name, &event.payload) {
@@ -95,7 +102,7 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     }
 }
 
-/// The identity in a [`FORGET`] event.
+/// Returns the identity in a [`FORGET`] event, or `None` for any other or a malformed event.
 pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
     parse_id(
         std::str::from_utf8(payload)
@@ -104,13 +111,14 @@ pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
     )
 }
 
-/// The identities and names in a [`FORGET_MEMBERS`] event.
+/// Returns the identities and names in a [`FORGET_MEMBERS`] event, or `None` for any other or a
+/// malformed event.
 pub(crate) fn forgotten_members(name: &str, payload: &[u8]) -> Option<Vec<(NodeId, String)>> {
     let payload = (name == FORGET_MEMBERS).then_some(payload)?;
     let members: Vec<(String, String)> = serde_json::from_slice(payload).ok()?;
-    let members = members.into_iter();
     Some(
         members
+            .into_iter()
             .filter_map(|(id, name)| Some((parse_id(&id)?, name)))
             .collect(),
     )
@@ -154,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn members_are_told_by_address_and_generation() {
+    fn forget_payload_is_address_and_generation() {
         for addr in ["10.0.0.3:7946", "[::1]:7946"] {
             let id = NodeId::new(addr.parse().expect(addr), 1_798_044_355_044);
             assert_eq!(forgotten(FORGET, id.to_string().as_bytes()), Some(id));

@@ -1,4 +1,4 @@
-//! The web address of `--http`: it shows what this agent knows, and commands nothing.
+//! The read-only HTTP server of `--http`.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -12,17 +12,17 @@ use crate::Failure;
 use crate::cli::args::MemberOptions;
 use crate::daemon::address;
 
-/// A bound address that nobody answers at yet.
-pub(crate) struct Web {
+/// A TCP listener that is bound but not yet serving.
+pub(crate) struct HttpServer {
     listener: TcpListener,
     addr: SocketAddr,
     names: Vec<String>,
 }
 
-impl Web {
-    /// Binds the address if there is one. An error in it is best found before others know of us.
-    pub(crate) fn bind(all: &MemberOptions) -> Result<Option<Self>, Failure> {
-        let Some(text) = &all.http else {
+impl HttpServer {
+    /// Binds the `--http` address, if one is configured.
+    pub(crate) fn bind(options: &MemberOptions) -> Result<Option<Self>, Failure> {
+        let Some(text) = &options.http else {
             return Ok(None);
         };
         let addr = address::parse("--http", text)?;
@@ -32,7 +32,7 @@ impl Web {
             Ok((listener, addr))
         });
         let (listener, addr) = bound.map_err(|error| Failure::Bind { addr, error })?;
-        let names = all.http_host.clone();
+        let names = options.http_host.clone();
         Ok(Some(Self {
             listener,
             addr,
@@ -40,21 +40,22 @@ impl Web {
         }))
     }
 
-    /// Answers requests in a thread of its own, so that they never keep the member from answering others. It
-    /// ends with the process.
-    pub(crate) fn serve(self, board: &Board) -> Result<(), Failure> {
+    /// Serves requests on a dedicated thread, so that they cannot delay the node's acks. The thread
+    /// runs until the process exits.
+    pub(crate) fn serve(self, service: &Board) -> Result<(), Failure> {
         info!("answering at http://{}/", self.addr);
         warn_if_public(self.addr);
-        let (board, refused) = (board.served_at(self.addr, self.names), board.refused());
+        let rejections = service.refused();
+        let service = service.served_at(self.addr, self.names);
         let runtime = Builder::new_current_thread().enable_all().build();
         let started = runtime.and_then(|runtime| {
             let listener = {
                 let _guard = runtime.enter();
                 tokio::net::TcpListener::from_std(self.listener)?
             };
-            let answer = serve(listener, board, Bounds::default(), refused);
+            let server = serve(listener, service, Bounds::default(), rejections);
             let thread = thread::Builder::new().name("foca-http".to_owned());
-            thread.spawn(move || runtime.block_on(answer))
+            thread.spawn(move || runtime.block_on(server))
         });
         let failed =
             |error: io::Error| Failure::Running(format!("cannot answer at --http: {error}"));

@@ -1,4 +1,4 @@
-//! What other members ask and tell this agent. Nothing else in the agent reads their questions and named events.
+//! Dispatch of incoming queries and named events, and handling of the agent's internal ones.
 
 use std::time::Duration;
 
@@ -8,42 +8,46 @@ use tokio::time::Instant;
 use crate::daemon::forget::forget;
 use crate::daemon::status::{STATUS, Status};
 
-/// Questions and events whose names begin like this are the agent's own. No command or handler can have them.
+/// Prefix of query and event names reserved for the agent. Commands and handlers cannot use it.
 pub(crate) const OWN: char = '_';
 
-/// How long an answer about this agent is used again. Each one looks at all members.
-const STATUS_TIME: Duration = Duration::from_millis(200);
+/// How long a status response is cached, because building one visits every member.
+const STATUS_TTL: Duration = Duration::from_millis(200);
 
+/// The only consumer of the node's queries and named events.
 pub(crate) struct Answering {
     handle: Handle,
-    questions: Questions,
+    queries: Questions,
     events: UserEvents<NodeId, AnyEvent>,
+    /// The cached status response and its expiry.
     status: Option<(Instant, Vec<u8>)>,
 }
 
 impl Answering {
-    /// No question and no event is missed from now on.
-    pub(crate) fn begin(handle: &Handle) -> Self {
+    /// Subscribes to queries and events, so that none is missed before [`Self::run`].
+    pub(crate) fn new(handle: &Handle) -> Self {
         Self {
             handle: handle.clone(),
-            questions: handle.questions(),
+            queries: handle.questions(),
             events: handle.user_events(),
             status: None,
         }
     }
 
-    /// Answers until the member ends. What is not the agent's own goes to these two, which return at once: questions, and
-    /// events with their senders and Lamport times. If a question is dropped, its member is told that nobody answers.
-    pub(crate) async fn follow(
+    /// Handles reserved queries and events, and passes on all others, until the node stops.
+    ///
+    /// `on_event` receives the sender, the Lamport time and the event. Neither callback may block.
+    /// Dropping a query notifies its sender that there is no handler.
+    pub(crate) async fn run(
         mut self,
-        mut on_question: impl FnMut(Question),
+        mut on_query: impl FnMut(Question),
         mut on_event: impl FnMut(NodeId, u32, NamedEvent),
     ) {
         loop {
             tokio::select! {
-                question = self.questions.next() => match question {
-                    Some(question) if question.name.starts_with(OWN) => self.answer(question),
-                    Some(question) => on_question(question),
+                query = self.queries.next() => match query {
+                    Some(query) if query.name.starts_with(OWN) => self.handle_query(query),
+                    Some(query) => on_query(query),
                     None => return,
                 },
                 Some(received) = self.events.next() => match received.value.0 {
@@ -57,17 +61,17 @@ impl Answering {
         }
     }
 
-    fn answer(&mut self, question: Question) {
-        if question.name != STATUS {
+    fn handle_query(&mut self, query: Question) {
+        if query.name != STATUS {
             return;
         }
         let now = Instant::now();
-        let status = self.status.take_if(|(until, _)| now < *until);
-        let (until, status) =
-            status.unwrap_or_else(|| (now + STATUS_TIME, Status::of(&self.handle).into_json()));
-        // The asking member is told if it does not fit.
-        let _ = question.answer(&status);
-        self.status = Some((until, status));
+        let status = self.status.take_if(|(expiry, _)| now < *expiry);
+        let (expiry, status) =
+            status.unwrap_or_else(|| (now + STATUS_TTL, Status::capture(&self.handle).into_json()));
+        // If the response is too large, the runtime notifies the sender.
+        let _ = query.answer(&status);
+        self.status = Some((expiry, status));
     }
 }
 
@@ -81,30 +85,30 @@ mod tests {
     use crate::daemon::tasks::in_time;
 
     #[tokio::test]
-    async fn only_what_is_not_the_agents_own_is_passed_on() {
+    async fn only_unreserved_names_are_passed_on() {
         let handle = alone();
         let me = handle.identity();
-        let (told, mut events) = unbounded_channel();
-        let load = |question: Question| {
-            if question.name == "load" {
-                question.answer("0.7").expect("short");
+        let (sender, mut events) = unbounded_channel();
+        let on_query = |query: Question| {
+            if query.name == "load" {
+                query.answer("0.7").expect("within the size limit");
             }
         };
-        let tell = move |from, _, event| told.send((from, event)).expect("a reader");
-        tokio::spawn(Answering::begin(&handle).follow(load, tell));
+        let on_event = move |from, _, event| sender.send((from, event)).expect("a reader");
+        tokio::spawn(Answering::new(&handle).run(on_query, on_event));
 
-        let patience = Duration::from_secs(20);
-        let ask = |name| handle.ask(&me, name, b"", patience);
+        let timeout = Duration::from_secs(20);
+        let ask = |name| handle.ask(&me, name, b"", timeout);
         assert_eq!(ask("load").await, Ok(b"0.7".to_vec()));
         for name in ["other", "_other"] {
             assert_eq!(ask(name).await, Err(AskError::Unanswered), "{name}");
         }
-        let status = ask(STATUS).await.expect("an answer");
+        let status = ask(STATUS).await.expect("a response");
         let status: Status = serde_json::from_slice(&status).expect("valid");
         assert_eq!((status.members, status.stalls), (1, 0));
         for name in ["_own", "deploy"] {
             let event = NamedEvent::new(name, "v2");
-            handle.send_event(&event).expect("short");
+            handle.send_event(&event).expect("within the size limit");
         }
         let expected = (me, NamedEvent::new("deploy", "v2"));
         assert_eq!(in_time(events.recv()).await, Some(expected));

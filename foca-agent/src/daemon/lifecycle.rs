@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::Failure;
-use crate::daemon::event_log::Report;
+use crate::daemon::event_log::EventLog;
 use crate::daemon::node::Member;
 use crate::daemon::services::Services;
 use crate::daemon::signals::Signals;
@@ -15,7 +15,7 @@ use crate::daemon::signals::Signals;
 /// Timeout of a graceful leave, including the flush of events and tags.
 pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// How long handlers may take for this agent's own `member-leave`.
+/// How long handlers may take for this agent's own `node-leave`.
 const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFUNCT: &str = "declared down for good: somebody else uses our address, or pretends to";
@@ -24,15 +24,15 @@ const DEFUNCT: &str = "declared down for good: somebody else uses our address, o
 ///
 /// The first signal starts a graceful leave. A second one interrupts it.
 pub(crate) async fn run_until_signal(
-    member: Member,
+    node: Member,
     mut services: Services,
     mut signals: Signals,
-    mut report: Report,
+    mut event_log: EventLog,
 ) -> Result<(), Failure> {
-    let handle = member.handle.clone();
+    let handle = node.handle.clone();
     let mut updates = handle.watch();
     let outcome = tokio::select! {
-        outcome = log_events(&handle, &mut updates, &mut report) => outcome,
+        outcome = log_events(&handle, &mut updates, &mut event_log) => outcome,
         caught = signals.next() => {
             services.notifier.stopping();
             leave(&handle, caught.name, &mut signals).await
@@ -42,16 +42,16 @@ pub(crate) async fn run_until_signal(
         return outcome;
     }
     handle.stop();
-    let ended = member.ended().await;
+    let stopped = node.wait().await;
     if let Some(update) = updates.try_next() {
-        report.log_update(&update);
+        event_log.log_update(&update);
     }
     while let Some(event) = handle.try_event() {
         if event != Event::Left || handle.told_goodbye() > 0 {
-            report.log(&event);
+            event_log.log(&event);
         }
     }
-    report.conclude();
+    event_log.flush_summary();
     for writer in services.writers {
         writer.finish().await;
     }
@@ -62,31 +62,31 @@ pub(crate) async fn run_until_signal(
         },
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     }
-    outcome.and(ended)
+    outcome.and(stopped)
 }
 
 /// Logs events until the node stops or is permanently declared down.
 async fn log_events(
     handle: &Handle,
     updates: &mut Updates,
-    report: &mut Report,
+    event_log: &mut EventLog,
 ) -> Result<(), Failure> {
     loop {
         let event = tokio::select! {
             event = handle.next_event() => event,
             Some(update) = updates.next() => {
-                report.log_update(&update);
+                event_log.log_update(&update);
                 continue;
             }
-            () = report.until_due() => {
-                report.conclude();
+            () = event_log.summary_due() => {
+                event_log.flush_summary();
                 continue;
             }
         };
         let Some(event) = event else {
             return Ok(());
         };
-        report.log(&event);
+        event_log.log(&event);
         // Check the status, because a full queue may have dropped `Event::Defunct`.
         if handle.status() == Status::Defunct {
             return Err(Failure::Running(DEFUNCT.to_owned()));
@@ -98,16 +98,16 @@ async fn log_events(
 async fn leave(handle: &Handle, signal: &str, signals: &mut Signals) -> Result<(), Failure> {
     info!("{signal}: leaving the cluster");
     tokio::select! {
-        // The runtime logs a failed flush, and an unsent leave is logged below. Neither changes the exit code, because a
-        // service manager would take that for a crash.
+        // The runtime logs a failed flush, and an unsent leave is logged below. Neither changes the
+        // exit code, because a service manager would take that for a crash.
         _ = handle.leave_gracefully(LEAVE_TIME_MAX) => {}
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     }
-    let others = handle.members_count();
+    let peers = handle.members_count();
     match handle.told_goodbye() {
-        _ if others == 0 => info!("nobody to say goodbye to"),
-        0 => warn!("nobody was told goodbye: nothing could be sent to any of {others} members"),
-        told => info!("told goodbye to {told} of {others} members, who tell the others"),
+        _ if peers == 0 => info!("nobody to say goodbye to"),
+        0 => warn!("nobody was told goodbye: nothing could be sent to any of {peers} members"),
+        notified => info!("told goodbye to {notified} of {peers} members, who tell the others"),
     }
     Ok(())
 }
@@ -117,6 +117,7 @@ mod tests {
     use super::*;
     use crate::cli::args::LogFormat;
     use crate::daemon::node::started;
+    use foca_runtime_tokio::NodeId;
     use tokio::time::sleep;
 
     const TIMEOUT: Duration = Duration::from_secs(20);
@@ -142,7 +143,7 @@ mod tests {
             log_events(
                 &victim,
                 &mut victim.watch(),
-                &mut Report::new(LogFormat::Text),
+                &mut EventLog::new(LogFormat::Text),
             ),
         )
         .await;

@@ -9,12 +9,12 @@ use crate::cli::args::MemberOptions;
 #[cfg(unix)]
 use crate::control::Control;
 use crate::daemon::context::Context;
-use crate::daemon::http::Web;
+use crate::daemon::http::HttpServer;
 use crate::daemon::tasks::Tasks;
 
 /// The configured listeners, bound but not yet serving.
 pub(crate) struct Listeners {
-    http: Option<Web>,
+    http: Option<HttpServer>,
     #[cfg(unix)]
     control: Option<Control>,
 }
@@ -29,7 +29,7 @@ impl Listeners {
     )]
     pub(crate) fn bind(options: &MemberOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
-            http: Web::bind(options)?,
+            http: HttpServer::bind(options)?,
             #[cfg(unix)]
             control: Control::bind(options, bound)?,
         })

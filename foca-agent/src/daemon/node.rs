@@ -1,4 +1,4 @@
-//! A member in this process: its handle, and the task that runs it.
+//! A node and the task that drives it.
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 
 use crate::Failure;
 
-/// A member that runs until it is stopped or killed.
+/// A node that runs until it is stopped or killed.
 pub(crate) struct Member {
     pub(crate) handle: Handle,
     driver: JoinHandle<io::Result<()>>,
@@ -26,8 +26,8 @@ impl Member {
         Ok(Self { handle, driver })
     }
 
-    /// Waits for the end of a member that was stopped or has failed.
-    pub(crate) async fn ended(self) -> Result<(), Failure> {
+    /// Waits for the driver task to exit after the node was stopped or has failed.
+    pub(crate) async fn wait(self) -> Result<(), Failure> {
         match self.driver.await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(Failure::Running(format!("the socket failed: {error}"))),
@@ -35,7 +35,7 @@ impl Member {
         }
     }
 
-    /// Ends the member without a goodbye, as when its process dies.
+    /// Aborts the node without a graceful leave, as if its process had crashed.
     pub(crate) async fn kill(self) {
         self.driver.abort();
         // Wait for the task, so that the socket is closed.
@@ -43,25 +43,27 @@ impl Member {
     }
 }
 
-/// A member without others, for tests.
+/// Starts a test node without peers.
 #[cfg(test)]
 pub(crate) fn alone() -> Handle {
     started(|config| config)
 }
 
-/// A member with this change of its configuration, for tests.
+/// Starts a test node on loopback, with `configure` applied to its configuration.
 #[cfg(test)]
-pub(crate) fn started(change: impl FnOnce(Configured) -> Configured) -> Handle {
+pub(crate) fn started(configure: impl FnOnce(TestConfig) -> TestConfig) -> Handle {
     let (socket, addr) = bind_to(([127, 0, 0, 1], 0).into()).expect("a free port");
     let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
         .config(foca_runtime_tokio::Config::local());
-    Member::start(change(config), socket).expect("valid").handle
+    Member::start(configure(config), socket)
+        .expect("valid")
+        .handle
 }
 
 #[cfg(test)]
-type Configured = NodeConfig<NodeId, PostcardCodec>;
+type TestConfig = NodeConfig<NodeId, PostcardCodec>;
 
-/// Binds a socket, and returns its address.
+/// Binds a UDP socket with ICMP error reporting, and returns it with its local address.
 pub(crate) fn bind_to(addr: SocketAddr) -> Result<(TokioIo, SocketAddr), Failure> {
     let bound = UdpSocket::bind(addr).and_then(|socket| {
         hear_refusals(&socket);

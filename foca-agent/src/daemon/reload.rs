@@ -8,23 +8,23 @@ use crate::Failure;
 use crate::cli::args::{Action, Arguments, MemberOptions};
 use crate::cli::config_file::in_one_line;
 use crate::daemon::context::Context;
-use crate::daemon::signals::HangUps;
-use crate::daemon::systemd::Notify;
+use crate::daemon::signals::Hangups;
+use crate::daemon::systemd::Notifier;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::tags::overrides::OwnTags;
 use crate::tags::parse::{self as tags, Tags, describe};
 
 /// Options that a reload applies. All others need a restart.
-const READ_AGAIN: [&str; 3] = ["secret-file", "tag", "tags"];
+const RELOADABLE: [&str; 3] = ["secret-file", "tag", "tags"];
 
 /// The task that reloads the config file, the secret and the tags.
 pub(crate) struct Reloader {
     context: Context,
     /// The options as last loaded.
     options: MemberOptions,
-    hangups: HangUps,
-    notifier: Notify,
+    hangups: Hangups,
+    notifier: Notifier,
     /// `None` without a secret.
     rotation: Option<Rotation>,
 }
@@ -32,8 +32,8 @@ pub(crate) struct Reloader {
 impl Reloader {
     pub(crate) fn new(
         context: Context,
-        hangups: HangUps,
-        notifier: Notify,
+        hangups: Hangups,
+        notifier: Notifier,
         rotation: Option<Rotation>,
     ) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl Reloader {
             .options
             .settings
             .changed(&self.context.options.settings);
-        changed.retain(|key| !READ_AGAIN.contains(key));
+        changed.retain(|key| !RELOADABLE.contains(key));
         if !changed.is_empty() {
             warn!("SIGHUP: only a restart changes {}", changed.join(", "));
         }
@@ -94,9 +94,9 @@ impl Reloader {
     }
 }
 
-async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, hang_ups: &HangUps) {
+async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, hangups: &Hangups) {
     // Under `nohup`, only files named on the command line are reloaded.
-    if hang_ups.is_unasked() && options.secret_file.is_none() {
+    if hangups.is_nohup() && options.secret_file.is_none() {
         return;
     }
     let source = Source::find(options.secret_file.as_deref());
@@ -109,20 +109,20 @@ async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, h
     }
 }
 
-async fn read_tags(own: &OwnTags, options: &MemberOptions) {
+async fn read_tags(local: &OwnTags, options: &MemberOptions) {
     if options.tags.is_none() && options.config.is_none() {
         return;
     }
     let read = tags::read(&options.tag, options.tags.as_deref()).await;
-    let set = |tags: Tags| match own.set(tags.clone()) {
-        Ok(all) => Ok((all, tags)),
+    let set = |tags: Tags| match local.set_configured(tags.clone()) {
+        Ok(merged) => Ok((merged, tags)),
         Err(error) => Err(Failure::Tags(error.to_string())),
     };
     match read.and_then(set) {
-        Ok((all, tags)) => {
-            info!("SIGHUP: {}", describe(&all));
+        Ok((merged, tags)) => {
+            info!("SIGHUP: {}", describe(&merged));
             for (key, value) in &tags {
-                if all.get(key) != Some(value) {
+                if merged.get(key) != Some(value) {
                     info!("SIGHUP: {key}={value} is not used, because {key} was set by hand");
                 }
             }

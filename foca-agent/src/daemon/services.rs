@@ -7,21 +7,21 @@ use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Answering;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::reload::Reloader;
-use crate::daemon::signals::HangUps;
-use crate::daemon::systemd::Notify;
+use crate::daemon::signals::Hangups;
+use crate::daemon::systemd::Notifier;
 use crate::daemon::tasks::Tasks;
 #[cfg(unix)]
 use crate::handlers::Handlers;
 use crate::keyring::rotation::Rotation;
 use crate::persist::files::Files;
-use crate::persist::writer::Keeper;
+use crate::persist::writer::WriterTask;
 
 /// The tasks that run beside the node. Dropping this aborts all but the file writers, which stop
 /// with the node.
 pub(crate) struct Services {
-    pub(crate) notifier: Notify,
+    pub(crate) notifier: Notifier,
     /// File writers, which write once more after the node has stopped.
-    pub(crate) writers: Vec<Keeper>,
+    pub(crate) writers: Vec<WriterTask>,
     /// Handlers for `member-leave`, which finish after this agent's own leave.
     pub(crate) leave_handlers: Tasks,
     _tasks: Tasks,
@@ -33,16 +33,16 @@ impl Services {
         mut context: Context,
         files: Files,
         listeners: Listeners,
-        hangups: HangUps,
+        hangups: Hangups,
         rotation: Option<Rotation>,
     ) -> Result<Self, Failure> {
         let mut tasks = Tasks::default();
-        let notifier = Notify::find();
-        tasks.spawn(notifier.clone().follow(context.handle.clone()));
+        let notifier = Notifier::from_env();
+        tasks.spawn(notifier.clone().run(context.handle.clone()));
         if let Some(rotation) = &rotation {
             tasks.spawn(rotation.watch());
         }
-        let dispatcher = Answering::begin(&context.handle);
+        let dispatcher = Answering::new(&context.handle);
         let (service, history) = Board::without_thread(&context.handle);
         tasks.spawn(history);
 
@@ -58,12 +58,12 @@ impl Services {
         };
         #[cfg(not(unix))]
         let [public, private] = {
-            tasks.spawn(dispatcher.follow(drop, |_, _, _| {}));
+            tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
             [service.clone(), service]
         };
 
         // Before the listeners, because the control socket flushes the state file through the tags.
-        let writers = files.follow(&context.handle, &mut context.tags);
+        let writers = files.spawn_writers(&context.handle, &mut context.tags);
         listeners.serve(&context, &public, private, &mut tasks)?;
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {

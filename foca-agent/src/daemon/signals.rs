@@ -1,20 +1,20 @@
-//! The signals that ask the agent to end, or to read its files again.
+//! Shutdown and reload signals.
 
 use std::fmt;
 use std::io;
 
-/// A signal that asks the agent to end.
+/// A signal that stops the agent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Signal {
     /// `SIGINT`, or Ctrl-C.
     Interrupt,
-    /// `SIGTERM`, or the `SIGHUP` of a terminal that is gone.
+    /// `SIGTERM`, or `SIGHUP` after the controlling terminal was closed.
     Terminate,
 }
 
 impl Signal {
-    /// The exit code of a process that was ended by such a signal, as shells have it: 128 plus the
-    /// number of the signal. `SIGHUP` counts as `SIGTERM`.
+    /// Returns the exit code by shell convention: 128 plus the signal number. `SIGHUP` counts as
+    /// `SIGTERM`.
     #[must_use]
     pub const fn exit_code(self) -> u8 {
         match self {
@@ -33,30 +33,30 @@ impl fmt::Display for Signal {
     }
 }
 
-/// SIGHUPs. One says that the terminal is gone, or asks to read files again.
-pub(crate) struct HangUps {
-    /// `None` if they are ignored.
+/// A stream of SIGHUPs, each of which is either a reload request or the loss of the terminal.
+pub(crate) struct Hangups {
+    /// `None` if SIGHUP is ignored.
     #[cfg(unix)]
     signal: Option<tokio::signal::unix::Signal>,
     #[cfg(unix)]
     had_terminal: bool,
-    /// Whether one came, and it is not known yet what it means.
+    /// Whether a SIGHUP was received but not yet classified.
     #[cfg(unix)]
-    is_unclear: bool,
-    /// Whether the process was started to ignore them.
+    is_pending: bool,
+    /// Whether the process started with SIGHUP ignored, as under `nohup`.
     #[cfg(unix)]
-    is_unasked: bool,
+    is_nohup: bool,
 }
 
 #[cfg(unix)]
-impl HangUps {
+impl Hangups {
     fn catch(had_terminal: bool) -> io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
         Ok(Self {
             signal: Some(signal(SignalKind::hangup())?),
             had_terminal,
-            is_unclear: false,
-            is_unasked: false,
+            is_pending: false,
+            is_nohup: false,
         })
     }
 
@@ -64,78 +64,81 @@ impl HangUps {
         Self {
             signal: None,
             had_terminal: false,
-            is_unclear: false,
-            is_unasked: true,
+            is_pending: false,
+            is_nohup: true,
         }
     }
 
-    /// Whether it is `nohup` that started this process. Then one asks only for files that the command line names.
-    pub(crate) const fn is_unasked(&self) -> bool {
-        self.is_unasked
+    /// Returns whether the process runs under `nohup`, in which case a SIGHUP reloads only files
+    /// named on the command line.
+    pub(crate) const fn is_nohup(&self) -> bool {
+        self.is_nohup
     }
 
-    /// Waits until one asks to read files again, perhaps for ever.
+    /// Waits for a reload request. Never completes if SIGHUP is ignored.
     pub(crate) async fn next(&mut self) {
         while self.is_terminal_gone().await {}
     }
 
-    /// Waits for the next one. Returns whether it says that the terminal is gone. Cancel safe.
+    /// Waits for the next SIGHUP, and returns whether the terminal was closed. Cancel safe.
     async fn is_terminal_gone(&mut self) -> bool {
-        if !self.is_unclear {
+        if !self.is_pending {
             match &mut self.signal {
                 Some(signal) => signal.recv().await,
                 None => std::future::pending().await,
             };
-            self.is_unclear = true;
+            self.is_pending = true;
         }
         if self.had_terminal {
             tokio::time::sleep(TERMINAL_GRACE).await;
         }
-        self.is_unclear = false;
+        self.is_pending = false;
         self.had_terminal && !has_terminal()
     }
 }
 
 #[cfg(not(unix))]
-impl HangUps {
-    pub(crate) const fn is_unasked(&self) -> bool {
+impl Hangups {
+    pub(crate) const fn is_nohup(&self) -> bool {
         false
     }
 
-    /// Waits for ever.
+    /// Never completes, because this platform has no SIGHUP.
     pub(crate) async fn next(&mut self) {
         std::future::pending().await
     }
 }
 
-/// The system can send the signal a moment before it takes the terminal away.
+/// Delay before checking for the terminal, because the OS can send SIGHUP just before revoking it.
 #[cfg(unix)]
 const TERMINAL_GRACE: std::time::Duration = std::time::Duration::from_millis(100);
 
-/// Whether this process belongs to a terminal that is still there.
+/// Returns whether the process has a controlling terminal.
 #[cfg(unix)]
 fn has_terminal() -> bool {
     std::fs::File::open("/dev/tty").is_ok()
 }
 
-/// A received signal, by the name that operators know.
+/// A received signal and its name for the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caught {
     pub(crate) name: &'static str,
     pub(crate) signal: Signal,
 }
 
-/// Whether this process was started with `SIGHUP` ignored. Only Linux reports it without unsafe
-/// code.
+/// Returns whether the process started with `SIGHUP` ignored. Only Linux reports this without
+/// unsafe code.
 #[cfg(unix)]
-fn ignores_hang_up() -> bool {
+fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    ignored.is_some_and(|mask| mask & 1 == 1)
+    status
+        .lines()
+        .find_map(|line| line.strip_prefix("SigIgn:"))
+        .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+        .is_some_and(|mask| mask & 1 == 1)
 }
 
-/// All of these signals, caught from the moment this exists.
+/// Handlers for the signals that stop the agent.
 pub(crate) struct Signals {
     #[cfg(unix)]
     interrupt: tokio::signal::unix::Signal,
@@ -143,8 +146,8 @@ pub(crate) struct Signals {
     terminate: tokio::signal::unix::Signal,
     /// Ignored under `nohup`.
     #[cfg(unix)]
-    hang_ups: HangUps,
-    /// Whether only the loss of the terminal ends the agent, and no other SIGHUP.
+    hangups: Hangups,
+    /// If set, SIGHUP stops the agent only when the terminal was closed.
     #[cfg(unix)]
     reloads: bool,
     #[cfg(not(unix))]
@@ -155,15 +158,15 @@ impl Signals {
     #[cfg(unix)]
     pub(crate) fn catch() -> io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
-        let hang_ups = if ignores_hang_up() {
-            HangUps::ignore()
+        let hangups = if ignores_hangup() {
+            Hangups::ignore()
         } else {
-            HangUps::catch(has_terminal())?
+            Hangups::catch(has_terminal())?
         };
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hang_ups,
+            hangups,
             reloads: false,
         })
     }
@@ -175,38 +178,39 @@ impl Signals {
         })
     }
 
-    /// Takes out the SIGHUPs that ask to read files again. Under `nohup` they do so only if the command
-    /// line names the file.
+    /// Makes SIGHUP request a reload instead of a shutdown, and returns the stream of requests.
+    ///
+    /// Under `nohup`, SIGHUP stays ignored unless the command line names a reloadable file.
     #[cfg(unix)]
-    pub(crate) fn separate_hang_ups(&mut self, is_named: bool) -> io::Result<HangUps> {
+    pub(crate) fn enable_reload(&mut self, has_reloadable_files: bool) -> io::Result<Hangups> {
         self.reloads = true;
-        let is_unasked = self.hang_ups.is_unasked;
-        if is_unasked && !is_named {
-            return Ok(HangUps::ignore());
+        let is_nohup = self.hangups.is_nohup;
+        if is_nohup && !has_reloadable_files {
+            return Ok(Hangups::ignore());
         }
-        let hang_ups = HangUps::catch(self.hang_ups.had_terminal)?;
-        Ok(HangUps {
-            is_unasked,
-            ..hang_ups
+        let hangups = Hangups::catch(self.hangups.had_terminal)?;
+        Ok(Hangups {
+            is_nohup,
+            ..hangups
         })
     }
 
     #[cfg(not(unix))]
-    pub(crate) fn separate_hang_ups(&mut self, _: bool) -> io::Result<HangUps> {
-        Ok(HangUps {})
+    pub(crate) fn enable_reload(&mut self, _: bool) -> io::Result<Hangups> {
+        Ok(Hangups {})
     }
 
     /// Waits for the next signal. Cancel safe.
     #[cfg(unix)]
     pub(crate) async fn next(&mut self) -> Caught {
         let reloads = self.reloads;
-        let hang_up = async { while !self.hang_ups.is_terminal_gone().await && reloads {} };
+        let hangup = async { while !self.hangups.is_terminal_gone().await && reloads {} };
         let (name, signal) = tokio::select! {
             _ = self.interrupt.recv() => ("SIGINT", Signal::Interrupt),
             _ = self.terminate.recv() => ("SIGTERM", Signal::Terminate),
-            () = hang_up => {
-                // Both the system and the shell send one when a terminal is closed.
-                self.hang_ups = HangUps::ignore();
+            () = hangup => {
+                // Both the OS and the shell send SIGHUP when a terminal is closed.
+                self.hangups = Hangups::ignore();
                 ("SIGHUP", Signal::Terminate)
             }
         };
@@ -217,7 +221,9 @@ impl Signals {
     #[cfg(not(unix))]
     pub(crate) async fn next(&mut self) -> Caught {
         self.interrupt.recv().await;
-        let (name, signal) = ("SIGINT", Signal::Interrupt);
-        Caught { name, signal }
+        Caught {
+            name: "SIGINT",
+            signal: Signal::Interrupt,
+        }
     }
 }

@@ -9,7 +9,7 @@ use tracing::warn;
 
 use crate::Failure;
 use crate::cli::args::{MemberOptions, RETENTION_DEFAULT};
-use crate::persist::files::check_apart;
+use crate::persist::files::check_distinct_paths;
 use crate::persist::snapshot::{Owner, State};
 use crate::persist::snapshot_load::{self as state_file, OnDamage};
 use crate::tags::overrides::Layers;
@@ -18,7 +18,7 @@ use crate::util::names::parse_name;
 
 /// Environment variable with a fallback name for the agent. It is not a flag because earlier
 /// versions, run from the same service unit, would reject an unknown flag.
-pub(crate) const DEFAULT_NAME: &str = "FOCA_DEFAULT_NAME";
+pub(crate) const DEFAULT_NAME_VAR: &str = "FOCA_DEFAULT_NAME";
 
 /// How long a user event is held back for earlier ones, which gossip can reorder. Handlers then get
 /// `deploy v2` before `deploy v3`.
@@ -42,15 +42,15 @@ impl Startup {
         for warning in options.warnings() {
             warn!("{warning}");
         }
-        check_apart(options)?;
+        check_distinct_paths(options)?;
         let owner = Owner {
             cluster: options.run.cluster.clone(),
             name: fixed_name(options, &tags)?,
         };
         let state = state_file::load(options.state.as_deref(), &owner.with_tags(&tags), on_damage)?;
         let layers = Layers {
-            settings: tags,
-            by_hand: state.tags.clone(),
+            configured: tags,
+            overrides: state.tags.clone(),
         };
         Ok(Self {
             owner,
@@ -91,8 +91,11 @@ fn fixed_name(options: &MemberOptions, tags: &Tags) -> Result<Option<String>, Fa
             warn!("the tag name={tag} is overridden by --name {name}: remove one of them");
         }
         (None, None) => {
-            let default = env::var(DEFAULT_NAME).ok().filter(|name| !name.is_empty());
-            let invalid = |problem| Failure::Tags(format!("cannot use {DEFAULT_NAME}: {problem}"));
+            let default = env::var(DEFAULT_NAME_VAR)
+                .ok()
+                .filter(|name| !name.is_empty());
+            let invalid =
+                |problem| Failure::Tags(format!("cannot use {DEFAULT_NAME_VAR}: {problem}"));
             return default
                 .map(|name| parse_name(&name).map_err(invalid))
                 .transpose();

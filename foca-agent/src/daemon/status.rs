@@ -1,38 +1,39 @@
-//! How an agent is doing, as it tells other members.
+//! The health summary that an agent returns to its peers.
 
 use std::net::SocketAddr;
 
 use foca_runtime_tokio::{ANSWER_BYTES_MAX, Handle};
 use serde::{Deserialize, Serialize};
 
-/// The question that all agents answer by themselves.
+/// Name of the built-in query that every agent responds to with its [`Status`].
 pub(crate) const STATUS: &str = "_status";
 
-/// Most silent members that are told.
+/// Maximum number of unresponsive peers in a response.
 const SILENT_MAX: usize = 32;
 
-/// Other versions have more or fewer fields.
+/// The response to a [`STATUS`] query. Other versions may add or omit fields.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct Status {
     pub(crate) version: String,
-    /// The same one as elsewhere says that both see the same members.
+    /// Fingerprint of the membership view. Agents that see the same members have the same one.
     pub(crate) view: String,
     pub(crate) members: usize,
-    /// How often this process stood still.
+    /// Number of times the process stalled.
     pub(crate) stalls: u64,
-    /// Who gave this agent no answer, the latest first.
+    /// Peers that failed this agent's probes, most recent first.
     pub(crate) silent: Vec<Silent>,
 }
 
-/// A member, how often it gave no answer, and how many seconds ago the last time was.
+/// An unresponsive peer: its address, the number of failed probes and the seconds since the last.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(crate) struct Silent(pub(crate) SocketAddr, pub(crate) u64, pub(crate) u64);
 
 impl Status {
-    pub(crate) fn of(handle: &Handle) -> Self {
-        let (view, silent) = (handle.view(), handle.silent());
-        let silent = silent.iter().map(|member| {
+    pub(crate) fn capture(handle: &Handle) -> Self {
+        let view = handle.view();
+        let failures = handle.silent();
+        let silent = failures.iter().map(|member| {
             let ago = member.last.elapsed().unwrap_or_default();
             Silent(member.id.socket_addr(), member.times, ago.as_secs())
         });
@@ -41,14 +42,14 @@ impl Status {
             view: format!("{:012x}", view.fingerprint()),
             members: view.len(),
             stalls: handle.driver_stats().stalls,
-            silent: by_addr(silent),
+            silent: merge_by_addr(silent),
         }
     }
 
-    /// As an answer, with as many silent members as fit.
+    /// Serializes the status, dropping the oldest unresponsive peers until it fits in a response.
     pub(crate) fn into_json(mut self) -> Vec<u8> {
         loop {
-            // Numbers and text can always be written.
+            // Serializing numbers and strings cannot fail.
             let text = serde_json::to_vec(&self).unwrap_or_default();
             if text.len() <= ANSWER_BYTES_MAX || self.silent.pop().is_none() {
                 return text;
@@ -57,13 +58,14 @@ impl Status {
     }
 }
 
-/// The first of them, with one entry for successive members at an address. The latest come first.
-fn by_addr(all: impl Iterator<Item = Silent>) -> Vec<Silent> {
+/// Merges entries with the same address, and keeps the first [`SILENT_MAX`]. Input and output are
+/// ordered most recent first.
+fn merge_by_addr(peers: impl Iterator<Item = Silent>) -> Vec<Silent> {
     let mut silent: Vec<Silent> = Vec::new();
-    for it in all {
-        match silent.iter_mut().find(|other| other.0 == it.0) {
-            Some(later) => later.1 += it.1,
-            None => silent.push(it),
+    for peer in peers {
+        match silent.iter_mut().find(|other| other.0 == peer.0) {
+            Some(later) => later.1 += peer.1,
+            None => silent.push(peer),
         }
     }
     silent.truncate(SILENT_MAX);
@@ -75,17 +77,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn member_that_restarted_is_silent_once() {
+    fn restarted_peer_is_listed_once() {
         let silent = [(1, 2, 5), (2, 1, 6), (1, 3, 7)]
             .map(|(port, times, ago)| Silent(([10, 0, 0, 1], port).into(), times, ago));
-        let silent = by_addr(silent.into_iter());
-        let silent: Vec<_> = silent.iter().map(|it| (it.0.port(), it.1, it.2)).collect();
+        let silent = merge_by_addr(silent.into_iter());
+        let silent: Vec<_> = silent
+            .iter()
+            .map(|peer| (peer.0.port(), peer.1, peer.2))
+            .collect();
         assert_eq!(silent, [(1, 5, 5), (2, 1, 6)]);
     }
 
     #[test]
-    fn status_fits_into_an_answer() {
-        let told = |addr: &str| {
+    fn status_fits_in_a_response() {
+        let peers_that_fit = |addr: &str| {
             let addr: SocketAddr = addr.parse().expect(addr);
             let silent = vec![Silent(addr, 12, 86_400); SILENT_MAX];
             let status = Status {
@@ -97,8 +102,8 @@ mod tests {
             let status: Status = serde_json::from_slice(&text).expect("valid");
             status.silent.len()
         };
-        assert_eq!(told("10.0.0.1:7946"), SILENT_MAX);
-        let long = told("[2001:db8:1111:2222:3333:4444:5555:6666]:17946");
+        assert_eq!(peers_that_fit("10.0.0.1:7946"), SILENT_MAX);
+        let long = peers_that_fit("[2001:db8:1111:2222:3333:4444:5555:6666]:17946");
         assert!((10..SILENT_MAX).contains(&long), "{long}");
     }
 }

@@ -1,4 +1,4 @@
-//! Tells systemd how this agent is doing, for units with `Type=notify`.
+//! The `sd_notify` protocol, for systemd units with `Type=notify`.
 
 use std::collections::VecDeque;
 use std::env;
@@ -12,7 +12,7 @@ use tokio::time::{interval, sleep};
 
 use crate::util::names::{few, members, name_or_addr};
 
-/// Shortest time between two messages about the members.
+/// Minimum interval between `STATUS=` updates.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time between attempts to send while the service manager's queue is full.
@@ -21,7 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Messages for the service manager, delivered in order.
 struct Outbox {
     socket: socket::Manager,
-    /// Holds at most one message of each kind.
+    /// At most one message per variable.
     unsent: Mutex<VecDeque<String>>,
     blocked: tokio::sync::Notify,
 }
@@ -72,52 +72,52 @@ impl Outbox {
     }
 }
 
-/// The socket of the service manager, if it wants to be told. Clones are the same socket.
+/// A client of the service manager's notification socket. Does nothing if there is none.
 #[derive(Clone)]
-pub(crate) struct Notify(Option<Arc<Outbox>>);
+pub(crate) struct Notifier(Option<Arc<Outbox>>);
 
-impl Notify {
-    /// Takes the socket that the environment names.
-    pub(crate) fn find() -> Self {
+impl Notifier {
+    /// Creates a client for the socket in `NOTIFY_SOCKET`.
+    pub(crate) fn from_env() -> Self {
         let address = env::var_os("NOTIFY_SOCKET");
-        let socket = address.and_then(|address| socket::Manager::at(&address));
+        let socket = address.and_then(|address| socket::Manager::new(&address));
         Self(socket.map(Outbox::new).map(Arc::new))
     }
 
-    fn say(&self, state: &str) {
+    fn send(&self, state: &str) {
         if let Some(outbox) = &self.0 {
             outbox.send(state);
         }
     }
 
-    /// Says when the member is ready, who is there, and that this thread is alive, as long as it is polled.
-    pub(crate) async fn follow(self, handle: Handle) {
+    /// Sends readiness, membership status and watchdog pings for as long as it is polled.
+    pub(crate) async fn run(self, handle: Handle) {
         if let Some(outbox) = &self.0 {
             join!(
                 outbox.retry(),
-                self.tell_ready(&handle),
-                self.tell_status(&handle),
-                self.tell_alive()
+                self.report_ready(&handle),
+                self.report_status(&handle),
+                self.ping_watchdog()
             );
         }
     }
 
-    async fn tell_ready(&self, handle: &Handle) {
+    async fn report_ready(&self, handle: &Handle) {
         if let Ok(view) = handle.ready().await {
-            self.say(&format!("READY=1\nSTATUS={}", status(&view)));
+            self.send(&format!("READY=1\nSTATUS={}", status(&view)));
         }
     }
 
-    async fn tell_status(&self, handle: &Handle) {
+    async fn report_status(&self, handle: &Handle) {
         let mut updates = handle.watch();
         while let Some(update) = updates.next().await {
             let text = handle.not_ready().unwrap_or_else(|| status(&update.view));
-            self.say(&format!("STATUS={text}"));
+            self.send(&format!("STATUS={text}"));
             sleep(STATUS_INTERVAL).await;
         }
     }
 
-    async fn tell_alive(&self) {
+    async fn ping_watchdog(&self) {
         let number = |name| env::var(name).ok()?.parse::<u64>().ok();
         let own = u64::from(std::process::id());
         let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == own);
@@ -127,37 +127,37 @@ impl Notify {
         let mut ticks = interval(Duration::from_micros(period / 3));
         loop {
             ticks.tick().await;
-            self.say("WATCHDOG=1");
+            self.send("WATCHDOG=1");
         }
     }
 
-    /// Says that files are read again, until [`reloaded`](Self::reloaded).
+    /// Reports that a reload has started. [`reloaded`](Self::reloaded) reports its end.
     pub(crate) fn reloading(&self, handle: &Handle) {
         if self.0.is_some() && handle.not_ready().is_none() {
             let now = socket::monotonic().as_micros();
-            self.say(&format!("RELOADING=1\nMONOTONIC_USEC={now}"));
+            self.send(&format!("RELOADING=1\nMONOTONIC_USEC={now}"));
         }
     }
 
     pub(crate) fn reloaded(&self, handle: &Handle) {
         if self.0.is_some() && handle.not_ready().is_none() {
-            self.say("READY=1");
+            self.send("READY=1");
         }
     }
 
     pub(crate) fn stopping(&self) {
-        self.say("STOPPING=1");
+        self.send("STOPPING=1");
     }
 }
 
-/// Such as `4 members, 1 down: db3`.
+/// Formats a status line such as `4 members, 1 down: db3`.
 fn status(view: &View<NodeId>) -> String {
     let members = members(view.len());
     let down: Vec<_> = view
         .roster()
         .filter(|member| member.state == State::Down)
         .collect();
-    let names = down.iter().map(|it| name_or_addr(it));
+    let names = down.iter().map(|member| name_or_addr(member));
     match down.len() {
         0 => members,
         number => format!("{members}, {number} down: {}", few(names, ", ")),
@@ -180,14 +180,14 @@ mod socket {
     }
 
     impl Manager {
-        /// A path, or `@` and an abstract name.
-        pub(crate) fn at(address: &OsStr) -> Option<Self> {
+        /// Creates a socket that sends to `address`: a path, or `@` and an abstract name.
+        pub(crate) fn new(address: &OsStr) -> Option<Self> {
             let addr = match address.as_bytes() {
                 [b'@', name @ ..] => SocketAddr::from_abstract_name(name),
                 _ => SocketAddr::from_pathname(address),
             };
             let socket = UnixDatagram::unbound().ok()?;
-            // The member runs on this thread.
+            // A full queue must not block the thread that drives the node.
             socket.set_nonblocking(true).ok()?;
             Some(Self {
                 socket,
@@ -200,13 +200,13 @@ mod socket {
         }
     }
 
-    /// The clock that systemd compares with.
+    /// Reads `CLOCK_MONOTONIC`, the clock of `MONOTONIC_USEC`.
     pub(crate) fn monotonic() -> Duration {
         clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(Duration::ZERO, Duration::from)
     }
 }
 
-/// There is no systemd.
+/// No-op implementation for platforms without systemd.
 #[cfg(not(target_os = "linux"))]
 mod socket {
     use std::ffi::OsStr;
@@ -215,7 +215,7 @@ mod socket {
     pub(crate) enum Manager {}
 
     impl Manager {
-        pub(crate) const fn at(_: &OsStr) -> Option<Self> {
+        pub(crate) const fn new(_: &OsStr) -> Option<Self> {
             None
         }
 
@@ -254,7 +254,7 @@ mod tests {
             });
             messages.collect::<Vec<_>>()
         };
-        let outbox = Outbox::new(socket::Manager::at(path.as_os_str()).expect("a socket"));
+        let outbox = Outbox::new(socket::Manager::new(path.as_os_str()).expect("a socket"));
         assert!((0..100_000).any(|_| outbox.socket.send("FILLER=1").is_err()));
 
         for message in ["STATUS=joining", "READY=1", "STATUS=2 members"] {
@@ -266,10 +266,10 @@ mod tests {
             sleep(2 * RETRY_INTERVAL).await;
         };
         tokio::select! {
-            () = outbox.retry() => panic!("it never returns"),
+            () = outbox.retry() => panic!("the retry loop returned"),
             () = drain_later => {}
         }
         assert_eq!(receive_all(), ["READY=1", "STATUS=2 members"]);
-        std::fs::remove_file(&path).expect("it is ours");
+        std::fs::remove_file(&path).expect("cleanup");
     }
 }

@@ -1,4 +1,4 @@
-//! Tasks of one type. For each type the compiler writes tokio's scheduler again.
+//! Spawning of boxed tasks, which avoids instantiating tokio's task machinery per future type.
 
 use std::pin::Pin;
 
@@ -6,13 +6,13 @@ use tokio::task::{JoinHandle, JoinSet};
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Begins a task, which goes on if the handle is dropped.
+/// Spawns a task that keeps running if its handle is dropped.
 pub(crate) fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     let task: Task = Box::pin(task);
     tokio::spawn(task)
 }
 
-/// Tasks that end when this is dropped.
+/// A set of tasks that are aborted on drop.
 #[derive(Default)]
 pub(crate) struct Tasks(JoinSet<()>);
 
@@ -22,7 +22,7 @@ impl Tasks {
         self.0.spawn(task);
     }
 
-    /// Waits until all of them have finished.
+    /// Waits for all tasks to finish.
     pub(crate) async fn join(&mut self) {
         while self.0.join_next().await.is_some() {}
     }

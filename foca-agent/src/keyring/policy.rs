@@ -1,4 +1,4 @@
-//! Whether this agent seals its datagrams, and with which secret.
+//! Encryption policy: which secret to use and whether plaintext is allowed.
 
 use std::net::SocketAddr;
 
@@ -13,19 +13,19 @@ use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::{Failure, RunOptions};
 
-/// The tag of a cluster with this name.
+/// Returns the tag for a cluster name, or the default tag for an unnamed cluster.
 pub(crate) fn cluster_tag(name: Option<&str>) -> ClusterTag {
     name.map_or(ClusterTag::DEFAULT, ClusterTag::from_name)
 }
 
-pub(crate) struct Sealing {
+pub(crate) struct EncryptionPolicy {
     source: Option<Source>,
-    allowed: Option<Allowed>,
+    allowed_plaintext: Option<Allowed>,
     cluster: ClusterTag,
 }
 
-impl Sealing {
-    pub(crate) fn choose(options: &MemberOptions) -> Result<Self, Failure> {
+impl EncryptionPolicy {
+    pub(crate) fn from_options(options: &MemberOptions) -> Result<Self, Failure> {
         let source = Source::find(options.secret_file.as_deref());
         if source.is_none() && options.plaintext == Some(Allowed::Accept) {
             let problem = "--plaintext accept needs a --secret-file";
@@ -34,7 +34,10 @@ impl Sealing {
         #[cfg(unix)]
         if source.is_none()
             && options.plaintext.is_none()
-            && let Some(handler) = options.handler.iter().find(|it| it.obeys_others())
+            && let Some(handler) = options
+                .handler
+                .iter()
+                .find(|handler| handler.obeys_others())
         {
             return Err(Failure::Secret(format!(
                 "--handler {handler} does what others say, and without a secret that can be anybody; --plaintext send allows it"
@@ -42,7 +45,7 @@ impl Sealing {
         }
         Ok(Self {
             source,
-            allowed: options.plaintext,
+            allowed_plaintext: options.plaintext,
             cluster: cluster_tag(options.run.cluster.as_deref()),
         })
     }
@@ -55,12 +58,16 @@ impl Sealing {
         self.cluster
     }
 
-    /// Warns of what strangers can do to an agent without a secret.
-    pub(crate) fn warn_if_open(allowed: Option<Allowed>, options: &RunOptions, bound: SocketAddr) {
+    /// Logs the risks of running without a secret, unless the socket is bound to loopback.
+    pub(crate) fn warn_if_unencrypted(
+        allowed_plaintext: Option<Allowed>,
+        options: &RunOptions,
+        bound: SocketAddr,
+    ) {
         if bound.ip().is_loopback() {
             return;
         }
-        if allowed.is_some() {
+        if allowed_plaintext.is_some() {
             info!("nothing is encrypted or authenticated, as --plaintext says");
         } else {
             warn!(
@@ -75,7 +82,7 @@ impl Sealing {
         }
     }
 
-    /// Reads the secret, if there is one. It may take for ever, because the file can be a pipe.
+    /// Reads the secret, if there is one. May never complete, because the file can be a pipe.
     pub(crate) async fn read(&self) -> Result<Option<Secret>, Failure> {
         let Some(source) = self.source.clone() else {
             return Ok(None);
@@ -91,9 +98,9 @@ impl Sealing {
         config: NodeConfig<NodeId, PostcardCodec>,
         secret: Option<Secret>,
     ) -> NodeConfig<NodeId, PostcardCodec> {
-        let plaintext = match (self.allowed, &secret) {
+        let plaintext = match (self.allowed_plaintext, &secret) {
             (Some(Allowed::Accept), _) => Plaintext::Accept,
-            // Otherwise the library would warn as well.
+            // Explicit even without a secret, or the runtime would repeat the agent's warning.
             (Some(Allowed::Send), _) | (None, None) => Plaintext::Send,
             (None, Some(_)) => Plaintext::Refuse,
         };
@@ -104,22 +111,22 @@ impl Sealing {
         }
     }
 
-    /// Says how a member that has started is protected. Returns what changes its secret, if it has one.
-    pub(crate) fn begin(
+    /// Logs the encryption state of a started node. Returns a [`Rotation`] if it has a secret.
+    pub(crate) fn start(
         self,
         options: &RunOptions,
         bound: SocketAddr,
         handle: &Handle,
     ) -> Option<Rotation> {
         let Some(source) = self.source else {
-            Self::warn_if_open(self.allowed, options, bound);
+            Self::warn_if_unencrypted(self.allowed_plaintext, options, bound);
             return None;
         };
         let rotation = Rotation {
             handle: handle.clone(),
             source,
             cluster: self.cluster,
-            allowed: self.allowed,
+            allowed_plaintext: self.allowed_plaintext,
         };
         info!("{}", rotation.describe());
         Some(rotation)

@@ -1,5 +1,4 @@
-//! What happens with the secret while the agent runs: SIGHUP reads it again, and log lines say
-//! what still comes under another key or under none.
+//! Key rotation: reloading the secret, and reporting traffic under secondary keys or in plaintext.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,41 +12,47 @@ use crate::Failure;
 use crate::cli::args::Allowed;
 use crate::keyring::source::Source;
 
-/// Time between two looks at the use of the keys.
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval between reports of key usage.
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Looks between two warnings that plaintext is allowed.
-const LOOKS_PER_WARNING: u32 = 60;
+/// Number of report intervals between warnings that plaintext is allowed.
+const REPORTS_PER_WARNING: u32 = 60;
 
-/// A running member and the place of its secret.
+/// The secret source of a running node.
 pub(crate) struct Rotation {
     pub(crate) handle: Handle,
     pub(crate) source: Source,
     pub(crate) cluster: ClusterTag,
-    pub(crate) allowed: Option<Allowed>,
+    pub(crate) allowed_plaintext: Option<Allowed>,
 }
 
 impl Rotation {
-    /// Logs what still comes under another key or under none, for as long as it is polled.
+    /// Returns a task that periodically logs the traffic received under secondary keys or in
+    /// plaintext.
     pub(crate) fn watch(&self) -> impl Future<Output = ()> + Send + use<> {
-        watch(self.handle.clone(), self.allowed)
+        watch(self.handle.clone(), self.allowed_plaintext)
     }
 
-    /// Reads the secret again, from this place.
+    /// Reloads the secret from `source`. On failure, logs the error and keeps the current keys.
     pub(crate) async fn reload(&mut self, source: Source) {
         let before = self.describe();
-        let (member, place, cluster) = (self.handle.clone(), source.clone(), self.cluster);
-        // Making keys takes time, and the member runs on this thread.
+        let handle = self.handle.clone();
+        let new_source = source.clone();
+        let cluster = self.cluster;
+        // Key derivation is slow and must not block the thread that drives the node.
         let changed = spawn_blocking(move || {
-            let secret = place.read(cluster)?;
-            let changed = member.set_secret(secret);
-            changed.map_err(|error| Failure::Secret(error.to_string()))
+            let secret = new_source.read(cluster)?;
+            handle
+                .set_secret(secret)
+                .map_err(|error| Failure::Secret(error.to_string()))
         });
         match changed.await {
             Ok(Ok(())) => {
                 self.source = source;
                 match self.describe() {
-                    now if now == before => info!("SIGHUP: {now}, {}", self.source.unchanged()),
+                    now if now == before => {
+                        info!("SIGHUP: {now}, {}", self.source.unchanged_note())
+                    }
                     now => info!("SIGHUP: {now}"),
                 }
             }
@@ -56,50 +61,53 @@ impl Rotation {
         }
     }
 
-    /// Says which keys are in use.
+    /// Describes the keys in use and their source, for the log.
     pub(crate) fn describe(&self) -> String {
         let keys = self.handle.keys().into_iter().filter_map(|key| key.id);
         let mut keys: Vec<String> = keys.map(|id| id.to_string()).collect();
-        let sent = match self.allowed {
+        let sent = match self.allowed_plaintext {
             Some(Allowed::Send) => "sends plaintext".to_owned(),
             Some(Allowed::Accept) | None => format!("sealed with key {}", keys.remove(0)),
         };
         match &keys[..] {
             [] => format!("{sent}, from {}", self.source),
-            others => format!(
+            secondary_keys => format!(
                 "{sent}, accepts key {} as well, from {}",
-                others.join(" and "),
+                secondary_keys.join(" and "),
                 self.source
             ),
         }
     }
 }
 
-async fn watch(handle: Handle, allowed: Option<Allowed>) {
-    let mut looks = interval_at(Instant::now() + LOOK_INTERVAL, LOOK_INTERVAL);
-    let mut counted = BTreeMap::new();
-    for look in 0_u32.. {
-        if allowed.is_some() && look % LOOKS_PER_WARNING == 0 {
+async fn watch(handle: Handle, allowed_plaintext: Option<Allowed>) {
+    let mut ticks = interval_at(Instant::now() + REPORT_INTERVAL, REPORT_INTERVAL);
+    let mut previous = BTreeMap::new();
+    for report in 0_u32.. {
+        if allowed_plaintext.is_some() && report % REPORTS_PER_WARNING == 0 {
             warn!("--plaintext is set, so nothing is protected yet");
         }
-        looks.tick().await;
+        ticks.tick().await;
         let keys = handle.keys().into_iter();
-        for line in others(keys.map(|key| (key.id, key.accepted)), &mut counted) {
+        for line in usage_lines(keys.map(|key| (key.id, key.accepted)), &mut previous) {
             info!("{line}");
         }
     }
 }
 
-/// Says what came otherwise than under the first key since the last look, from the total of each key.
-fn others(
+/// Returns a log line for each secondary key, and for plaintext, that was used since the last call.
+///
+/// `totals` has the cumulative datagram counts, primary key first. `previous` holds those of the
+/// last call and is updated.
+fn usage_lines(
     totals: impl Iterator<Item = (Option<KeyId>, u64)>,
-    counted: &mut BTreeMap<Option<KeyId>, u64>,
+    previous: &mut BTreeMap<Option<KeyId>, u64>,
 ) -> Vec<String> {
     let mut lines = Vec::new();
-    for (place, (key, total)) in totals.enumerate() {
-        let before = counted.insert(key, total).unwrap_or(0);
+    for (index, (key, total)) in totals.enumerate() {
+        let before = previous.insert(key, total).unwrap_or(0);
         let datagrams = total.saturating_sub(before);
-        if place == 0 || datagrams == 0 {
+        if index == 0 || datagrams == 0 {
             continue;
         }
         lines.push(match key {
@@ -117,19 +125,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_came_since_the_last_look_is_reported() {
+    fn only_new_traffic_is_reported() {
         let [old, new] = [1, 2].map(|id| Some(KeyId(id)));
-        let mut counted = BTreeMap::new();
-        let mut look =
-            |totals: &[(Option<KeyId>, u64)]| others(totals.iter().copied(), &mut counted);
-        assert_eq!(look(&[(old, 900), (new, 0)]), [""; 0]);
-        // The order has changed, and one member still uses the old key.
+        let mut previous = BTreeMap::new();
+        let mut report =
+            |totals: &[(Option<KeyId>, u64)]| usage_lines(totals.iter().copied(), &mut previous);
+        assert_eq!(report(&[(old, 900), (new, 0)]), [""; 0]);
+        // The new key is now primary, and one member still uses the old one.
         let under_old =
             "7 datagrams came under key 00000001 within a minute, not under our first one";
-        assert_eq!(look(&[(new, 500), (old, 907)]), [under_old]);
-        assert_eq!(look(&[(new, 600), (old, 907)]), [""; 0]);
+        assert_eq!(report(&[(new, 500), (old, 907)]), [under_old]);
+        assert_eq!(report(&[(new, 600), (old, 907)]), [""; 0]);
         assert_eq!(
-            look(&[(new, 600), (None, 3)]),
+            report(&[(new, 600), (None, 3)]),
             ["3 datagrams came unsealed within a minute"]
         );
     }

@@ -1,4 +1,4 @@
-//! Where the secret of the cluster comes from.
+//! Sources of the cluster secret.
 
 use std::fmt;
 use std::fs::File;
@@ -11,13 +11,13 @@ use tracing::warn;
 use crate::Failure;
 use crate::util::stdout::put;
 
-/// The environment variable that can have the secret.
+/// Environment variable that holds the secret.
 const VARIABLE: &str = "FOCA_SECRET";
 
 /// The name of the systemd credential.
 const CREDENTIAL: &str = "foca-secret";
 
-/// The place of a secret.
+/// A location from which the secret is read.
 #[derive(Clone)]
 pub(crate) enum Source {
     File(PathBuf),
@@ -28,12 +28,13 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// The first that there is: the file of the command line, the variable, the credential.
+    /// Returns the first available source: `file`, the environment variable, the systemd
+    /// credential.
     pub(crate) fn find(file: Option<&Path>) -> Option<Self> {
         let credential = || {
             let directory = std::env::var_os("CREDENTIALS_DIRECTORY")?;
             let path = Path::new(&directory).join(CREDENTIAL);
-            // One that we may not read is there as well, and reading it says what is wrong.
+            // An inaccessible credential counts as present, so that reading it reports the error.
             let found = std::fs::symlink_metadata(&path);
             let is_missing = found.is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
             (!is_missing).then_some(Self::Credential(path))
@@ -43,8 +44,8 @@ impl Source {
             .or_else(credential)
     }
 
-    /// What to say if reading it again found no other secret.
-    pub(crate) const fn unchanged(&self) -> &'static str {
+    /// Returns the log note for a reload that found the same secret.
+    pub(crate) const fn unchanged_note(&self) -> &'static str {
         match self {
             Self::File(_) => "as before",
             Self::Variable => "as before: only a restart changes a variable",
@@ -54,7 +55,7 @@ impl Source {
         }
     }
 
-    /// Reads and checks the secret of this cluster. It may block.
+    /// Reads the secret and derives its keys for `cluster`. May block.
     pub(crate) fn read(&self, cluster: ClusterTag) -> Result<Secret, Failure> {
         let secret = match self {
             Self::File(path) => {
@@ -62,9 +63,9 @@ impl Source {
                 Secret::read(path)
             }
             Self::Credential(path) => Secret::read(path),
-            Self::Variable => of_variable(),
+            Self::Variable => read_variable(),
         };
-        // An error of a file names it.
+        // A file error already includes the path.
         let secret = secret.map_err(|problem| match self {
             Self::File(_) => format!("cannot use the secret file {problem}"),
             Self::Credential(_) | Self::Variable => format!("cannot use {self}: {problem}"),
@@ -77,7 +78,7 @@ impl Source {
     }
 }
 
-fn of_variable() -> io::Result<Secret> {
+fn read_variable() -> io::Result<Secret> {
     let text = std::env::var(VARIABLE).map_err(|_| io::Error::other("it is not text"))?;
     if Path::new(text.trim()).is_file() {
         let problem = "it names a file, which --secret-file is for";
@@ -96,7 +97,7 @@ impl fmt::Display for Source {
     }
 }
 
-/// Makes a new secret, and writes it to a new file or prints it.
+/// Generates a secret and writes it to a new file, or to stdout if `file` is `None`.
 pub(crate) fn new_secret(file: Option<&Path>) -> Result<(), Failure> {
     let secret = Secret::generate().map_err(|error| Failure::Running(error.to_string()))?;
     let Some(path) = file else {
@@ -119,12 +120,15 @@ pub(crate) fn new_secret(file: Option<&Path>) -> Result<(), Failure> {
         })
 }
 
-/// Does not refuse it: container platforms mount secrets like that.
+/// Warns if the file is world-readable. This is not an error, because container platforms mount
+/// secrets that way.
 #[cfg(unix)]
 fn warn_if_public(path: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
-    // Reading anything but a file or a pipe fails, and says why.
-    let is_public = |it: std::fs::Metadata| !it.is_dir() && it.permissions().mode() & 0o004 != 0;
+    // Reading a directory fails with an error of its own.
+    let is_public = |metadata: std::fs::Metadata| {
+        !metadata.is_dir() && metadata.permissions().mode() & 0o004 != 0
+    };
     if std::fs::metadata(path).is_ok_and(is_public) {
         warn!("every user of this host can read the secret in {path:?}: chmod 600");
     }

@@ -1,4 +1,4 @@
-//! A file that is replaced atomically: readers see the old text or the new one.
+//! Atomic file replacement: readers see either the old contents or the new.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 const TEMPORARY: &str = ".tmp";
 
 #[derive(Debug)]
-pub(crate) struct ReplacedFile {
+pub(crate) struct AtomicFile {
     path: PathBuf,
     #[cfg_attr(not(unix), expect(dead_code, reason = "there is no mode"))]
     is_private: bool,
@@ -18,22 +18,21 @@ pub(crate) struct ReplacedFile {
     sync: Option<fn(&File) -> io::Result<()>>,
 }
 
-/// The owner of the file after it was replaced.
+/// Whether a replacement keeps the file's owner or belongs to the agent's user.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Owner {
     Kept,
-    Ourselves,
+    Agent,
 }
 
-impl ReplacedFile {
-    /// Selects the file without writing. Symbolic links are followed once, also to a file that does
-    /// not exist yet.
+impl AtomicFile {
+    /// Resolves `path` without writing. Symbolic links are followed now, even if they dangle.
     ///
     /// # Errors
     ///
-    /// If the path leads to something else than a regular file, such as a directory or a device,
-    /// which replacing would destroy, or to an open file descriptor.
-    pub(crate) fn at(path: &Path) -> io::Result<Self> {
+    /// If the path leads to an open file descriptor, or to anything but a regular file, such as a
+    /// directory or a device, which replacing would destroy.
+    pub(crate) fn new(path: &Path) -> io::Result<Self> {
         match fs::metadata(path) {
             Ok(metadata) if !metadata.is_file() => return Err(unsuitable("not a regular file")),
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
@@ -50,7 +49,7 @@ impl ReplacedFile {
             return Err(unsuitable("not a regular file"));
         }
         if let Ok(target) = fs::read_link(path) {
-            return Self::at(&file.directory().join(target));
+            return Self::new(&file.directory().join(target));
         }
         if path.file_name().is_none() {
             return Err(unsuitable("not the name of a file"));
@@ -58,13 +57,13 @@ impl ReplacedFile {
         Ok(file)
     }
 
-    /// The same file, which only this user can read.
+    /// Makes replacements readable by their owner only.
     pub(crate) fn private(self) -> Self {
         let is_private = true;
         Self { is_private, ..self }
     }
 
-    /// The same file, which is on the disk once [`replace`](Self::replace) has succeeded.
+    /// Makes [`replace`](Self::replace) flush to disk before it returns.
     pub(crate) fn durable(self) -> Self {
         Self {
             sync: Some(File::sync_all),
@@ -83,29 +82,29 @@ impl ReplacedFile {
             .unwrap_or_else(|| Path::new("."))
     }
 
-    /// Replaces the file. On an error it stays as it was, unless only the last flush failed.
+    /// Replaces the contents. On error the file is unchanged, unless only the final flush failed.
     ///
-    /// A file that cannot be replaced atomically, because it is a mount or its directory or owner
-    /// belongs to another user, is written in place. Readers can then see a mix of two lists, and
-    /// it stays if the disk is full. A file that may not be written either is replaced by one that
-    /// the agent owns.
+    /// If the file cannot be replaced atomically, because it is a mount point or another user owns
+    /// it or its directory, it is overwritten in place, and readers may see a mix of two versions.
+    /// A full disk does not trigger this fallback. If the file is not writable either, it is
+    /// replaced by one that the agent owns.
     pub(crate) fn replace(&self, contents: &str) -> io::Result<()> {
-        match self.exchange(contents, Owner::Kept) {
-            Err(error) if is_of_the_place(&error) => self
+        match self.write_and_rename(contents, Owner::Kept) {
+            Err(error) if is_access_error(&error) => self
                 .overwrite(contents)
-                .or_else(|_| self.exchange(contents, Owner::Ourselves))
+                .or_else(|_| self.write_and_rename(contents, Owner::Agent))
                 .map_err(|_| error),
             outcome => outcome,
         }
     }
 
-    /// Fails if [`replace`](Self::replace) would, but leaves the file alone.
+    /// Checks that [`replace`](Self::replace) would succeed, without changing the file.
     pub(crate) fn probe(&self, contents: &str) -> io::Result<()> {
         let temporary = self.temporary();
-        let written = self.write_aside(&temporary, contents, Owner::Ourselves);
+        let written = self.write_temporary(&temporary, contents, Owner::Agent);
         let _ = fs::remove_file(&temporary);
         match written {
-            Err(error) if is_of_the_place(&error) => {
+            Err(error) if is_access_error(&error) => {
                 let in_place = File::options().write(true).open(&self.path);
                 in_place.map(drop).map_err(|_| error)
             }
@@ -113,28 +112,28 @@ impl ReplacedFile {
         }
     }
 
-    /// Whether the file exists and has the expected length.
+    /// Returns whether the file exists and has the length of `contents`.
     pub(crate) fn is_intact(&self, contents: &str) -> bool {
         fs::metadata(&self.path).is_ok_and(|metadata| metadata.len() == contents.len() as u64)
     }
 
-    /// Removes temporary files of an agent that was killed while it wrote.
+    /// Removes temporary files left by an agent that was killed during a write.
     pub(crate) fn remove_leftovers(&self) {
         let entries = fs::read_dir(self.directory())
             .into_iter()
             .flatten()
             .flatten();
         for entry in entries.filter(|entry| self.is_temporary(&entry.file_name())) {
-            // An error here has no consequences.
+            // Best effort: a leftover file is harmless.
             let _ = fs::remove_file(entry.path());
         }
     }
 
-    /// Writes a temporary file and renames it to this one.
-    fn exchange(&self, contents: &str, owner: Owner) -> io::Result<()> {
+    /// Writes a temporary file and renames it over this one.
+    fn write_and_rename(&self, contents: &str, owner: Owner) -> io::Result<()> {
         let temporary = self.temporary();
         let replaced = self
-            .write_aside(&temporary, contents, owner)
+            .write_temporary(&temporary, contents, owner)
             .and_then(|()| fs::rename(&temporary, &self.path));
         if replaced.is_err() {
             let _ = fs::remove_file(&temporary);
@@ -178,9 +177,10 @@ impl ReplacedFile {
         self.sync(&file)
     }
 
-    /// A new name each time, in the same directory, because renaming is atomic only within a file
-    /// system. It cannot be guessed, so other users with access to the directory cannot create it
-    /// first.
+    /// Returns a fresh path for a temporary file.
+    ///
+    /// It is in the same directory because a rename is atomic only within a file system, and it is
+    /// unpredictable so that other users cannot create it first.
     fn temporary(&self) -> PathBuf {
         let random = RandomState::new().build_hasher().finish();
         let name = self.path.file_name().unwrap_or_default();
@@ -190,7 +190,7 @@ impl ReplacedFile {
         self.path.with_file_name(temporary)
     }
 
-    /// Whether [`temporary`](Self::temporary) makes such names.
+    /// Returns whether `name` has the form that [`temporary`](Self::temporary) generates.
     fn is_temporary(&self, name: &OsStr) -> bool {
         let own = self.path.file_name().unwrap_or_default().as_encoded_bytes();
         let random = name
@@ -201,7 +201,7 @@ impl ReplacedFile {
         random.is_some_and(|random| random.len() == 16 && random.iter().all(u8::is_ascii_hexdigit))
     }
 
-    fn write_aside(&self, temporary: &Path, contents: &str, owner: Owner) -> io::Result<()> {
+    fn write_temporary(&self, temporary: &Path, contents: &str, owner: Owner) -> io::Result<()> {
         let mut file = File::create_new(temporary)?;
         // Set owner and mode while the file is still empty.
         if let Ok(replaced) = fs::metadata(&self.path) {
@@ -235,9 +235,9 @@ fn keep_owner(_: &File, _: &Metadata) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether the directory, the owner or the mount causes the error, and not the disk. Then writing
-/// in place may work, and loses nothing if it fails.
-fn is_of_the_place(error: &io::Error) -> bool {
+/// Returns whether an error comes from permissions or a mount rather than from the disk. If so,
+/// overwriting in place may work, and loses nothing if it fails.
+fn is_access_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy
@@ -252,7 +252,7 @@ fn unsuitable(problem: &'static str) -> io::Error {
 mod tests {
     use super::*;
 
-    /// A directory of this test process, removed with its contents.
+    /// A temporary directory that is removed on drop.
     struct Directory(PathBuf);
 
     impl Directory {
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn replacing_keeps_the_file_of_open_readers() {
         let directory = Directory::new("replace");
-        let file = ReplacedFile::at(&directory.0.join("members")).unwrap();
+        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
         file.replace("old\n").unwrap();
         let mut reader = File::open(file.path()).unwrap();
         file.replace("new\n").unwrap();
@@ -290,12 +290,12 @@ mod tests {
     #[test]
     fn only_regular_files_are_replaced() {
         let directory = Directory::new("irregular");
-        assert!(ReplacedFile::at(&directory.0).is_err());
-        assert!(ReplacedFile::at(Path::new("")).is_err());
-        assert!(ReplacedFile::at(Path::new("/")).is_err());
+        assert!(AtomicFile::new(&directory.0).is_err());
+        assert!(AtomicFile::new(Path::new("")).is_err());
+        assert!(AtomicFile::new(Path::new("/")).is_err());
         #[cfg(unix)]
-        assert!(ReplacedFile::at(Path::new("/dev/null")).is_err());
-        let missing = ReplacedFile::at(&directory.0.join("missing/members")).unwrap();
+        assert!(AtomicFile::new(Path::new("/dev/null")).is_err());
+        let missing = AtomicFile::new(&directory.0.join("missing/members")).unwrap();
         assert_eq!(missing.replace("").unwrap_err().kind(), ErrorKind::NotFound);
     }
 
@@ -303,10 +303,11 @@ mod tests {
     #[test]
     fn symbolic_link_is_kept() {
         let directory = Directory::new("link");
-        let (target, link) = (directory.0.join("target"), directory.0.join("link"));
+        let target = directory.0.join("target");
+        let link = directory.0.join("link");
         fs::write(&target, "old\n").unwrap();
         std::os::unix::fs::symlink(&target, &link).unwrap();
-        ReplacedFile::at(&link).unwrap().replace("new\n").unwrap();
+        AtomicFile::new(&link).unwrap().replace("new\n").unwrap();
         assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
         assert_eq!(fs::read_to_string(&target).unwrap(), "new\n");
     }
@@ -315,10 +316,11 @@ mod tests {
     #[test]
     fn dangling_link_is_kept() {
         let directory = Directory::new("dangling");
-        let (first, second) = (directory.0.join("first"), directory.0.join("second"));
+        let first = directory.0.join("first");
+        let second = directory.0.join("second");
         std::os::unix::fs::symlink("second", &first).unwrap();
         std::os::unix::fs::symlink(directory.0.join("target"), &second).unwrap();
-        ReplacedFile::at(&first).unwrap().replace("new\n").unwrap();
+        AtomicFile::new(&first).unwrap().replace("new\n").unwrap();
         for link in [first, second] {
             assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
         }
@@ -333,7 +335,7 @@ mod tests {
         let directory = Directory::new("mode");
         let path = directory.0.join("members");
         let mode = || fs::metadata(&path).unwrap().permissions().mode() & 0o777;
-        let file = ReplacedFile::at(&path).unwrap();
+        let file = AtomicFile::new(&path).unwrap();
         file.replace("old\n").unwrap();
         for wanted in [0o600, 0o664] {
             fs::set_permissions(&path, fs::Permissions::from_mode(wanted)).unwrap();
@@ -359,7 +361,7 @@ mod tests {
             Ok(()) => (12_345, 54_321),
             Err(_) => owner(),
         };
-        ReplacedFile::at(&path).unwrap().replace("new\n").unwrap();
+        AtomicFile::new(&path).unwrap().replace("new\n").unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "new\n");
         assert_eq!(owner(), wanted);
     }
@@ -367,7 +369,7 @@ mod tests {
     #[test]
     fn only_leftover_temporary_files_are_removed() {
         let directory = Directory::new("leftovers");
-        let file = ReplacedFile::at(&directory.0.join("members")).unwrap();
+        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
         let others = [
             ".members.0123456789abcdeg.tmp",
             ".members.tmp",
@@ -386,7 +388,7 @@ mod tests {
     #[test]
     fn shortened_or_removed_file_is_detected() {
         let directory = Directory::new("intact");
-        let file = ReplacedFile::at(&directory.0.join("members")).unwrap();
+        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
         assert!(!file.is_intact("list\n"));
         file.replace("list\n").unwrap();
         assert!(file.is_intact("list\n"));
@@ -399,7 +401,7 @@ mod tests {
         let directory = Directory::new("taken");
         let name = format!(".members.{}.tmp", std::process::id());
         fs::create_dir(directory.0.join(name)).unwrap();
-        let file = ReplacedFile::at(&directory.0.join("members")).unwrap();
+        let file = AtomicFile::new(&directory.0.join("members")).unwrap();
         file.replace("whole\n").unwrap();
         assert_eq!(fs::read_to_string(file.path()).unwrap(), "whole\n");
         assert_ne!(file.temporary(), file.temporary());
@@ -416,7 +418,7 @@ mod tests {
             }
         }
         let directory = Directory::new("durable");
-        let mut file = ReplacedFile::at(&directory.0.join("state"))
+        let mut file = AtomicFile::new(&directory.0.join("state"))
             .unwrap()
             .durable();
         assert!(file.sync.is_some());

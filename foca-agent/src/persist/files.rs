@@ -1,4 +1,4 @@
-//! The files that follow the members.
+//! Setup of the member files and the state file.
 
 use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
@@ -9,51 +9,60 @@ use foca_runtime_tokio::{Handle, NodeId, View};
 
 use crate::Failure;
 use crate::cli::args::MemberOptions;
-use crate::persist::atomic_file::ReplacedFile;
+use crate::persist::atomic_file::AtomicFile;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
-use crate::persist::writer::{Keeper, Kind, Writer};
+use crate::persist::writer::{Kind, Writer, WriterTask};
 use crate::tags::overrides::OwnTags;
 
-/// Shortest time between two writes of the list of addresses.
+/// Minimum interval between writes of the address list.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Files with their first version. An error in it is best found before others know of us.
+/// The configured output files, with their initial contents written.
+///
+/// They are created before joining, so that peers never see a failed start.
 pub(crate) struct Files {
-    members: Option<ReplacedFile>,
-    json: Option<ReplacedFile>,
-    state: Option<ReplacedFile>,
-    /// See [`State::unmet`].
-    unmet: Vec<SocketAddr>,
+    members: Option<AtomicFile>,
+    json: Option<AtomicFile>,
+    state: Option<AtomicFile>,
+    /// See [`State::pending_peers`].
+    pending_peers: Vec<SocketAddr>,
     owner: Owner,
 }
 
 impl Files {
-    pub(crate) fn begin(
+    pub(crate) fn create(
         options: &MemberOptions,
         addr: SocketAddr,
         state: &State,
         owner: Owner,
     ) -> Result<Self, Failure> {
-        let alone = format!("{addr}\n");
-        let members = options.run.filename.as_deref();
-        let members = members.map(|path| first_version(Kind::Members, path, &alone));
-        let json = options.members_json.as_deref();
-        let json = json.map(|path| first_version(Kind::Members, path, members_json::NOBODY));
-        let (text, unmet) = (state.to_json(), state.unmet());
-        let state = options.state.as_deref();
-        let state = state.map(|path| first_version(Kind::State, path, &text));
+        let create = |kind, path: Option<&Path>, contents: &str| {
+            path.map(|path| write_initial(kind, path, contents))
+                .transpose()
+        };
+        let members = create(
+            Kind::Members,
+            options.run.filename.as_deref(),
+            &format!("{addr}\n"),
+        );
+        let json = create(
+            Kind::Members,
+            options.members_json.as_deref(),
+            members_json::EMPTY,
+        );
+        let state_file = create(Kind::State, options.state.as_deref(), &state.to_json());
         Ok(Self {
-            members: members.transpose()?,
-            json: json.transpose()?,
-            state: state.transpose()?,
-            unmet,
+            members: members?,
+            json: json?,
+            state: state_file?,
+            pending_peers: state.pending_peers(),
             owner,
         })
     }
 
-    /// Keeps the files up to date, and gives `tags` the writer of the state file.
-    pub(crate) fn follow(mut self, handle: &Handle, tags: &mut OwnTags) -> Vec<Keeper> {
+    /// Spawns the tasks that keep the files up to date, and gives `tags` the state file's writer.
+    pub(crate) fn spawn_writers(mut self, handle: &Handle, tags: &mut OwnTags) -> Vec<WriterTask> {
         let members = self.members.map(|file| {
             let handle = handle.clone();
             Writer::new(Kind::Members, file, INTERVAL, move || list(&handle.view()))
@@ -68,18 +77,18 @@ impl Files {
             let tags = tags.clone();
             Writer::new(Kind::State, file, state::INTERVAL, move || {
                 let layers = tags.layers();
-                let owner = self.owner.with_tags(&layers.settings);
-                State::of(&handle, owner, layers.by_hand, &mut self.unmet).to_json()
+                let owner = self.owner.with_tags(&layers.configured);
+                State::capture(&handle, owner, layers.overrides, &mut self.pending_peers).to_json()
             })
         });
         tags.state.clone_from(&state);
         let writers = [members, json, state].into_iter().flatten();
         writers
-            .map(|writer| Keeper::spawn(writer, handle))
+            .map(|writer| WriterTask::spawn(writer, handle))
             .collect()
     }
 
-    /// Fails if [`begin`](Self::begin) would, but changes no file.
+    /// Checks that [`create`](Self::create) would succeed, without changing any file.
     pub(crate) fn probe(options: &MemberOptions, state: &State) -> Result<(), Failure> {
         let contents = state.to_json();
         for (kind, path) in [
@@ -96,21 +105,21 @@ impl Files {
     }
 }
 
-/// The addresses of all active members, one a line: sorted by number, IPv4 first.
+/// Formats the addresses of all active members, one per line, in numeric order with IPv4 first.
 fn list(view: &View<NodeId>) -> String {
     let addrs = view.iter().map(|member| member.id.socket_addr());
     addrs.map(|addr| format!("{addr}\n")).collect()
 }
 
-fn open(kind: Kind, path: &Path) -> io::Result<ReplacedFile> {
-    let file = ReplacedFile::at(path)?;
+fn open(kind: Kind, path: &Path) -> io::Result<AtomicFile> {
+    let file = AtomicFile::new(path)?;
     Ok(match kind {
         Kind::Members => file,
         Kind::State => file.private().durable(),
     })
 }
 
-fn first_version(kind: Kind, path: &Path, contents: &str) -> Result<ReplacedFile, Failure> {
+fn write_initial(kind: Kind, path: &Path, contents: &str) -> Result<AtomicFile, Failure> {
     let written = open(kind, path).and_then(|file| {
         file.remove_leftovers();
         file.replace(contents)?;
@@ -127,8 +136,8 @@ fn unwritable(kind: Kind, path: &Path, error: io::Error) -> Failure {
     }
 }
 
-/// Refuses to write a file that has another purpose as well.
-pub(crate) fn check_apart(options: &MemberOptions) -> Result<(), Failure> {
+/// Rejects an output file that another option also names.
+pub(crate) fn check_distinct_paths(options: &MemberOptions) -> Result<(), Failure> {
     let written = [
         ("--members-json", Kind::Members, &options.members_json),
         ("--state", Kind::State, &options.state),
@@ -136,11 +145,16 @@ pub(crate) fn check_apart(options: &MemberOptions) -> Result<(), Failure> {
     ];
     let read = [&options.config, &options.tags, &options.secret_file];
     let all = written.iter().map(|(.., path)| *path).chain(read);
-    let places: Vec<PathBuf> = all.flatten().map(|path| place(path)).collect();
+    let paths: Vec<PathBuf> = all.flatten().map(|path| canonical_path(path)).collect();
     for (option, kind, path) in written {
         let Some(path) = path else { continue };
-        // One of them is the file itself.
-        if places.iter().filter(|it| **it == place(path)).count() > 1 {
+        // One match is the file itself.
+        if paths
+            .iter()
+            .filter(|other| **other == canonical_path(path))
+            .count()
+            > 1
+        {
             let problem = format!("{option} needs a file of its own");
             let error = io::Error::new(io::ErrorKind::InvalidInput, problem);
             return Err(unwritable(kind, path, error));
@@ -149,23 +163,25 @@ pub(crate) fn check_apart(options: &MemberOptions) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The same for all names of a file.
-fn place(path: &Path) -> PathBuf {
+/// Returns a canonical path, even if the file does not exist yet.
+fn canonical_path(path: &Path) -> PathBuf {
     match fs::canonicalize(path) {
         Ok(found) => return found,
-        // It will be where its link leads.
+        // A dangling link: the file will be created at its target.
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             if let Ok(target) = fs::read_link(path) {
-                return place(&path.with_file_name("").join(target));
+                return canonical_path(&path.with_file_name("").join(target));
             }
         }
         Err(_) => {}
     }
-    let whole = path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let folder = whole.parent().and_then(|it| fs::canonicalize(it).ok());
-    match (folder, whole.file_name()) {
-        (Some(folder), Some(name)) => folder.join(name),
-        _ => whole,
+    let absolute = path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let directory = absolute
+        .parent()
+        .and_then(|parent| fs::canonicalize(parent).ok());
+    match (directory, absolute.file_name()) {
+        (Some(directory), Some(name)) => directory.join(name),
+        _ => absolute,
     }
 }
 
@@ -197,18 +213,20 @@ mod tests {
         let line = ["foca-agent", "run", "127.0.0.1:0", "--state"].map(Into::into);
         let line = line.into_iter().chain([path.clone().into_os_string()]);
         let Action::Run(options) = Arguments::try_parse_from(line).expect("valid").action else {
-            panic!("not what was asked for");
+            panic!("expected the run command");
         };
         let handle = alone();
         let addr = handle.identity().socket_addr();
         let files =
-            Files::begin(&options, addr, &State::default(), Owner::default()).expect("a file");
+            Files::create(&options, addr, &State::default(), Owner::default()).expect("a file");
         let mut tags = OwnTags::new(&handle, Layers::default());
-        let _keepers = files.follow(&handle, &mut tags);
-        let (start, mut last, mut seconds) = (Instant::now(), String::new(), Vec::new());
+        let _writers = files.spawn_writers(&handle, &mut tags);
+        let start = Instant::now();
+        let mut last = String::new();
+        let mut seconds = Vec::new();
         for n in 0..250 {
             let changed = [("n".to_owned(), n.to_string())].into();
-            tags.set_by_hand(changed).expect("short");
+            tags.set_by_hand(changed).expect("within the size limit");
             sleep(Duration::from_millis(100)).await;
             let text = fs::read_to_string(&path).expect("the file");
             if text != last {
@@ -217,6 +235,6 @@ mod tests {
             }
         }
         assert_eq!(seconds, [0, 10, 20]);
-        fs::remove_file(&path).expect("it is ours");
+        fs::remove_file(&path).expect("cleanup");
     }
 }

@@ -1,4 +1,4 @@
-//! The file of `--members-json`: all active members with their tags.
+//! The `--members-json` file, which lists all active members with their tags.
 
 use std::time::Duration;
 
@@ -6,23 +6,23 @@ use foca_http::to_json;
 use foca_runtime_tokio::{Handle, NodeId, View};
 use serde::Serialize;
 
-/// Shortest time between two writes.
+/// Minimum interval between writes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The contents before the member has started.
-pub(crate) const NOBODY: &str = "{\"members\":[]}\n";
+/// The contents before the node has started.
+pub(crate) const EMPTY: &str = "{\"members\":[]}\n";
 
 #[derive(Serialize)]
 struct File {
     members: View<NodeId>,
 }
 
-/// The contents of the file.
+/// Serializes the current view.
 pub(crate) fn contents(handle: &Handle) -> String {
     let file = File {
         members: handle.view(),
     };
-    // JSON is always text.
+    // JSON is always valid UTF-8.
     String::from_utf8(to_json(&file)).unwrap_or_default() + "\n"
 }
 
@@ -33,13 +33,13 @@ mod tests {
     use crate::daemon::tasks::in_time;
 
     #[tokio::test]
-    async fn texts_of_others_steer_no_terminal() {
+    async fn control_characters_in_tags_are_replaced() {
         let handle = alone();
         let set = handle.set_tags([("zone", "a\u{1b}[2J\u{9b}")]);
-        set.expect("short");
+        set.expect("within the size limit");
         let mut updates = handle.watch();
-        while handle.view().me().is_none_or(|it| it.tags().is_empty()) {
-            in_time(updates.next()).await.expect("it runs");
+        while handle.view().me().is_none_or(|me| me.tags().is_empty()) {
+            in_time(updates.next()).await.expect("the node is running");
         }
         let text = contents(&handle);
         assert!(text.contains("\"zone\":\"a\u{fffd}[2J\u{fffd}\""), "{text}");

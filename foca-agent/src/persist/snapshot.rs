@@ -1,4 +1,4 @@
-//! The file of `--state`: what an agent still knows after a restart.
+//! Contents of the `--state` file, which survive a restart.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use crate::cli::args::RETENTION_DEFAULT;
 use crate::tags::parse::{NAME, Tags};
 
-/// Shortest time between two writes for changes of members.
+/// Minimum interval between writes caused by membership changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
 
-/// Most members of each list.
+/// Maximum length of each member list in the file.
 const MEMBERS_MAX: usize = 64;
 
 /// The end of the year 9999, which every platform's `SystemTime` can represent.
@@ -22,18 +22,18 @@ const SINCE_MAX: f64 = 253_402_300_799.0;
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct State {
-    /// Members to join through.
+    /// Peers to rejoin through.
     members: Vec<SocketAddr>,
-    /// Those that went last without a goodbye, so that alerts go on.
+    /// The most recently failed members, so that alerts about them outlast a restart.
     down: Vec<Down>,
-    /// Those set by hand.
+    /// Tag overrides set at runtime.
     pub(crate) tags: Tags,
     /// Absent in files of earlier versions, which also ignore it.
     #[serde(skip_serializing_if = "Option::is_none")]
     owner: Option<Owner>,
 }
 
-/// The agent that a state file belongs to. The address is no part of it, because pods move.
+/// The agent that a state file belongs to. It excludes the address, because pods move.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Owner {
     pub(crate) cluster: Option<String>,
@@ -41,7 +41,7 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// This owner, named by its `name` tag if it has no name of its own.
+    /// Returns this owner, with the `name` tag as its name if it has none.
     pub(crate) fn with_tags(&self, tags: &Tags) -> Self {
         let tag = tags.get(NAME).filter(|name| !name.is_empty());
         Self {
@@ -74,8 +74,8 @@ struct Down {
 }
 
 impl State {
-    /// Takes over a loaded state. If it belongs to another agent, drops its peers and returns that
-    /// agent. The tags stay, so that renaming a host never undrains it.
+    /// Assigns a loaded state to `owner`. If it belonged to another agent, drops the peers and
+    /// returns that agent. The tags are kept, so that renaming a host never undrains it.
     pub(crate) fn claim(&mut self, owner: Owner) -> Option<Owner> {
         let other = self.owner.take().filter(|previous| *previous != owner);
         let keep = if other.is_some() { 0 } else { MEMBERS_MAX };
@@ -85,32 +85,40 @@ impl State {
         other
     }
 
-    /// Members that the view lacks until another one answers. After a day nobody expects them.
-    pub(crate) fn unmet(&self) -> Vec<SocketAddr> {
-        let is_down = |addr: &SocketAddr| self.down.iter().any(|it| it.addr == *addr);
+    /// Returns the saved peers that are not recorded as failed.
+    ///
+    /// They are absent from the view until the node rejoins, so [`Self::capture`] carries them
+    /// over.
+    pub(crate) fn pending_peers(&self) -> Vec<SocketAddr> {
+        let is_down = |addr: &SocketAddr| self.down.iter().any(|member| member.addr == *addr);
         let members = self.members.iter().copied();
         members.filter(|addr| !is_down(addr)).collect()
     }
 
-    /// What a running agent wants to know later. `unmet` has those of [`State::unmet`].
-    pub(crate) fn of(
+    /// Captures the state of a running node.
+    ///
+    /// `pending_peers` starts as [`State::pending_peers`]. It is cleared once a peer is active or
+    /// the node has run for a day.
+    pub(crate) fn capture(
         handle: &Handle,
         owner: Owner,
         tags: Tags,
-        unmet: &mut Vec<SocketAddr>,
+        pending_peers: &mut Vec<SocketAddr>,
     ) -> Self {
         let view = handle.view();
-        let runs = view.me().and_then(|me| me.since().elapsed().ok());
-        if view.iter().any(|it| !it.is_me) || runs.is_some_and(|time| time > RETENTION_DEFAULT) {
-            unmet.clear();
+        let uptime = view.me().and_then(|me| me.since().elapsed().ok());
+        if view.iter().any(|member| !member.is_me)
+            || uptime.is_some_and(|time| time > RETENTION_DEFAULT)
+        {
+            pending_peers.clear();
         }
-        unmet.retain(|addr| view.roster().all(|member| member.id.socket_addr() != *addr));
-        // From the whole list, because neighbours may fail together.
+        pending_peers.retain(|addr| view.roster().all(|member| member.id.socket_addr() != *addr));
+        // Sample the whole list, because neighbours may fail together.
         let step = view.len().div_ceil(MEMBERS_MAX).max(1);
-        let active = view.iter().filter(|it| !it.is_me).step_by(step);
-        let addr = |it: &MemberView| it.id.socket_addr();
-        let members = active.map(addr).chain(unmet.iter().copied());
-        // If there are few, those that went may be the first to return.
+        let active = view.iter().filter(|member| !member.is_me).step_by(step);
+        let addr = |member: &MemberView| member.id.socket_addr();
+        let members = active.map(addr).chain(pending_peers.iter().copied());
+        // Fill up with departed members, which may be the first to return.
         let members = members.chain(view.gone().map(addr));
         let mut down: Vec<_> = view
             .roster()
@@ -122,7 +130,7 @@ impl State {
             down: down
                 .iter()
                 .take(MEMBERS_MAX)
-                .map(|member| Down::of(member))
+                .map(|member| Down::from_member(member))
                 .collect(),
             tags,
             owner: Some(owner),
@@ -130,18 +138,18 @@ impl State {
     }
 
     pub(crate) fn to_json(&self) -> String {
-        // Text and numbers can always be written.
+        // Serializing strings and numbers cannot fail.
         serde_json::to_string(self).unwrap_or_default() + "\n"
     }
 
-    /// Where a socket at `bound` can look for the others.
+    /// Returns the saved peers of the same address family as `bound`.
     pub(crate) fn seeds(&self, bound: SocketAddr) -> Vec<SocketAddr> {
         let mut seeds = self.members.clone();
-        seeds.retain(|it| it.is_ipv4() == bound.is_ipv4());
+        seeds.retain(|seed| seed.is_ipv4() == bound.is_ipv4());
         seeds
     }
 
-    /// Tells a node that has just started who was down before.
+    /// Adds the saved failed members to the roster of a newly started node.
     pub(crate) fn restore(self, handle: &Handle) {
         for down in self.down {
             let id = NodeId::new(down.addr, down.generation);
@@ -151,7 +159,7 @@ impl State {
 }
 
 impl Down {
-    /// When the member failed. A time beyond the calendar counts as now.
+    /// Returns when the member failed, or the current time if the saved one is out of range.
     fn since(&self) -> SystemTime {
         if self.since > SINCE_MAX {
             return SystemTime::now();
@@ -159,7 +167,7 @@ impl Down {
         UNIX_EPOCH + Duration::try_from_secs_f64(self.since).unwrap_or_default()
     }
 
-    fn of(member: &MemberView) -> Self {
+    fn from_member(member: &MemberView) -> Self {
         let since: Result<Duration, _> = member.since().duration_since(SystemTime::UNIX_EPOCH);
         Self {
             addr: member.id.socket_addr(),

@@ -1,4 +1,4 @@
-//! Loading of the state file, which must tell damage from a file that is not ours to replace.
+//! Loading of the state file, distinguishing a damaged file from another program's.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -138,7 +138,7 @@ fn parse(bytes: &[u8]) -> Contents {
     }
 }
 
-/// Returns what became of the file, for the log.
+/// Renames a damaged file if `on_damage` says so, and describes the outcome for the log.
 fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
     let mut aside = path.as_os_str().to_owned();
     aside.push(".damaged");
@@ -159,7 +159,7 @@ mod tests {
     use crate::util::test_input::Generator;
 
     #[test]
-    fn foreign_json_is_told_from_damage() {
+    fn foreign_json_is_distinguished_from_damage() {
         for text in [
             r#"{"important":[1]}"#,
             r#"{"tags":{"a":"b"},"image":"x"}"#,

@@ -1,4 +1,4 @@
-//! Keeps a file up to date with the members, in a task of its own, so that the member does not wait for a disk.
+//! Background file writers, which keep disk latency away from the node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,16 +11,15 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info};
 
 use crate::daemon::tasks::spawn;
-use crate::persist::atomic_file::ReplacedFile;
+use crate::persist::atomic_file::AtomicFile;
 
-/// Time between two checks whether the file is still there, and between two attempts after an
-/// error.
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval between checks that the file is intact, and between retries after an error.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Maximum time that the agent's end waits for the last write of each file.
+/// How long shutdown waits for the final write of each file.
 const FINISH_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// What people call a file.
+/// The purpose of a file, as named in messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Kind {
     Members,
@@ -37,25 +36,26 @@ impl fmt::Display for Kind {
 }
 
 /// The task that writes a file after changes.
-pub(crate) struct Keeper(Kind, JoinHandle<()>);
+pub(crate) struct WriterTask(Kind, JoinHandle<()>);
 
-impl Keeper {
-    /// Writes the file after every change of the members, their states or their tags. Between two
-    /// writes it pauses for the writer's interval, and at least as long as one takes, so that a
-    /// large cluster uses at most half of one thread.
+impl WriterTask {
+    /// Spawns a task that writes the file whenever members, their states or their tags change.
+    ///
+    /// Between writes it pauses for the writer's interval, or as long as the write took if that is
+    /// longer, so that a large cluster uses at most half a thread.
     pub(crate) fn spawn(writer: Writer, handle: &Handle) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
-        // It ends with the driver of the member.
+        // Exits when the node stops.
         spawn(async move {
             while updates.next().await.is_some() {
                 changes.send_replace(());
             }
         });
-        Self(writer.kind, spawn(keep(writer, changed)))
+        Self(writer.kind, spawn(write_loop(writer, changed)))
     }
 
-    /// Waits until the last version is written, if there is enough time. The member has ended.
+    /// Waits up to [`FINISH_TIME_MAX`] for the final write. Call this after the node has stopped.
     pub(crate) async fn finish(self) {
         let Self(kind, task) = self;
         if timeout(FINISH_TIME_MAX, task).await.is_err() {
@@ -64,43 +64,43 @@ impl Keeper {
     }
 }
 
-/// The file, or its replacement in tests.
+/// A file to write, abstracted for tests.
 trait Target {
     fn write(&mut self) -> impl Future<Output = ()> + Send;
 
-    /// Whether the last [`write`](Self::write) succeeded and its result is still there.
+    /// Returns whether the last [`write`](Self::write) succeeded and the file is still intact.
     fn is_intact(&self) -> impl Future<Output = bool> + Send;
 
-    /// Shortest time between two writes.
+    /// Returns the minimum interval between writes.
     fn interval(&self) -> Duration;
 }
 
-/// Writes after every change, or once for several close changes, when the file was removed or
-/// emptied, and once more at the end.
-async fn keep(mut target: impl Target, mut changes: watch::Receiver<()>) {
+/// Writes after changes, coalescing bursts, and whenever the file was removed or truncated. Writes
+/// once more when `changes` closes.
+async fn write_loop(mut target: impl Target, mut changes: watch::Receiver<()>) {
     loop {
-        let change = timeout(LOOK_INTERVAL, changes.changed()).await;
+        let change = timeout(CHECK_INTERVAL, changes.changed()).await;
         if change.is_err() && target.is_intact().await {
             continue;
         }
         // No change follows once the sender is gone, so this write is the last one.
-        let is_over = changes.has_changed().is_err();
+        let is_last = changes.has_changed().is_err();
         let start = Instant::now();
         target.write().await;
-        if is_over {
+        if is_last {
             return;
         }
-        // The last version is written at once.
+        // Cut the pause short on shutdown.
         let mut rest = changes.clone();
-        let ends = async { while rest.changed().await.is_ok() {} };
+        let closed = async { while rest.changed().await.is_ok() {} };
         tokio::select! {
             () = sleep(target.interval().max(start.elapsed())) => {}
-            () = ends => {}
+            () = closed => {}
         }
     }
 }
 
-/// Writes a file on the blocking pool. Clones take turns.
+/// Writes a file on the blocking pool. Writes through clones are serialized.
 #[derive(Clone)]
 pub(crate) struct Writer {
     kind: Kind,
@@ -109,9 +109,9 @@ pub(crate) struct Writer {
 }
 
 struct Inner {
-    file: ReplacedFile,
+    file: AtomicFile,
     contents: Box<dyn FnMut() -> String + Send>,
-    /// `None` after an error.
+    /// The contents last written, or `None` after an error.
     written: Option<String>,
     has_failed: bool,
 }
@@ -119,7 +119,7 @@ struct Inner {
 impl Writer {
     pub(crate) fn new(
         kind: Kind,
-        file: ReplacedFile,
+        file: AtomicFile,
         interval: Duration,
         contents: impl FnMut() -> String + Send + 'static,
     ) -> Self {
@@ -136,12 +136,12 @@ impl Writer {
         }
     }
 
-    /// Brings the file up to date now. The first of a series of errors is also logged.
+    /// Brings the file up to date now. Only the first of consecutive errors is logged.
     pub(crate) async fn flush(&self) -> io::Result<()> {
         let kind = self.kind;
         // The thread owns the lock, so a cancelled flush cannot overwrite a later one.
         let mut inner = Arc::clone(&self.inner).lock_owned().await;
-        // Sorting and printing a long list takes time, and the member runs on this thread.
+        // Formatting a long list is slow and must not block the thread that drives the node.
         spawn_blocking(move || inner.write(kind)).await?
     }
 }
@@ -196,18 +196,18 @@ mod tests {
     use super::*;
     use tokio::time::pause;
 
-    /// Records when it is written.
-    struct Times<'a> {
+    /// A target that records the times of its writes.
+    struct Recorder<'a> {
         start: Instant,
         milliseconds: &'a mut Vec<u128>,
-        takes: Duration,
+        write_duration: Duration,
         is_intact: bool,
     }
 
-    impl Target for Times<'_> {
+    impl Target for Recorder<'_> {
         async fn write(&mut self) {
             self.milliseconds.push(self.start.elapsed().as_millis());
-            sleep(self.takes).await;
+            sleep(self.write_duration).await;
         }
 
         async fn is_intact(&self) -> bool {
@@ -219,11 +219,11 @@ mod tests {
         }
     }
 
-    /// Runs [`keep`] while `play` goes on. Returns the times of the writes, in milliseconds.
+    /// Runs [`write_loop`] alongside `script`, and returns the times of the writes in milliseconds.
     fn written<F: Future<Output = ()>>(
-        takes: Duration,
+        write_duration: Duration,
         is_intact: bool,
-        play: impl FnOnce(watch::Sender<()>) -> F,
+        script: impl FnOnce(watch::Sender<()>) -> F,
     ) -> Vec<u128> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
@@ -233,13 +233,13 @@ mod tests {
         runtime.block_on(async {
             pause();
             let (sender, changes) = watch::channel(());
-            let target = Times {
+            let target = Recorder {
                 start: Instant::now(),
                 milliseconds: &mut milliseconds,
-                takes,
+                write_duration,
                 is_intact,
             };
-            tokio::join!(keep(target, changes), play(sender));
+            tokio::join!(write_loop(target, changes), script(sender));
         });
         milliseconds
     }
@@ -262,8 +262,8 @@ mod tests {
 
     #[test]
     fn slow_files_are_written_less_often() {
-        let takes = Duration::from_millis(400);
-        let times = written(takes, true, async |changes| {
+        let write_duration = Duration::from_millis(400);
+        let times = written(write_duration, true, async |changes| {
             for _ in 0..300 {
                 changes.send_replace(());
                 sleep(Duration::from_millis(10)).await;
@@ -292,7 +292,7 @@ mod tests {
     #[tokio::test]
     async fn unchanged_contents_are_not_written_again() {
         let path = std::env::temp_dir().join(format!("foca-unchanged-{}", std::process::id()));
-        let file = ReplacedFile::at(&path).unwrap();
+        let file = AtomicFile::new(&path).unwrap();
         let writer = Writer::new(Kind::State, file, Duration::ZERO, || "same".to_owned());
         writer.flush().await.unwrap();
         // A marker of the same length, which a second write would replace.

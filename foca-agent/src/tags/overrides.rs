@@ -1,4 +1,4 @@
-//! The tags of a running agent: those of its settings, and above them those that were set by hand.
+//! The tags of a running agent: configured tags, overlaid with overrides set at runtime.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -7,7 +7,7 @@ use foca_runtime_tokio::{Handle, MetaError};
 use crate::persist::writer::Writer;
 use crate::tags::parse::Tags;
 
-/// Clones are the same tags.
+/// The local node's tags. Clones share them.
 #[derive(Clone)]
 pub(crate) struct OwnTags {
     handle: Handle,
@@ -19,13 +19,13 @@ pub(crate) struct OwnTags {
 
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
-    pub(crate) settings: Tags,
-    /// An empty value hides a tag of the settings.
-    pub(crate) by_hand: Tags,
+    pub(crate) configured: Tags,
+    /// Tags set through the control socket. An empty value removes the configured tag.
+    pub(crate) overrides: Tags,
 }
 
 impl OwnTags {
-    /// Those that the agent has started with.
+    /// Wraps the tags that the node was started with.
     pub(crate) fn new(handle: &Handle, layers: Layers) -> Self {
         Self {
             handle: handle.clone(),
@@ -41,21 +41,23 @@ impl OwnTags {
             .clone()
     }
 
-    /// Replaces those of the settings. Returns all.
-    pub(crate) fn set(&self, settings: Tags) -> Result<Tags, MetaError> {
-        self.change(|layers| layers.settings = settings)
+    /// Replaces the configured tags, and returns the merged result.
+    pub(crate) fn set_configured(&self, configured: Tags) -> Result<Tags, MetaError> {
+        self.change(|layers| layers.configured = configured)
     }
 
-    /// Sets tags by hand, and removes those with an empty value. One that gets its value of the settings follows them
-    /// again. Returns all.
+    /// Overrides tags, and returns the merged result.
+    ///
+    /// An empty value removes the tag. Setting a tag to its configured value clears the override,
+    /// so that reloads apply to it again.
     #[cfg(unix)]
     pub(crate) fn set_by_hand(&self, tags: Tags) -> Result<Tags, MetaError> {
         self.change(|layers| {
             for (key, value) in tags {
-                let of_settings = layers.settings.get(&key).map_or("", String::as_str);
-                match value == of_settings {
-                    true => layers.by_hand.remove(&key),
-                    false => layers.by_hand.insert(key, value),
+                let configured = layers.configured.get(&key).map_or("", String::as_str);
+                match value == configured {
+                    true => layers.overrides.remove(&key),
+                    false => layers.overrides.insert(key, value),
                 };
             }
         })
@@ -73,10 +75,10 @@ impl OwnTags {
 }
 
 impl Layers {
-    /// What others learn.
+    /// Returns the tags that peers see.
     pub(crate) fn merged(&self) -> Tags {
-        let mut tags = self.settings.clone();
-        for (key, value) in &self.by_hand {
+        let mut tags = self.configured.clone();
+        for (key, value) in &self.overrides {
             match value.is_empty() {
                 true => tags.remove(key),
                 false => tags.insert(key.clone(), value.clone()),
@@ -92,24 +94,28 @@ mod tests {
     use crate::daemon::node::alone;
 
     #[tokio::test]
-    async fn tag_set_by_hand_can_follow_the_settings_again() {
+    async fn setting_the_configured_value_clears_the_override() {
         let zone = |value: &str| Tags::from([("zone".to_owned(), value.to_owned())]);
         let layers = Layers {
-            settings: zone("a"),
-            by_hand: Tags::new(),
+            configured: zone("a"),
+            overrides: Tags::new(),
         };
         let tags = OwnTags::new(&alone(), layers);
-        for by_hand in ["b", ""] {
-            tags.set_by_hand(zone(by_hand)).expect("short");
-            assert_eq!(tags.layers().by_hand, zone(by_hand));
-            tags.set_by_hand(zone("a")).expect("short");
-            assert_eq!(tags.set(zone("c")), Ok(zone("c")));
-            tags.set(zone("a")).expect("short");
+        for overrides in ["b", ""] {
+            tags.set_by_hand(zone(overrides))
+                .expect("within the size limit");
+            assert_eq!(tags.layers().overrides, zone(overrides));
+            tags.set_by_hand(zone("a")).expect("within the size limit");
+            assert_eq!(tags.set_configured(zone("c")), Ok(zone("c")));
+            tags.set_configured(zone("a"))
+                .expect("within the size limit");
         }
-        // Only the given ones can do so.
-        tags.set_by_hand(zone("b")).expect("short");
-        tags.set(zone("b")).expect("short");
-        tags.set_by_hand(Tags::new()).expect("short");
-        assert_eq!(tags.set(zone("c")), Ok(zone("b")));
+        // An override is cleared only by setting that tag explicitly.
+        tags.set_by_hand(zone("b")).expect("within the size limit");
+        tags.set_configured(zone("b"))
+            .expect("within the size limit");
+        tags.set_by_hand(Tags::new())
+            .expect("within the size limit");
+        assert_eq!(tags.set_configured(zone("c")), Ok(zone("b")));
     }
 }

@@ -1,4 +1,4 @@
-//! What this agent tells others about itself: tags like `zone=a`.
+//! Parsing of `KEY=VALUE` tags from the command line and the tags file.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::Failure;
 use crate::util::names::parse_name;
 use crate::util::text_file;
 
-/// The metadata of all agents. Programs that use the same type understand them.
+/// An agent's metadata. Applications that use the same type can read it.
 pub(crate) type Tags = BTreeMap<String, String>;
 
 /// The tag that carries the name of a member.
@@ -21,7 +21,7 @@ pub(crate) const NAME: &str = "name";
 /// Size limit of a tags file.
 const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
-/// The most that the lengths of a key and a value take.
+/// Upper bound on the encoded length prefixes of one key and its value.
 const LENGTHS_BYTES: usize = 6;
 
 /// Parses `KEY=VALUE`.
@@ -32,7 +32,7 @@ pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
     checked(key, value).map_err(|problem| format!("{text:?} {problem}"))
 }
 
-/// Trims and validates a tag. The error is a predicate, to follow the offending text.
+/// Trims and validates a tag. The error reads as a predicate, such as "has no key".
 pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), String> {
     validate(key.trim(), value.trim())
 }
@@ -53,15 +53,16 @@ fn validate(key: &str, value: &str) -> Result<(String, String), String> {
     Ok((key.to_owned(), value))
 }
 
-/// Reads the tags of this agent: those `given` in place of those in the file. It may take for ever, because the file can
-/// be a pipe.
+/// Reads the tags file and overlays the `given` tags. May never complete, because the file can be a
+/// pipe.
 pub(crate) async fn read(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
-    let (given, file) = (given.to_vec(), file.map(Path::to_owned));
+    let given = given.to_vec();
+    let file = file.map(Path::to_owned);
     let read = spawn_blocking(move || collect(&given, file.as_deref())).await;
     read.map_err(|error| Failure::Running(error.to_string()))?
 }
 
-/// The tags as one line.
+/// Formats tags as one sanitized line.
 pub(crate) fn describe(tags: &Tags) -> String {
     let tags: Vec<String> = tags
         .iter()
@@ -73,7 +74,7 @@ pub(crate) fn describe(tags: &Tags) -> String {
     }
 }
 
-/// Those of the file, and those of the command line in their place.
+/// Reads the tags file, overlays the `given` tags and checks the total size. May block.
 fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
     let mut tags = Tags::new();
     if let Some(path) = file {
@@ -84,13 +85,13 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
         let report = |warning| warn!("the tags in {path:?}, {warning}");
         tags = parse_file(&text, report).map_err(|problem| bad(&problem))?;
     }
-    let mut from_line = Tags::new();
+    let mut from_args = Tags::new();
     for (key, value) in given {
-        if from_line.insert(key.clone(), value.clone()).is_some() {
+        if from_args.insert(key.clone(), value.clone()).is_some() {
             return Err(Failure::Tags(format!("--tag {key} is there twice")));
         }
     }
-    tags.extend(from_line);
+    tags.extend(from_args);
     let lengths = tags
         .iter()
         .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES);
@@ -112,11 +113,12 @@ fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String),
         _ => left.trim(),
     };
     let value = right.trim();
-    let value = match (unquoted(value), comment_start(right)) {
+    let value = match (unquote(value), comment_start(right)) {
         (Some(text), _) => text,
         (None, None) => value.to_owned(),
         (None, Some(start)) => {
-            let (before, comment) = (right[..start].trim(), &right[start..]);
+            let before = right[..start].trim();
+            let comment = &right[start..];
             let is_word =
                 comment[1..].starts_with(|char: char| !char.is_whitespace() && char != '#');
             let ambiguous = format!(
@@ -144,14 +146,14 @@ fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String),
     validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))
 }
 
-/// The offset of the first `#` that follows whitespace.
+/// Returns the offset of the first `#` that follows whitespace.
 fn comment_start(text: &str) -> Option<usize> {
     let mut offsets = text.match_indices('#').map(|(offset, _)| offset);
     offsets.find(|offset| text[..*offset].ends_with(char::is_whitespace))
 }
 
-/// The text in quotes, if there is nothing behind them but a comment.
-fn unquoted(value: &str) -> Option<String> {
+/// Unquotes a value. Returns `None` if it is not quoted, or if anything but a comment follows.
+fn unquote(value: &str) -> Option<String> {
     let mut chars = value.chars();
     let quote = chars.next().filter(|first| matches!(first, '"' | '\''))?;
     let mut text = String::new();
@@ -171,8 +173,10 @@ fn unquoted(value: &str) -> Option<String> {
 /// Parses one tag per line, which ends in LF, CR LF or CR. Blank lines and comments are skipped.
 fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> {
     let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
-    let lines = text.lines().flat_map(|line| line.split('\r'));
-    let lines = lines.map(|line| line.trim_matches(is_blank));
+    let lines = text
+        .lines()
+        .flat_map(|line| line.split('\r'))
+        .map(|line| line.trim_matches(is_blank));
     let mut tags = Tags::new();
     for (number, line) in (1..).zip(lines) {
         if line.is_empty() || line.starts_with('#') {
@@ -202,22 +206,22 @@ mod tests {
     }
 
     #[test]
-    fn tags_are_read_as_people_write_them() {
+    fn blank_lines_comments_and_line_endings_are_accepted() {
         let text = "\u{feff}# where we are\r\nzone = a\r\n\r\n  url=http://x/?a=b\nempty=\n";
         let expected = tags(&[("zone", "a"), ("url", "http://x/?a=b"), ("empty", "")]);
         assert_eq!(parse(text), Ok(expected));
         assert_eq!(parse(""), Ok(Tags::new()));
-        let fault = parse("zone=a\nrack").expect_err("no value");
-        assert_eq!(fault, "line 2: \"rack\" is not KEY=VALUE");
+        let error = parse("zone=a\nrack").expect_err("no value");
+        assert_eq!(error, "line 2: \"rack\" is not KEY=VALUE");
         let expected = tags(&[("zone", "a"), ("rack", "7")]);
         assert_eq!(parse("# host\rzone\t=a\rrack=7\r"), Ok(expected));
-        let fault = parse("zone=a\u{c}rack=7").expect_err("a form feed");
-        assert!(fault.ends_with("has a control character"), "{fault}");
+        let error = parse("zone=a\u{c}rack=7").expect_err("a form feed");
+        assert!(error.ends_with("has a control character"), "{error}");
         assert!(parse("a=1\na=2").is_err() && parse("=1").is_err());
     }
 
     #[test]
-    fn tags_of_shells_and_containers_mean_the_same() {
+    fn shell_and_container_syntax_is_accepted() {
         let text = r#"
             export zone="a"
             export	rack = '7 b'
