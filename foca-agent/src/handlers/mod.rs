@@ -75,7 +75,7 @@ impl Handlers {
     pub(crate) async fn hear(self, answering: Answering) {
         let ask = |question| user_events::ask(&self.0, question);
         let tell = |from, time, event| user_events::tell(&self.0, from, time, &event);
-        answering.follow(ask, tell).await;
+        answering.run(ask, tell).await;
     }
 
     /// Adds their counts to what the board shows: for everybody, and with the commands for those who may command this
