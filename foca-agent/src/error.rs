@@ -122,7 +122,7 @@ impl fmt::Display for Failure {
                 problem,
             } => write!(f, "bad address {text:?} for {argument}: {problem}"),
             Self::Bind { addr, error } if error.kind() == io::ErrorKind::AddrInUse => {
-                write!(f, "cannot bind to {addr}: the port is in use already")
+                write!(f, "cannot bind to {addr}: the port is already in use")
             }
             Self::Bind { addr, error } => write!(f, "cannot bind to {addr}: {error}"),
             Self::Seed { seed, problem } => write!(f, "cannot announce to {seed}: {problem}"),
@@ -136,9 +136,9 @@ impl fmt::Display for Failure {
                 write!(f, "cannot use the state file {path:?}: {problem}")
             }
             Self::Control { path, error } => {
-                write!(f, "cannot make the control socket {path:?}: {error}")
+                write!(f, "cannot create the control socket {path:?}: {error}")
             }
-            Self::Unread => f.write_str("nobody reads the output any more"),
+            Self::Unread => f.write_str("stdout was closed"),
             Self::Interrupted(signal) => write!(f, "interrupted by {signal}"),
         }
     }

@@ -65,7 +65,7 @@ fn install(format: LogFormat, default: &str) {
         .with(lines)
         .try_init();
     if let Some(problem) = problem {
-        warn!("RUST_LOG={spec:?} is not understood, so it is info: {problem}");
+        warn!("invalid RUST_LOG={spec:?}, using info: {problem}");
     }
 }
 

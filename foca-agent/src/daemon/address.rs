@@ -57,8 +57,8 @@ pub(crate) fn advertised(
             (AdvertisedError::Family { .. }, _) => {
                 "BIND_ADDR and -i/--identity must both be IPv4 or both IPv6"
             }
-            (_, None) => "say with -i/--identity under which address they reach this one",
-            (_, Some(_)) => "give -i/--identity an address of this host that they reach",
+            (_, None) => "set -i/--identity to the address at which they reach this agent",
+            (_, Some(_)) => "set -i/--identity to a reachable address of this host",
         };
         Failure::Identity(format!("{error}: {hint}"))
     })
@@ -83,8 +83,12 @@ mod tests {
     #[test]
     fn errors_name_the_flag_to_change() {
         for (bound, identity, hint) in [
-            ("0.0.0.0:8000", None, "say with -i/--identity"),
-            ("127.0.0.1:8000", Some("0.0.0.0:8000"), "give -i/--identity"),
+            ("0.0.0.0:8000", None, "set -i/--identity to the address"),
+            (
+                "127.0.0.1:8000",
+                Some("0.0.0.0:8000"),
+                "set -i/--identity to a reachable",
+            ),
             (
                 "127.0.0.1:8000",
                 Some("[2001:db8::1]:8000"),

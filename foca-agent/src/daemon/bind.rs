@@ -110,15 +110,15 @@ pub(crate) fn log_startup(
         info!("announcing to {seed}");
     }
     if saved_peers > 0 {
-        info!("announcing to {} known before", members(saved_peers));
+        info!("announcing to {} from the state file", members(saved_peers));
     } else if seeds.is_empty() {
-        info!("nobody to announce to: others join with -a {addr}");
+        info!("no seeds: peers can join with -a {addr}");
     }
 }
 
 fn warn_if_unreachable(bound: SocketAddr, seed: &Seed) {
     let is_remote = |seed: SocketAddr| !seed.ip().is_loopback();
     if bound.ip().is_loopback() && seed.addr().is_some_and(is_remote) {
-        warn!("a socket bound to {bound} reaches no other host, such as {seed}");
+        warn!("a socket bound to {bound} cannot reach other hosts, such as {seed}");
     }
 }

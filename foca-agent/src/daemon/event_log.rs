@@ -101,7 +101,7 @@ impl EventLog {
         if self.suppressed > 0 {
             let suppressed = self.suppressed;
             warn!(
-                "{suppressed} more events within a minute are not in this log: the member list is right"
+                "suppressed {suppressed} more events in the last minute; the member list is unaffected"
             );
         }
         *self = Self {
@@ -144,19 +144,18 @@ fn describe(event: &Event<NodeId>) -> Option<(Level, String)> {
         | Event::Renamed { .. } => return None,
         Event::Joined => (Level::INFO, "joined the cluster".to_owned()),
         Event::Alone => (Level::INFO, "no other member is active".to_owned()),
-        Event::Left => (Level::INFO, "said goodbye to the cluster".to_owned()),
+        Event::Left => (Level::INFO, "left the cluster".to_owned()),
         Event::Renewed(id) => (
             Level::WARN,
-            format!("somebody knew a later life of our address: going on as {id}"),
+            format!("a peer knows a newer generation of this address: continuing as {id}"),
         ),
-        Event::Conflict(id) => (
-            Level::ERROR,
-            format!("somebody else uses our address for ever: {id}"),
-        ),
-        Event::Defunct => (Level::ERROR, "declared down for good".to_owned()),
+        Event::Conflict(id) => (Level::ERROR, format!("unresolvable address conflict: {id}")),
+        Event::Defunct => (Level::ERROR, "permanently declared down".to_owned()),
         Event::Lost(events) => (
             Level::WARN,
-            format!("{events} events went by unread: the member list is right, its history is not"),
+            format!(
+                "{events} events were dropped: the member list is correct, but its history has gaps"
+            ),
         ),
         // Variants added by later versions of the runtime.
         other => (Level::INFO, format!("{other:?}")),

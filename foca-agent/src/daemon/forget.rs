@@ -95,7 +95,7 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     }
     for member in removed {
         info!(
-            "forgot {}, because {} says that it will not return",
+            "forgot {} at the request of {}",
             with_name(member.id.socket_addr(), &name(&member)),
             from.socket_addr()
         );

@@ -43,7 +43,7 @@ impl HttpServer {
     /// Serves requests on a dedicated thread, so that they cannot delay the node's acks. The thread
     /// runs until the process exits.
     pub(crate) fn serve(self, service: &Board) -> Result<(), Failure> {
-        info!("answering at http://{}/", self.addr);
+        info!("serving HTTP at http://{}/", self.addr);
         warn_if_public(self.addr);
         let rejections = service.refused();
         let service = service.served_at(self.addr, self.names);
@@ -58,7 +58,7 @@ impl HttpServer {
             thread.spawn(move || runtime.block_on(server))
         });
         let failed =
-            |error: io::Error| Failure::Running(format!("cannot answer at --http: {error}"));
+            |error: io::Error| Failure::Running(format!("cannot start the HTTP server: {error}"));
         started.map(drop).map_err(failed)
     }
 }

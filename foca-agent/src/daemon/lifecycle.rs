@@ -18,7 +18,7 @@ pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
 /// How long handlers may take for this agent's own `node-leave`.
 const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
 
-const DEFUNCT: &str = "declared down for good: somebody else uses our address, or pretends to";
+const DEFUNCT: &str = "permanently declared down: another node uses or spoofs this address";
 
 /// Logs events until a signal arrives or the node fails, then shuts the agent down.
 ///
@@ -105,9 +105,9 @@ async fn leave(handle: &Handle, signal: &str, signals: &mut Signals) -> Result<(
     }
     let peers = handle.members_count();
     match handle.told_goodbye() {
-        _ if peers == 0 => info!("nobody to say goodbye to"),
-        0 => warn!("nobody was told goodbye: nothing could be sent to any of {peers} members"),
-        notified => info!("told goodbye to {notified} of {peers} members, who tell the others"),
+        _ if peers == 0 => info!("no peers to notify"),
+        0 => warn!("no leave notice was sent: sending failed for all {peers} members"),
+        notified => info!("sent a leave notice to {notified} of {peers} members, who gossip it"),
     }
     Ok(())
 }

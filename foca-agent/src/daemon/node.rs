@@ -31,7 +31,7 @@ impl Member {
         match self.driver.await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(Failure::Running(format!("the socket failed: {error}"))),
-            Err(error) => Err(Failure::Running(format!("the member failed: {error}"))),
+            Err(error) => Err(Failure::Running(format!("the node failed: {error}"))),
         }
     }
 

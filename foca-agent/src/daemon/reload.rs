@@ -87,9 +87,12 @@ impl Reloader {
                 }
             }
             Ok(Err(error)) => {
-                error!("SIGHUP: the present settings stay: {}", in_one_line(&error));
+                error!(
+                    "SIGHUP: keeping the current settings: {}",
+                    in_one_line(&error)
+                );
             }
-            Err(error) => error!("SIGHUP: the present settings stay: {error}"),
+            Err(error) => error!("SIGHUP: keeping the current settings: {error}"),
         }
     }
 }
@@ -102,9 +105,9 @@ async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, h
     let source = Source::find(options.secret_file.as_deref());
     match (rotation, source) {
         (Some(rotation), Some(source)) => rotation.reload(source).await,
-        (None, None) => info!("SIGHUP: there is no secret to read again"),
+        (None, None) => info!("SIGHUP: no secret to reload"),
         (Some(_), None) | (None, Some(_)) => {
-            warn!("SIGHUP: only a restart begins or ends the use of a secret");
+            warn!("SIGHUP: enabling or disabling encryption requires a restart");
         }
     }
 }
@@ -123,10 +126,10 @@ async fn read_tags(local: &OwnTags, options: &MemberOptions) {
             info!("SIGHUP: {}", describe(&merged));
             for (key, value) in &tags {
                 if merged.get(key) != Some(value) {
-                    info!("SIGHUP: {key}={value} is not used, because {key} was set by hand");
+                    info!("SIGHUP: {key}={value} is overridden by a tag set at runtime");
                 }
             }
         }
-        Err(failure) => error!("SIGHUP: the present tags stay: {failure}"),
+        Err(failure) => error!("SIGHUP: keeping the current tags: {failure}"),
     }
 }

@@ -40,7 +40,7 @@ impl EncryptionPolicy {
                 .find(|handler| handler.obeys_others())
         {
             return Err(Failure::Secret(format!(
-                "--handler {handler} does what others say, and without a secret that can be anybody; --plaintext send allows it"
+                "--handler {handler} can be triggered by any host unless there is a secret; use --secret-file, or allow it with --plaintext send"
             )));
         }
         Ok(Self {
@@ -71,8 +71,9 @@ impl EncryptionPolicy {
             info!("nothing is encrypted or authenticated, as --plaintext says");
         } else {
             warn!(
-                "nothing is encrypted or authenticated yet: whoever can send to {bound} can read and change what this \
-                 cluster believes; `foca-agent secret FILE` makes a secret, and --secret-file FILE uses it"
+                "nothing is encrypted or authenticated yet: any host that can reach {bound} can read \
+                 and change the cluster's state; create a secret with `foca-agent secret FILE` and \
+                 pass --secret-file FILE"
             );
         }
         if options.cluster.is_none() {

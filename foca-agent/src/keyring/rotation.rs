@@ -56,8 +56,8 @@ impl Rotation {
                     now => info!("SIGHUP: {now}"),
                 }
             }
-            Ok(Err(failure)) => error!("SIGHUP: the present secret stays in use: {failure}"),
-            Err(error) => error!("SIGHUP: the present secret stays in use: {error}"),
+            Ok(Err(failure)) => error!("SIGHUP: keeping the current secret: {failure}"),
+            Err(error) => error!("SIGHUP: keeping the current secret: {error}"),
         }
     }
 
@@ -112,9 +112,9 @@ fn usage_lines(
         }
         lines.push(match key {
             Some(id) => format!(
-                "{datagrams} datagrams came under key {id} within a minute, not under our first one"
+                "{datagrams} datagrams received under secondary key {id} in the last minute"
             ),
-            None => format!("{datagrams} datagrams came unsealed within a minute"),
+            None => format!("{datagrams} datagrams received in plaintext in the last minute"),
         });
     }
     lines
@@ -132,13 +132,12 @@ mod tests {
             |totals: &[(Option<KeyId>, u64)]| usage_lines(totals.iter().copied(), &mut previous);
         assert_eq!(report(&[(old, 900), (new, 0)]), [""; 0]);
         // The new key is now primary, and one member still uses the old one.
-        let under_old =
-            "7 datagrams came under key 00000001 within a minute, not under our first one";
+        let under_old = "7 datagrams received under secondary key 00000001 in the last minute";
         assert_eq!(report(&[(new, 500), (old, 907)]), [under_old]);
         assert_eq!(report(&[(new, 600), (old, 907)]), [""; 0]);
         assert_eq!(
             report(&[(new, 600), (None, 3)]),
-            ["3 datagrams came unsealed within a minute"]
+            ["3 datagrams received in plaintext in the last minute"]
         );
     }
 }

@@ -79,7 +79,7 @@ impl Source {
 }
 
 fn read_variable() -> io::Result<Secret> {
-    let text = std::env::var(VARIABLE).map_err(|_| io::Error::other("it is not text"))?;
+    let text = std::env::var(VARIABLE).map_err(|_| io::Error::other("it is not valid UTF-8"))?;
     if Path::new(text.trim()).is_file() {
         let problem = "it names a file, which --secret-file is for";
         return Err(io::Error::other(problem));

@@ -59,7 +59,7 @@ impl WriterTask {
     pub(crate) async fn finish(self) {
         let Self(kind, task) = self;
         if timeout(FINISH_TIME_MAX, task).await.is_err() {
-            error!("the {kind} may be out of date: writing it takes too long");
+            error!("the {kind} may be out of date: the final write timed out");
         }
     }
 }

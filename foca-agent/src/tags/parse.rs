@@ -97,7 +97,7 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
         .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES);
     if lengths.sum::<usize>() + LENGTHS_BYTES > VALUE_BYTES_MAX {
         return Err(Failure::Tags(
-            "all tags together may have 64 KiB".to_owned(),
+            "the tags exceed the total limit of 64 KiB".to_owned(),
         ));
     }
     Ok(tags)
