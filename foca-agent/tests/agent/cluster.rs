@@ -177,7 +177,7 @@ fn unnamed_reachable_cluster_is_warned_about() {
     let warnings = |bind_addr: &str, more: &[&str]| {
         let agent = Agent::start(&directory, "a", bind_addr, more);
         agent.wait_for_line(&format!(
-            "others join with -a 127.0.0.1:{}",
+            "peers can join with -a 127.0.0.1:{}",
             agent.addr.port()
         ));
         agent.signal("TERM");

@@ -58,7 +58,7 @@ fn file_counts_as_the_command_line() {
     write("agent.toml", "bind = 1\nzone = 2\n");
     agent.signal("HUP");
     agent.wait_for_line(&format!(
-        "stay: {config}, line 2, column 1: {UNKNOWN_KEY}\"}}"
+        "keeping the current settings: {config}, line 2, column 1: {UNKNOWN_KEY}\"}}"
     ));
 
     let refused = finished(PATIENCE, command(&["run", "--config", &config]));

@@ -152,7 +152,7 @@ fn tags_change_by_hand(a: &Agent, at_a: &Path, at_b: &Path) {
         (0, String::new())
     );
     a.signal("HUP");
-    a.wait_for_line("SIGHUP: zone=a is not used, because zone was set by hand");
+    a.wait_for_line("SIGHUP: zone=a is overridden by a tag set at runtime");
     assert_eq!(said(at_a, "tags"), (0, all), "they stay");
     assert_eq!(said(at_a, "tags drain= zone=b").1, "role=db\nzone=b\n");
     assert_eq!(said(at_a, "tags name=db2").0, 1);
@@ -312,7 +312,7 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
     a.signal("TERM");
     assert_eq!(a.end(PATIENCE).0, Some(0));
     let (a, at_a) = site.start("db1", &with_state);
-    a.wait_for_line("announcing to 1 member known before");
+    a.wait_for_line("announcing to 1 member from the state file");
     let seed = a.addr.to_string();
     let (b, at_b) = site.start("db2", &["-a", &seed]);
     let (mut c, _) = site.start("db3", &["-a", &seed, "--tag", "role=db"]);
@@ -340,8 +340,8 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
 
     // Without a seed, and at another address.
     let (a, at_a) = site.start("db1", &with_state);
-    a.wait_for_line("announcing to 2 members known before");
-    let lacks_others = |line: &String| line.contains("nobody to announce to");
+    a.wait_for_line("announcing to 2 members from the state file");
+    let lacks_others = |line: &String| line.contains("no seeds: ");
     assert!(!a.log().iter().any(lacks_others), "{:?}", a.log());
     assert_eq!(columns(said(&at_a, "members role=db")), db3);
     assert_eq!(said(&at_b, "wait db1 drain=kernel --timeout 20s").0, 0);
@@ -351,9 +351,7 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
     let (code, _, hint) = printed(&at_b, &format!("forget {}", c.addr));
     assert!(code == 0 && hint.contains("does not list"), "{hint}");
     let (gone, from) = (c.addr, b.addr);
-    a.wait_for_line(&format!(
-        "forgot {gone} (db3), because {from} says that it will not return"
-    ));
+    a.wait_for_line(&format!("forgot {gone} (db3) at the request of {from}"));
     let never = ["member up", "member down"].map(|it| format!("{it} {}", c.addr));
     assert!(!never.iter().any(|line| a.log().join("\n").contains(line)));
     a.signal("TERM");

@@ -199,7 +199,7 @@ fn nohup_ignores_sighup() {
                 .then_some(())
         });
     };
-    has_line("nobody to announce to");
+    has_line("no seeds: ");
     crate::process::signal(child.0.id(), "HUP");
     crate::process::signal(child.0.id(), "TERM");
     has_line("SIGTERM: leaving the cluster");
@@ -279,6 +279,6 @@ fn sighup_reads_a_credential_again() {
 
     let mut open = Agent::start(&directory, "open", "127.0.0.1:0", &["--cluster", "open"]);
     open.signal("HUP");
-    open.wait_for_line("SIGHUP: there is no secret to read again");
+    open.wait_for_line("SIGHUP: no secret to reload");
     assert!(open.is_running());
 }

@@ -54,10 +54,7 @@ fn members_answer_each_other() {
     for agent in [&a, &b] {
         agent.wait_for_file(&[a.addr, b.addr]);
     }
-    let forgot = format!(
-        "forgot {} (web2), because {} says that it will not return",
-        c.addr, a.addr
-    );
+    let forgot = format!("forgot {} (web2) at the request of {}", c.addr, a.addr);
     let (code, why) = said(&at_a, "forget web2 --state down");
     assert!(
         code == 1 && why.contains("`foca-agent forget web2` alone"),

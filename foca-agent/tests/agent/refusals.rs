@@ -68,7 +68,7 @@ fn port_in_use_is_refused() {
     refused(
         &[&addr],
         4,
-        &format!("cannot bind to {addr}: the port is in use already"),
+        &format!("cannot bind to {addr}: the port is already in use"),
     );
 }
 
@@ -121,7 +121,7 @@ fn unreachable_identity_is_refused() {
         6,
         &format!(
             "other members cannot send to 0.0.0.0:{port}, which stands for every address of a \
-             host: say with -i/--identity under which address they reach this one"
+             host: set -i/--identity to the address at which they reach this agent"
         ),
     );
     refused(

@@ -49,8 +49,8 @@ fn isolated_agent_reports_an_unsent_goodbye() {
     a.signal("TERM");
     let (code, log) = a.end(LEAVE_PATIENCE);
     assert_eq!(code, Some(0), "{log}");
-    assert!(log.contains("nobody was told goodbye"), "{log}");
-    assert!(!log.contains("said goodbye"), "{log}");
+    assert!(log.contains("no leave notice was sent"), "{log}");
+    assert!(!log.contains("left the cluster"), "{log}");
     b.wait_for_line("no other member is active");
     b.wait_for_file(&[b.addr]);
 }

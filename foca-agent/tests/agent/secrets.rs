@@ -111,7 +111,7 @@ fn secret_is_replaced_while_agents_run() {
     within(PATIENCE, "it keeps its secret", || {
         let log = a.log();
         log.iter()
-            .any(|line| line.contains("the present secret stays in use"))
+            .any(|line| line.contains("keeping the current secret"))
             .then_some(())
     });
     for agent in [&mut a, &mut b] {
