@@ -108,6 +108,6 @@ fn name_tag_is_checked_like_the_name_option() {
     let check = command(&["run", "127.0.0.1:0", "--check", "--tag", "name=a b"]);
     let output = finished(PATIENCE, check);
     let error = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(9), "{error}");
+    assert_eq!(output.status.code(), Some(2), "{error}");
     assert!(error.contains("a name cannot contain spaces"), "{error}");
 }
