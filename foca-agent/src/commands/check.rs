@@ -17,7 +17,8 @@ use crate::util::stdout::put;
 /// Validates the options and all files, and prints the effective settings without the secret.
 pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
-    let bound = Addresses::parse(&options.run).map_err(locate)?.check()?;
+    let addresses = Addresses::parse(&options.run).map_err(locate)?;
+    let advertised = addresses.check()?;
     if let Some(text) = &options.http {
         http::warn_if_public(address::parse("--http", text).map_err(locate)?);
     }
@@ -30,11 +31,15 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
     Files::probe(options, &startup.state)?;
     // Only the node knows whether the name and the saved tags still fit beside the others.
     let config = startup
-        .node_config(options, bound)
+        .node_config(options, advertised)
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {
-        EncryptionPolicy::warn_if_unencrypted(options.plaintext, &options.run, bound);
+        EncryptionPolicy::warn_if_unencrypted(
+            options.plaintext,
+            &options.run,
+            addresses.bind_addr(),
+        );
         #[cfg(unix)]
         if options.plaintext.is_none() {
             for handler in &options.handler {

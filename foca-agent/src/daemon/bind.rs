@@ -56,18 +56,22 @@ impl Addresses {
         Ok(addr)
     }
 
-    /// Validates the addresses without binding, and returns the bind address.
+    pub(crate) const fn bind_addr(&self) -> SocketAddr {
+        self.bind
+    }
+
+    /// Validates the addresses without binding, and returns the advertised one.
     pub(crate) fn check(&self) -> Result<SocketAddr, Failure> {
         let mut bound = self.bind;
         if bound.port() == 0 {
             // Stands in for the port that the OS will assign.
             bound.set_port(1);
         }
-        self.advertised(bound)?;
+        let addr = self.advertised(bound)?;
         for seed in &self.seeds {
             warn_if_unreachable(bound, seed);
         }
-        Ok(bound)
+        Ok(addr)
     }
 
     /// Binds the socket, and removes this node from the seeds.
