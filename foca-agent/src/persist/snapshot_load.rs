@@ -24,7 +24,7 @@ const WRONG_PATH: &str = "give --state a path of its own, or delete the file";
 /// What to do with a damaged file.
 #[derive(Clone, Copy)]
 pub(crate) enum OnDamage {
-    /// Rename it to `FILE.damaged`.
+    /// Copy it to `FILE.damaged`.
     SetAside,
     Report,
 }
@@ -138,17 +138,29 @@ fn parse(bytes: &[u8]) -> Contents {
     }
 }
 
-/// Renames a damaged file if `on_damage` says so, and describes the outcome for the log.
+/// Backs up a damaged file if `on_damage` says so, and describes the outcome for the log.
 fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
     let mut aside = path.as_os_str().to_owned();
     aside.push(".damaged");
     match on_damage {
         OnDamage::Report => format!("a start renames it to {aside:?}"),
-        OnDamage::SetAside => match fs::rename(path, &aside) {
+        OnDamage::SetAside => match back_up(path, aside.as_ref()) {
             Ok(()) => format!("now {aside:?}"),
             Err(error) => error.to_string(),
         },
     }
+}
+
+/// Copies rather than renames, so that salvaged tags survive a start that fails before it has
+/// replaced the file.
+fn back_up(path: &Path, backup: &Path) -> io::Result<()> {
+    // Create a new file, because the old one may be a link to somewhere else.
+    let _ = fs::remove_file(backup);
+    let mut options = File::options();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    io::copy(&mut File::open(path)?, &mut options.open(backup)?).map(drop)
 }
 
 #[cfg(test)]
@@ -186,6 +198,21 @@ mod tests {
         }
         let contents = parse(br#"{"members":["?"],"down":[],"tags":{"drain":"x"}}"#);
         assert!(matches!(contents, Contents::Damaged { tags, .. } if tags["drain"] == "x"));
+    }
+
+    #[test]
+    fn salvaged_tags_survive_a_failed_start() {
+        let path = std::env::temp_dir().join(format!("foca-salvage-{}", std::process::id()));
+        let damaged = r#"{"members":["?"],"down":[],"tags":{"drain":"x"}}"#;
+        fs::write(&path, damaged).unwrap();
+        for _ in 0..2 {
+            let state = load(Some(&path), &Owner::default(), OnDamage::SetAside).unwrap();
+            assert_eq!(state.tags["drain"], "x");
+        }
+        let backup = path.with_extension("damaged");
+        assert_eq!(fs::read_to_string(&backup).unwrap(), damaged);
+        fs::remove_file(backup).unwrap();
+        fs::remove_file(path).unwrap();
     }
 
     #[cfg(unix)]
