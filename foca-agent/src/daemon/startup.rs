@@ -45,7 +45,11 @@ impl Startup {
         check_distinct_paths(options)?;
         let owner = Owner {
             cluster: options.run.cluster.clone(),
-            name: fixed_name(options, &tags)?,
+            name: fixed_name(
+                options.name.as_ref(),
+                &tags,
+                env::var(DEFAULT_NAME_VAR).ok(),
+            )?,
         };
         let state = state_file::load(options.state.as_deref(), &owner.with_tags(&tags), on_damage)?;
         let layers = Layers {
@@ -85,15 +89,18 @@ impl Startup {
     }
 }
 
-fn fixed_name(options: &MemberOptions, tags: &Tags) -> Result<Option<String>, Failure> {
-    match (&options.name, tags.get(NAME)) {
+/// Returns the name from `--name`, or `default` if no `name` tag provides one either.
+fn fixed_name(
+    option: Option<&String>,
+    tags: &Tags,
+    default: Option<String>,
+) -> Result<Option<String>, Failure> {
+    match (option, tags.get(NAME).filter(|tag| !tag.is_empty())) {
         (Some(name), Some(tag)) if name != tag => {
             warn!("the tag name={tag} is overridden by --name {name}: remove one of them");
         }
         (None, None) => {
-            let default = env::var(DEFAULT_NAME_VAR)
-                .ok()
-                .filter(|name| !name.is_empty());
+            let default = default.filter(|name| !name.is_empty());
             let invalid =
                 |problem| Failure::Tags(format!("cannot use {DEFAULT_NAME_VAR}: {problem}"));
             return default
@@ -102,5 +109,19 @@ fn fixed_name(options: &MemberOptions, tags: &Tags) -> Result<Option<String>, Fa
         }
         _ => {}
     }
-    Ok(options.name.clone())
+    Ok(option.cloned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_name_tag_does_not_hide_the_default_name() {
+        for (tag, expected) in [("", Some("host")), ("db1", None)] {
+            let tags = Tags::from([(NAME.to_owned(), tag.to_owned())]);
+            let name = fixed_name(None, &tags, Some("host".to_owned())).unwrap();
+            assert_eq!(name.as_deref(), expected);
+        }
+    }
 }
