@@ -104,7 +104,7 @@ fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Fail
 }
 
 /// Parses a line as shells, `.env` files and Kubernetes write it: `export KEY="VALUE" # comment`.
-fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String), String> {
+fn parse_line(line: &str, mut warn: impl FnMut(String)) -> Result<(String, String), String> {
     let Some((left, right)) = line.split_once('=') else {
         return Err(format!("{line:?} is not KEY=VALUE"));
     };
@@ -113,7 +113,9 @@ fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String),
         _ => left.trim(),
     };
     let value = right.trim();
-    let value = match (unquote(value), comment_start(right)) {
+    let quoted = unquote(value);
+    let is_quoted = quoted.is_some();
+    let value = match (quoted, comment_start(right)) {
         (Some(text), _) => text,
         (None, None) => value.to_owned(),
         (None, Some(start)) => {
@@ -143,6 +145,12 @@ fn parse_line(line: &str, warn: impl FnOnce(String)) -> Result<(String, String),
             }
         }
     };
+    let is_tag = |word: &str| word.find('=').is_some_and(|offset| offset > 0);
+    if !is_quoted && let Some(word) = value.split_whitespace().skip(1).find(|word| is_tag(word)) {
+        warn(format!(
+            "{word:?} is read as part of {key}: put each tag on its own line, or quote the value"
+        ));
+    }
     validate(key, &value).map_err(|problem| format!("{line:?} {problem}"))
 }
 
@@ -292,6 +300,20 @@ mod tests {
                 error.ends_with("part of a: put the whole value in quotes"),
                 "{error}"
             );
+        }
+    }
+
+    #[test]
+    fn two_tags_on_one_line_cause_a_warning() {
+        for (line, warns) in [
+            ("role=db zone=a", true),
+            ("role='db zone=a'", false),
+            ("role=db # zone=a", false),
+            ("url=http://x/?a=b", false),
+        ] {
+            let mut warned = false;
+            parse_file(line, |_| warned = true).expect(line);
+            assert_eq!(warned, warns, "{line}");
         }
     }
 
