@@ -1,4 +1,4 @@
-//! `POST /v1/event` and `/v1/forget`: what all members are told.
+//! The routes that broadcast to the cluster: `POST /v1/event` and `POST /v1/forget`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,15 +9,15 @@ use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
 use crate::control::filter_check::check_filters;
-use crate::control::query::{Who, parse_filters};
-use crate::control::request::{bad, check_name, read, unknown_member};
+use crate::control::query::{MemberRef, parse_filters};
+use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::OWN;
 use crate::util::names::{is_called, name, nobody, with_name};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Event {
+struct EventRequest {
     name: String,
     #[serde(default)]
     payload: String,
@@ -25,9 +25,9 @@ struct Event {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Forget {
+struct ForgetRequest {
     member: Option<String>,
-    /// Filters, which must all accept a member.
+    /// Tag filters, all of which must match.
     #[serde(default)]
     tag: Vec<String>,
     state: Option<Departure>,
@@ -41,112 +41,120 @@ enum Departure {
 }
 
 #[derive(Serialize)]
-struct Done {}
+struct EmptyResponse {}
 
 #[derive(Serialize)]
-struct Forgot {
-    /// Whether this agent had the member in its list.
+struct ForgetResponse {
+    /// Whether this agent's roster contained any of the members.
     listed: bool,
-    /// How many members it had.
+    /// The number of members removed from this agent's roster.
     forgotten: usize,
-    members: Vec<Who>,
+    members: Vec<MemberRef>,
 }
 
 /// The events to broadcast, and the members of the local roster that they remove.
 struct Removal {
     events: Vec<NamedEvent>,
-    members: Vec<Who>,
+    members: Vec<MemberRef>,
 }
 
 impl Removal {
     fn new(members: &[Arc<MemberView>]) -> Self {
         Self {
             events: member_events(members),
-            members: members.iter().map(|member| Who::new(member)).collect(),
+            members: members
+                .iter()
+                .map(|member| MemberRef::new(member))
+                .collect(),
         }
     }
 }
 
-/// What to add if a name is unknown.
-const ONLY_OTHERS: &str = "; if others list it, `foca-agent forget IP:PORT` makes them forget it";
+/// Appended to the error for an unknown member name.
+const FORGET_BY_ADDRESS_HINT: &str = "; if peers still list it, run `foca-agent forget IP:PORT`";
 
-pub(crate) fn tell_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let Event { name, payload } = read(body)?;
+pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
+    let EventRequest { name, payload } = parse_body(body)?;
     check_name(&name)?;
     if name.starts_with(OWN) {
         let message =
-            format!("{name} is no name for you: agents tell each other what begins like that");
-        return Err(bad("bad_name", message));
+            format!("{name} is reserved: names that start with `{OWN}` are internal to the agent");
+        return Err(bad_request("bad_name", message));
     }
-    send(handle, &NamedEvent::new(name, payload))?;
-    let mut response = json(&Done {});
+    broadcast(handle, &NamedEvent::new(name, payload))?;
+    let mut response = json(&EmptyResponse {});
     *response.status_mut() = StatusCode::ACCEPTED;
     Ok(response)
 }
 
-pub(crate) fn tell_to_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let request: Forget = read(body)?;
+pub(crate) fn post_forget(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
+    let request: ForgetRequest = parse_body(body)?;
     let Removal { events, members } = match &request {
-        Forget {
-            member: Some(word),
+        ForgetRequest {
+            member: Some(selector),
             tag,
             state: None,
-        } if tag.is_empty() => forget_one(handle, word)?,
-        Forget {
+        } if tag.is_empty() => forget_one(handle, selector)?,
+        ForgetRequest {
             member: None,
             tag,
             state,
         } if !tag.is_empty() || state.is_some() => forget_matching(handle, tag, *state)?,
-        Forget { .. } => {
-            return Err(bad(
+        ForgetRequest { .. } => {
+            return Err(bad_request(
                 "bad_json",
-                "give either one member, or filters and a state",
+                "specify either `member`, or `tag` and `state`",
             ));
         }
     };
     for event in &events {
-        send(handle, event)?;
-        // This agent answers the next command already without them.
+        broadcast(handle, event)?;
+        // Apply the event locally before responding, so that the next command sees the removal.
         forget(handle, event, &handle.identity());
     }
-    Ok(json(&Forgot {
+    Ok(json(&ForgetResponse {
         listed: !members.is_empty(),
         forgotten: members.len(),
         members,
     }))
 }
 
-fn forget_one(handle: &Handle, word: &str) -> Result<Removal, Problem> {
-    let addr = word.parse::<SocketAddr>();
-    // An address can be written in several ways.
-    let word = addr
+fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
+    let addr = selector.parse::<SocketAddr>();
+    // Normalize the address, because one address has several spellings.
+    let selector = addr
         .as_ref()
-        .map_or_else(|_| word.to_owned(), SocketAddr::to_string);
-    let called = handle
+        .map_or_else(|_| selector.to_owned(), SocketAddr::to_string);
+    let matching = handle
         .view()
         .roster()
-        .filter(|member| is_called(&word, member));
-    let (active, departed): (Vec<_>, Vec<_>) = called.partition(|member| member.state.is_active());
+        .filter(|member| is_called(&selector, member));
+    let (active, departed): (Vec<_>, Vec<_>) =
+        matching.partition(|member| member.state.is_active());
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);
     match (&departed[..], addr) {
         ([_], _) => Ok(Removal::new(&departed)),
         ([], _) if !active.is_empty() => {
-            let message =
-                format!("{word} is active: only members that are down or left can be forgotten");
+            let message = format!(
+                "{selector} is active: only members that are down or left can be forgotten"
+            );
             Err(conflict("is_active", message))
         }
-        // Peers may still list it: those that were off when it was forgotten.
+        // Peers that were offline when the member was forgotten may still list it.
         ([], Ok(addr)) => Ok(Removal {
             events: vec![address_event(&NodeId::starting_now(addr))],
             members: Vec::new(),
         }),
-        ([], Err(_)) => Err(unknown_member(nobody(&word) + ONLY_OTHERS)),
+        ([], Err(_)) => Err(unknown_member(nobody(&selector) + FORGET_BY_ADDRESS_HINT)),
         (several, _) => {
-            let labels = several
+            let labels: Vec<String> = several
                 .iter()
-                .map(|member| with_name(member.id.socket_addr(), &name(member)));
-            let labels: Vec<String> = labels.collect();
-            let message = format!("several members are called {word}: {}", labels.join(", "));
+                .map(|member| with_name(member.id.socket_addr(), &name(member)))
+                .collect();
+            let message = format!(
+                "several members are named {selector}: {}",
+                labels.join(", ")
+            );
             Err(conflict("ambiguous_member", message))
         }
     }
@@ -163,7 +171,7 @@ fn forget_matching(
     if let Some(finding) =
         check_filters(&filters, roster.iter().map(|member| member.tags())).first()
     {
-        return Err(bad("bad_filter", finding.to_string()));
+        return Err(bad_request("bad_filter", finding.to_string()));
     }
     let has_state = |member: State| match state {
         Some(Departure::Down) => member == State::Down,
@@ -181,7 +189,7 @@ fn forget_matching(
     }
 }
 
-fn send(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {
+fn broadcast(handle: &Handle, event: &NamedEvent) -> Result<(), Problem> {
     handle.send_event(event).map_err(|error| {
         let (status, code) = match error == EventError::TooLong {
             true => (StatusCode::PAYLOAD_TOO_LARGE, "too_long"),

@@ -29,18 +29,18 @@ pub(crate) struct Finding {
 enum Cause {
     /// The key is `state`, which is a column of `members` and not a tag.
     State,
-    /// The key is a near miss of this one.
+    /// The key is probably a typo of this existing key.
     MisspeltKey(String),
-    /// The value is this one in another case, in quotes, in a list or as a pattern.
+    /// The value is this existing value in another case, in quotes, in a list or as a pattern.
     DecoratedValue(String),
     /// No member has the key, which is normal for `drain!=kernel`.
     UnknownKey,
-    /// The value is a near miss of this one, which is normal for `name!=web3`.
+    /// The value resembles this existing value, which is normal for `name!=web3`.
     SimilarValue(String),
 }
 
 impl Finding {
-    /// Whether a query is rejected. Otherwise it runs with a warning.
+    /// Returns whether a query with this filter is rejected, rather than run with a warning.
     pub(crate) const fn is_error(&self) -> bool {
         !matches!(self.cause, Cause::UnknownKey | Cause::SimilarValue(_))
     }
@@ -70,7 +70,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Checks filters against the tags of all members.
+/// Returns the filters that look mistaken, given the tags of all members.
 pub(crate) fn check_filters<'a>(
     filters: &[Filter],
     members: impl Iterator<Item = &'a Tags> + Clone,
@@ -116,7 +116,7 @@ fn diagnose<'a>(filter: &Filter, members: impl Iterator<Item = &'a Tags> + Clone
     Some(Cause::SimilarValue((*similar).to_owned()))
 }
 
-/// Whether two words differ only in case, punctuation and one edit, or two edits in long words.
+/// Returns whether two words differ only in case, punctuation and one edit (two in long words).
 fn is_near_miss(typed: &str, known: &str) -> bool {
     if typed.len().max(known.len()) > COMPARED_BYTES_MAX {
         return false;

@@ -100,7 +100,7 @@ mod tests {
         let listener = Listener::new(control).expect("a listener");
         let accept = || timeout(3 * CHECK_INTERVAL, listener.accept());
 
-        fs::remove_dir_all(&runtime_directory).expect("it is ours");
+        fs::remove_dir_all(&runtime_directory).expect("cleanup");
         assert!(accept().await.is_err());
         assert!(!runtime_directory.exists(), "the login manager owns it");
 
@@ -111,6 +111,6 @@ mod tests {
 
         drop(listener);
         assert!(!path.exists());
-        fs::remove_dir_all(&runtime_directory).expect("it is ours");
+        fs::remove_dir_all(&runtime_directory).expect("cleanup");
     }
 }

@@ -1,4 +1,6 @@
-//! The control socket: programs of this host ask the agent and command it. The mode of its file decides who may.
+//! The control socket: the HTTP API for local clients, on a Unix socket.
+//!
+//! Access is controlled by the permissions of the socket file.
 
 mod events;
 pub(crate) mod filter_check;
@@ -27,17 +29,17 @@ use routes::Routes;
 use socket::Socket;
 pub(crate) use socket::connect;
 
-/// What `--control` says in place of a path.
-const NONE: &str = "none";
+/// The value of `--control` that disables the socket.
+const DISABLED: &str = "none";
 
-/// The folder where systemd and administrators keep sockets.
-const OF_ROOT: &str = "/run/foca";
+/// The default socket directory of an agent that runs as root.
+const SYSTEM_DIRECTORY: &str = "/run/foca";
 
 /// Leaves 32 for short requests while 16 queries and 16 event subscriptions are open.
 const CONNECTIONS_MAX: usize = 64;
 const BODY_BYTES_MAX: usize = 65_536;
 
-/// A socket that nobody answers at yet.
+/// A control socket that is bound but not yet served.
 pub(crate) struct Control {
     socket: Socket,
     /// The socket's directory, unless `--control` chose it. The agent creates it if it is missing.
@@ -45,33 +47,38 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    /// Makes the socket. Only if the options name it, an error ends the agent.
+    /// Binds the control socket, or returns `None` if it is disabled.
+    ///
+    /// Failing to bind an explicit `--control` path is an error. Failing to bind the default path
+    /// only logs a warning and returns `None`.
     pub(crate) fn bind(
         options: &MemberOptions,
         bound: SocketAddr,
     ) -> Result<Option<Self>, Failure> {
         Ok(match &options.control {
-            Some(path) if path.as_os_str() == NONE => None,
+            Some(path) if path.as_os_str() == DISABLED => None,
             Some(path) => Some(Self {
-                socket: Socket::bind(path).map_err(|error| unusable(path, error))?,
+                socket: Socket::bind(path).map_err(|error| control_error(path, error))?,
                 default_directory: None,
             }),
-            None => by_default(bound)
+            None => bind_default(bound)
                 .inspect_err(|error| {
                     warn!(
-                        "no commands, such as `foca-agent members`, can reach this agent: {error}"
+                        "no control socket, so `foca-agent members` and similar will fail: {error}"
                     );
                 })
                 .ok(),
         })
     }
 
-    /// Reports what would keep [`bind`](Self::bind) from using `--control`, other than an agent
-    /// that still listens there: a configuration is usually checked before a restart.
+    /// Checks that the `--control` path is usable, without binding it.
+    ///
+    /// An agent that still listens there is not an error, because a configuration is usually
+    /// checked before a restart.
     pub(crate) fn check(options: &MemberOptions) -> Result<(), Failure> {
         match &options.control {
-            Some(path) if path.as_os_str() != NONE => {
-                Socket::check(path).map_err(|error| unusable(path, error))
+            Some(path) if path.as_os_str() != DISABLED => {
+                Socket::check(path).map_err(|error| control_error(path, error))
             }
             _ => Ok(()),
         }
@@ -81,27 +88,28 @@ impl Control {
         self.socket.path()
     }
 
-    /// Answers for as long as it is polled.
+    /// Serves requests until the future is dropped.
     pub(crate) async fn serve(self, board: Board, context: Context) {
         let path = self.path().to_owned();
         let listener = match Listener::new(self) {
             Ok(listener) => listener,
-            Err(error) => return warn!("no commands can reach this agent: {error}"),
+            Err(error) => return warn!("cannot serve the control socket: {error}"),
         };
-        info!("commands reach this agent at {}", path.display());
-        let mut bounds = Bounds::default();
-        (bounds.connections_max, bounds.body_bytes_max) = (CONNECTIONS_MAX, BODY_BYTES_MAX);
-        let refused = board.refused();
+        info!("control socket at {}", path.display());
+        let mut limits = Bounds::default();
+        limits.connections_max = CONNECTIONS_MAX;
+        limits.body_bytes_max = BODY_BYTES_MAX;
+        let rejections = board.refused();
         let routes = Routes {
             board,
             tags: context.tags,
             handle: context.handle,
         };
-        serve(listener, routes, bounds, refused).await;
+        serve(listener, routes, limits, rejections).await;
     }
 }
 
-fn unusable(path: &Path, error: io::Error) -> Failure {
+fn control_error(path: &Path, error: io::Error) -> Failure {
     Failure::Control {
         path: path.to_owned(),
         error,
@@ -115,47 +123,49 @@ fn create_directory(path: &Path) -> io::Result<()> {
     }
 }
 
-fn by_default(bound: SocketAddr) -> io::Result<Control> {
-    let folder = folder().ok_or_else(|| {
-        io::Error::other("XDG_RUNTIME_DIR is not set; --control PATH names a place for its socket")
+fn bind_default(bound: SocketAddr) -> io::Result<Control> {
+    let directory = default_directory().ok_or_else(|| {
+        io::Error::other("XDG_RUNTIME_DIR is not set; set a socket path with --control PATH")
     })?;
-    let with_path = |error| io::Error::other(format!("{}: {error}", folder.display()));
-    create_directory(&folder).map_err(with_path)?;
-    let of_port = Socket::bind(&folder.join(format!("agent-{}.sock", bound.port())));
-    // Another agent can have the same port at another address.
-    let socket = of_port
-        .or_else(|_| Socket::bind(&folder.join(format!("agent-{bound}.sock"))))
+    let with_path = |error| io::Error::other(format!("{}: {error}", directory.display()));
+    create_directory(&directory).map_err(with_path)?;
+    let by_port = Socket::bind(&directory.join(format!("agent-{}.sock", bound.port())));
+    // Another agent may use the same port on a different IP address.
+    let socket = by_port
+        .or_else(|_| Socket::bind(&directory.join(format!("agent-{bound}.sock"))))
         .map_err(with_path)?;
     Ok(Control {
         socket,
-        default_directory: Some(folder),
+        default_directory: Some(directory),
     })
 }
 
-/// Where an agent makes its socket.
-fn folder() -> Option<PathBuf> {
-    let of_systemd = env::var_os("RUNTIME_DIRECTORY").and_then(|folders| {
-        let first = folders.as_bytes().split(|byte| *byte == b':').next()?;
+/// Returns the default socket directory: systemd's `RUNTIME_DIRECTORY`, else `/run/foca` for root,
+/// else `$XDG_RUNTIME_DIR/foca`.
+fn default_directory() -> Option<PathBuf> {
+    let from_systemd = env::var_os("RUNTIME_DIRECTORY").and_then(|paths| {
+        let first = paths.as_bytes().split(|byte| *byte == b':').next()?;
         (!first.is_empty()).then(|| PathBuf::from(std::ffi::OsStr::from_bytes(first)))
     });
     let is_root = || fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
-    of_systemd
-        .or_else(|| is_root().then(|| PathBuf::from(OF_ROOT)))
-        .or_else(of_user)
+    from_systemd
+        .or_else(|| is_root().then(|| PathBuf::from(SYSTEM_DIRECTORY)))
+        .or_else(user_directory)
 }
 
-fn of_user() -> Option<PathBuf> {
-    let folder = env::var_os("XDG_RUNTIME_DIR").filter(|folder| !folder.is_empty())?;
-    Some(Path::new(&folder).join("foca"))
+fn user_directory() -> Option<PathBuf> {
+    let directory = env::var_os("XDG_RUNTIME_DIR").filter(|directory| !directory.is_empty())?;
+    Some(Path::new(&directory).join("foca"))
 }
 
-/// Where commands look for the sockets of agents.
+/// Returns the directories that client commands search for control sockets.
 pub(crate) fn folders() -> Vec<PathBuf> {
-    let mut folders = vec![PathBuf::from(OF_ROOT)];
-    for folder in folder().into_iter().chain(of_user()) {
-        if !folders.contains(&folder) {
-            folders.push(folder);
+    let mut paths = vec![PathBuf::from(SYSTEM_DIRECTORY)];
+    for directory in default_directory().into_iter().chain(user_directory()) {
+        if !paths.contains(&directory) {
+            paths.push(directory);
         }
     }
-    folders
+
+    paths
 }

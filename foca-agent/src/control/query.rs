@@ -1,4 +1,4 @@
-//! `POST /v1/query`: asks members, and passes on what they answer, a line of JSON for each.
+//! `POST /v1/query`, which queries members and streams one line of JSON per response.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -20,28 +20,29 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::control::filter_check::check_filters;
-use crate::control::request::{bad, check_name, read, unknown_member};
+use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::util::names::{NOBODY_CHOSEN, is_called, nobody_here, truncated};
 
-/// Members that one query asks at a time. All queries together stay below `ASKED_MAX`.
-const AT_A_TIME: usize = 1_000;
+/// Concurrent requests per query. Keeps the total of all queries below the runtime's limit on
+/// outgoing queries.
+const IN_FLIGHT_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Query {
+struct QueryRequest {
     name: String,
     payload: String,
-    /// Filters, which must all accept a member.
+    /// Tag filters, all of which must match.
     tag: Vec<String>,
-    /// Names or addresses. Without one, all members are asked.
+    /// Names or addresses of the members to query. Empty means all members.
     member: Vec<String>,
-    /// Seconds.
+    /// The timeout per member, in seconds.
     timeout: u64,
     /// Lists the targets and sends nothing.
     dry_run: bool,
 }
 
-impl Default for Query {
+impl Default for QueryRequest {
     fn default() -> Self {
         Self {
             name: String::new(),
@@ -55,22 +56,22 @@ impl Default for Query {
 }
 
 pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let query: Query = read(body)?;
+    let query: QueryRequest = parse_body(body)?;
     check_name(&query.name)?;
     if query.name.len() + query.payload.len() > QUESTION_BYTES_MAX {
-        let message = format!("name and payload may have {QUESTION_BYTES_MAX} bytes together");
+        let message = format!("name and payload together exceed {QUESTION_BYTES_MAX} bytes");
         return Err(Problem::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             "too_long",
             message,
         ));
     }
-    let within = Duration::from_secs(query.timeout);
-    if within.is_zero() || within > QUESTION_TIME_MAX {
-        let message = format!("the timeout is 1s at least, and {QUESTION_TIME_MAX:?} at most");
-        return Err(bad("bad_timeout", message));
+    let time_limit = Duration::from_secs(query.timeout);
+    if time_limit.is_zero() || time_limit > QUESTION_TIME_MAX {
+        let message = format!("the timeout must be at least 1s and at most {QUESTION_TIME_MAX:?}");
+        return Err(bad_request("bad_timeout", message));
     }
-    let Targets { members, warnings } = query.choose(&handle.view())?;
+    let Targets { members, warnings } = query.select_targets(&handle.view())?;
     let common = Common {
         of: members.len(),
         warnings,
@@ -80,22 +81,22 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         Body::from(Vec::from_iter(lines))
     } else {
         let is_status = query.name == crate::daemon::status::STATUS;
-        let answers = Answers {
+        let responses = ResponseStream {
             handle: handle.clone(),
             query: Arc::new(query),
             common: Arc::new(common),
-            rest: members.into_iter(),
-            asked: JoinSet::new(),
+            pending: members.into_iter(),
+            in_flight: JoinSet::new(),
         };
         // `ping` and `info` must work while slow queries hold every stream slot.
         match is_status {
-            true => Body::finite(answers),
-            false => Body::stream(answers),
+            true => Body::finite(responses),
+            false => Body::stream(responses),
         }
     };
     let mut response = Response::new(body);
-    let lines = HeaderValue::from_static("application/x-ndjson");
-    response.headers_mut().insert(CONTENT_TYPE, lines);
+    let content_type = HeaderValue::from_static("application/x-ndjson");
+    response.headers_mut().insert(CONTENT_TYPE, content_type);
     Ok(response)
 }
 
@@ -104,53 +105,60 @@ struct Targets {
     warnings: Vec<String>,
 }
 
-impl Query {
-    /// Members that are there or should be.
-    fn choose(&self, view: &View<NodeId>) -> Result<Targets, Problem> {
+impl QueryRequest {
+    /// Selects the members to query. Members that are down are included, those that left are not.
+    fn select_targets(&self, view: &View<NodeId>) -> Result<Targets, Problem> {
         let filters = parse_filters(&self.tag)?;
-        let members = view.roster().filter(|it| it.state != State::Left);
-        let members: Vec<_> = members.collect();
+        let members: Vec<_> = view
+            .roster()
+            .filter(|member| member.state != State::Left)
+            .collect();
         let findings = check_filters(&filters, members.iter().map(|member| member.tags()));
         if let Some(finding) = findings.iter().find(|finding| finding.is_error()) {
-            return Err(bad("bad_filter", finding.to_string()));
+            return Err(bad_request("bad_filter", finding.to_string()));
         }
-        let is_unknown = |word: &&String| !members.iter().any(|it| is_called(word, it));
-        if let Some(word) = self.member.iter().find(is_unknown) {
-            return Err(unknown_member(nobody_here(word)));
+        let is_unknown =
+            |selector: &&String| !members.iter().any(|member| is_called(selector, member));
+        if let Some(selector) = self.member.iter().find(is_unknown) {
+            return Err(unknown_member(nobody_here(selector)));
         }
-        let is_chosen = |it: &Arc<MemberView<NodeId>>| {
-            let is_named = self.member.is_empty() || self.member.iter().any(|w| is_called(w, it));
-            is_named && Filter::all_match(&filters, it)
+        let is_selected = |member: &Arc<MemberView<NodeId>>| {
+            let is_named = self.member.is_empty()
+                || self
+                    .member
+                    .iter()
+                    .any(|selector| is_called(selector, member));
+            is_named && Filter::all_match(&filters, member)
         };
-        let chosen: Vec<_> = members.into_iter().filter(is_chosen).collect();
-        match chosen.is_empty() {
+        let selected: Vec<_> = members.into_iter().filter(is_selected).collect();
+        match selected.is_empty() {
             // A misspelt filter must not look like success.
             true => Err(unknown_member(NOBODY_CHOSEN)),
             false => Ok(Targets {
-                members: chosen,
+                members: selected,
                 warnings: findings.iter().map(ToString::to_string).collect(),
             }),
         }
     }
 }
 
-pub(crate) fn parse_filters(texts: &[String]) -> Result<Vec<Filter>, Problem> {
-    texts
+pub(crate) fn parse_filters(filters: &[String]) -> Result<Vec<Filter>, Problem> {
+    filters
         .iter()
-        .map(|text| Filter::read(text).map_err(|problem| bad("bad_filter", problem)))
+        .map(|text| Filter::read(text).map_err(|problem| bad_request("bad_filter", problem)))
         .collect()
 }
 
-/// The answers as they come.
-struct Answers {
+/// A streaming HTTP body that yields each member's response as it arrives.
+struct ResponseStream {
     handle: Handle,
-    query: Arc<Query>,
+    query: Arc<QueryRequest>,
     common: Arc<Common>,
-    rest: std::vec::IntoIter<Arc<MemberView<NodeId>>>,
-    asked: JoinSet<Vec<u8>>,
+    pending: std::vec::IntoIter<Arc<MemberView<NodeId>>>,
+    in_flight: JoinSet<Vec<u8>>,
 }
 
-impl http_body::Body for Answers {
+impl http_body::Body for ResponseStream {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -159,22 +167,27 @@ impl http_body::Body for Answers {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         let this = self.get_mut();
-        while this.asked.len() < AT_A_TIME
-            && let Some(member) = this.rest.next()
+        while this.in_flight.len() < IN_FLIGHT_MAX
+            && let Some(member) = this.pending.next()
         {
-            let (handle, query) = (this.handle.clone(), Arc::clone(&this.query));
-            this.asked
-                .spawn(ask(handle, query, member, Arc::clone(&this.common)));
+            let handle = this.handle.clone();
+            let query = Arc::clone(&this.query);
+            this.in_flight.spawn(query_member(
+                handle,
+                query,
+                member,
+                Arc::clone(&this.common),
+            ));
         }
-        let line = ready!(this.asked.poll_join_next(cx)).and_then(Result::ok);
+        let line = ready!(this.in_flight.poll_join_next(cx)).and_then(Result::ok);
         Poll::Ready(line.map(|line| Ok(Frame::data(line.into()))))
     }
 }
 
-/// The fields that are the same in every line.
+/// The JSON fields that every line of a query's output repeats.
 #[derive(Serialize)]
 struct Common {
-    /// The number of targets, so that a reader notices if the agent exits.
+    /// The number of targets, so that a client can detect a truncated stream.
     of: usize,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
@@ -183,7 +196,7 @@ struct Common {
 impl Common {
     fn line(&self, member: &MemberView, reply: Option<Reply>) -> Vec<u8> {
         let line = Line {
-            member: Who::new(member),
+            member: MemberRef::new(member),
             common: self,
             reply,
         };
@@ -195,7 +208,7 @@ impl Common {
 
 #[derive(Serialize)]
 struct Line<'a> {
-    member: Who,
+    member: MemberRef,
     #[serde(flatten)]
     common: &'a Common,
     /// Absent in a dry run.
@@ -211,12 +224,12 @@ struct Reply {
 }
 
 #[derive(Serialize)]
-pub(crate) struct Who {
+pub(crate) struct MemberRef {
     addr: String,
     name: String,
 }
 
-impl Who {
+impl MemberRef {
     pub(crate) fn new(member: &MemberView) -> Self {
         Self {
             addr: member.id.socket_addr().to_string(),
@@ -228,68 +241,70 @@ impl Who {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Outcome {
-    Answer {
+    Response {
         code: u8,
         answer: String,
     },
-    None {
+    NoResponse {
         error: &'static str,
         message: String,
     },
 }
 
-async fn ask(
+async fn query_member(
     handle: Handle,
-    query: Arc<Query>,
+    query: Arc<QueryRequest>,
     member: Arc<MemberView<NodeId>>,
     common: Arc<Common>,
 ) -> Vec<u8> {
     let start = Instant::now();
-    let within = Duration::from_secs(query.timeout);
+    let time_limit = Duration::from_secs(query.timeout);
     let payload = query.payload.as_bytes();
-    let answer = handle.ask(&member.id, &query.name, payload, within).await;
+    let result = handle
+        .ask(&member.id, &query.name, payload, time_limit)
+        .await;
     let reply = Reply {
         seconds: start.elapsed().as_secs_f64(),
-        outcome: match answer {
-            Ok(text) => Outcome::answer(0, &text),
-            Err(AskError::Failed { code, text }) => Outcome::answer(code, &text),
-            Err(why) => Outcome::none(&why, &query, within),
+        outcome: match result {
+            Ok(text) => Outcome::from_response(0, &text),
+            Err(AskError::Failed { code, text }) => Outcome::from_response(code, &text),
+            Err(cause) => Outcome::from_error(&cause, &query, time_limit),
         },
     };
     common.line(&member, Some(reply))
 }
 
 impl Outcome {
-    fn answer(code: u8, text: &[u8]) -> Self {
-        // A CR on its own would let the response overwrite the line that names its sender.
+    fn from_response(code: u8, text: &[u8]) -> Self {
+        // A bare CR would let the response overwrite the line that names its sender.
         let text = String::from_utf8_lossy(text);
         let lines = text
             .split("\r\n")
             .map(|line| replace_controls(line, &['\n', '\t']));
         let answer = Vec::from_iter(lines).join("\r\n");
-        Self::Answer { code, answer }
+        Self::Response { code, answer }
     }
 
-    fn none(why: &AskError, query: &Query, within: Duration) -> Self {
-        let (error, message) = match why {
-            AskError::NoAnswer => ("no_answer", format!("no answer in {within:?}")),
+    fn from_error(cause: &AskError, query: &QueryRequest, time_limit: Duration) -> Self {
+        let (error, message) = match cause {
+            AskError::NoAnswer => ("no_answer", format!("no answer in {time_limit:?}")),
             AskError::Down => ("down", "down".to_owned()),
             AskError::TakesNoPart => {
-                let message = "no answer: its version knows no questions";
+                let message = "no answer: its version does not support queries";
                 ("takes_no_part", message.to_owned())
             }
             AskError::Unanswered => (
                 "unanswered",
-                format!("no answer: nobody there answers {}", query.name),
+                format!("no answer: no handler for query {}", query.name),
             ),
-            AskError::Busy => ("busy", "no answer: it has too many questions".to_owned()),
+            AskError::Busy => ("busy", "no answer: too many concurrent queries".to_owned()),
             AskError::TooLong
             | AskError::TooMany
             | AskError::Failed { .. }
             | AskError::Stopped
             | AskError::NeedsNative
-            | _ => ("not_asked", format!("not asked: {why}")),
+            | _ => ("not_asked", format!("not sent: {cause}")),
         };
-        Self::None { error, message }
+        Self::NoResponse { error, message }
     }
 }

@@ -1,4 +1,4 @@
-//! What the control socket answers: all that the board does, and commands.
+//! The router of the control socket: the read-only HTTP API plus the `POST` routes.
 
 use std::convert::Infallible;
 use std::future::ready;
@@ -14,13 +14,13 @@ use tokio::time::timeout;
 use tower_service::Service;
 use tracing::info;
 
-use crate::control::events::{tell_event, tell_to_forget};
+use crate::control::events::{post_event, post_forget};
 use crate::control::query::query;
-use crate::control::request::{bad, read};
+use crate::control::request::{bad_request, parse_body};
 use crate::tags::overrides::OwnTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
-/// How long a change of tags waits for the disk. Clients give up after 30 s.
+/// How long a tag update waits for the state file to be flushed. Clients time out after 30 s.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone)]
@@ -32,22 +32,22 @@ pub(crate) struct Routes {
 
 /// Changes the tags of this agent, and responds with all of them once the state file is durable.
 async fn set_tags(own: &OwnTags, body: &[u8]) -> Result<Response<Body>, Problem> {
-    let given: Tags = read(body)?;
+    let requested: Tags = parse_body(body)?;
     let mut tags = Tags::new();
-    for (key, value) in &given {
+    for (key, value) in &requested {
         if key.trim() == NAME {
-            let problem = "only a restart with another --name renames an agent";
-            return Err(bad("bad_json", problem));
+            let problem = "the name cannot be changed at runtime; restart with another --name";
+            return Err(bad_request("bad_json", problem));
         }
-        let (key, value) =
-            checked(key, value).map_err(|problem| bad("bad_json", format!("{key:?} {problem}")))?;
+        let (key, value) = checked(key, value)
+            .map_err(|problem| bad_request("bad_json", format!("{key:?} {problem}")))?;
         tags.insert(key, value);
     }
     let all = own
         .set_by_hand(tags)
-        .map_err(|error| bad("too_long", error.to_string()))?;
-    if !given.is_empty() {
-        info!("by hand: {}", describe(&all));
+        .map_err(|error| bad_request("too_long", error.to_string()))?;
+    if !requested.is_empty() {
+        info!("set through the control socket: {}", describe(&all));
         save(own).await?;
     }
     Ok(json(&all))
@@ -86,9 +86,9 @@ impl Service<Request<Bytes>> for Routes {
 
     fn call(&mut self, request: Request<Bytes>) -> Self::Future {
         let body = request.body();
-        let answer = match (request.method(), request.uri().path()) {
-            (&Method::POST, "/v1/event") => tell_event(&self.handle, body),
-            (&Method::POST, "/v1/forget") => tell_to_forget(&self.handle, body),
+        let response = match (request.method(), request.uri().path()) {
+            (&Method::POST, "/v1/event") => post_event(&self.handle, body),
+            (&Method::POST, "/v1/forget") => post_forget(&self.handle, body),
             (&Method::POST, "/v1/query") => query(&self.handle, body),
             (&Method::POST, "/v1/tags") => {
                 let tags = self.tags.clone();
@@ -99,6 +99,6 @@ impl Service<Request<Bytes>> for Routes {
             }
             _ => return Box::pin(self.board.call(request)),
         };
-        Box::pin(ready(Ok(answer.unwrap_or_else(Response::from))))
+        Box::pin(ready(Ok(response.unwrap_or_else(Response::from))))
     }
 }

@@ -1,4 +1,4 @@
-//! The file of a Unix socket.
+//! Creation, permissions and removal of a Unix socket file.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
@@ -13,23 +13,23 @@ use std::time::Duration;
 
 use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, UnixAddr};
 
-/// Who may open it: owner and group.
+/// Grants access to the owner and the group.
 const MODE: u32 = 0o660;
 
-/// The name of a socket until its mode is set.
-const DRAFT: &str = "s";
+/// The socket's file name in the staging directory, until its permissions are set.
+const STAGING_NAME: &str = "s";
 
 /// The size of `sun_path`, less its terminator.
 const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
-/// Timeout for finding out whether a process listens. Only a full backlog takes any time.
+/// Timeout of the connection attempt that detects a stale socket. Only a full backlog blocks.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// A listening socket, whose file is removed on drop.
 pub(crate) struct Socket {
     listener: UnixListener,
     path: PathBuf,
-    /// Tells our file from one that replaced it.
+    /// Distinguishes our socket file from one that replaced it.
     file_id: FileId,
 }
 
@@ -50,17 +50,20 @@ impl FileId {
 }
 
 impl Socket {
-    /// Makes the socket in place of a dead one. At no moment can others open it.
+    /// Binds a socket at `path`, replacing a stale one.
+    ///
+    /// The socket is created in a private directory and renamed into place, so that it is never
+    /// reachable with looser permissions.
     pub(crate) fn bind(path: &Path) -> io::Result<Self> {
         if is_socket(path)? {
-            check_dead(path)?;
+            check_stale(path)?;
         }
-        let folder = Private::beside(path)?;
-        let draft = folder.0.join(DRAFT);
-        let listener = UnixListener::bind(&draft)?;
+        let directory = StagingDir::beside(path)?;
+        let staged = directory.0.join(STAGING_NAME);
+        let listener = UnixListener::bind(&staged)?;
         listener.set_nonblocking(true)?;
-        fs::set_permissions(&draft, Permissions::from_mode(MODE))?;
-        fs::rename(&draft, path)?;
+        fs::set_permissions(&staged, Permissions::from_mode(MODE))?;
+        fs::rename(&staged, path)?;
         Ok(Self {
             listener,
             path: path.to_owned(),
@@ -71,7 +74,7 @@ impl Socket {
     /// Checks that [`bind`](Self::bind) would succeed once no process listens at `path`.
     pub(crate) fn check(path: &Path) -> io::Result<()> {
         is_socket(path)?;
-        Private::beside(path).map(drop)
+        StagingDir::beside(path).map(drop)
     }
 
     /// Registers the socket with the current runtime.
@@ -83,7 +86,7 @@ impl Socket {
         &self.path
     }
 
-    /// Whether the path still leads to this socket.
+    /// Returns whether the path still refers to this socket.
     pub(crate) fn is_linked(&self) -> bool {
         FileId::read(&self.path).is_ok_and(|file_id| file_id == self.file_id)
     }
@@ -125,36 +128,37 @@ fn check_length(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Whether there is a socket at `path`. Fails if the path is too long, or is another kind of file.
+/// Returns whether a socket exists at `path`. Fails if the path is too long or is another kind of
+/// file.
 fn is_socket(path: &Path) -> io::Result<bool> {
     check_length(path)?;
     match fs::symlink_metadata(path) {
         Ok(found) if found.file_type().is_socket() => Ok(true),
-        Ok(_) => Err(io::Error::other("there is a file that is no socket")),
+        Ok(_) => Err(io::Error::other("the file exists and is not a socket")),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
     }
 }
 
-/// Fails if a process listens at the socket.
-fn check_dead(path: &Path) -> io::Result<()> {
+/// Fails if a process is listening on the socket.
+fn check_stale(path: &Path) -> io::Result<()> {
     match connect(path, PROBE_TIMEOUT) {
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(()),
         Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error),
-        _ => Err(io::Error::other("another process listens there")),
+        _ => Err(io::Error::other("another process is listening on it")),
     }
 }
 
-/// A folder that only this user can enter. It goes when this is dropped.
-struct Private(PathBuf);
+/// A temporary directory that only this user can access, removed on drop.
+struct StagingDir(PathBuf);
 
-impl Private {
+impl StagingDir {
     fn beside(path: &Path) -> io::Result<Self> {
         let random = RandomState::new().build_hasher().finish() as u32;
-        // Short, because the path of a socket has at most 107 bytes.
-        let folder = path.with_file_name(format!(".foca-{random:08x}"));
-        let excess = folder
-            .join(DRAFT)
+        // Keep the name short, because a socket path has at most 107 bytes.
+        let directory = path.with_file_name(format!(".foca-{random:08x}"));
+        let excess = directory
+            .join(STAGING_NAME)
             .as_os_str()
             .len()
             .saturating_sub(PATH_BYTES_MAX);
@@ -164,12 +168,12 @@ impl Private {
                  choose a shorter one"
             )));
         }
-        DirBuilder::new().mode(0o700).create(&folder)?;
-        Ok(Self(folder))
+        DirBuilder::new().mode(0o700).create(&directory)?;
+        Ok(Self(directory))
     }
 }
 
-impl Drop for Private {
+impl Drop for StagingDir {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
@@ -180,55 +184,57 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_dead_sockets_are_replaced() {
-        let folder = std::env::temp_dir().join(format!("foca-socket-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder");
-        let path = folder.join("agent.sock");
+    fn only_stale_sockets_are_replaced() {
+        let directory = std::env::temp_dir().join(format!("foca-socket-{}", std::process::id()));
+        fs::create_dir_all(&directory).expect("a directory");
+        let path = directory.join("agent.sock");
         drop(UnixListener::bind(&path).expect("a socket"));
-        let socket = Socket::bind(&path).expect("nobody listens");
+        let socket = Socket::bind(&path).expect("the socket is stale");
         let mode = fs::metadata(&path)
-            .expect("it is there")
+            .expect("the socket exists")
             .permissions()
             .mode();
         assert_eq!(mode & 0o777, MODE);
-        assert_eq!(fs::read_dir(&folder).expect("a folder").count(), 1);
-        let living = Socket::bind(&path).map(|_| ()).expect_err("it lives");
-        assert_eq!(living.to_string(), "another process listens there");
+        assert_eq!(fs::read_dir(&directory).expect("a directory").count(), 1);
+        let in_use = Socket::bind(&path)
+            .map(|_| ())
+            .expect_err("the socket is in use");
+        assert_eq!(in_use.to_string(), "another process is listening on it");
         drop(socket);
-        fs::write(&path, "text").expect("it has gone");
+        fs::write(&path, "text").expect("the socket was removed");
         assert!(Socket::bind(&path).is_err());
         assert_eq!(fs::read_to_string(&path).expect("still there"), "text");
-        fs::remove_dir_all(&folder).expect("ours");
+        fs::remove_dir_all(&directory).expect("cleanup");
     }
 
     #[test]
     fn unreachable_paths_are_rejected() {
-        let folder = std::env::temp_dir().join(format!("foca-long-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder");
+        let directory = std::env::temp_dir().join(format!("foca-long-{}", std::process::id()));
+        fs::create_dir_all(&directory).expect("a directory");
         let with_length =
-            |bytes: usize| folder.join("s".repeat(bytes - folder.as_os_str().len() - 1));
+            |bytes: usize| directory.join("s".repeat(bytes - directory.as_os_str().len() - 1));
         let longest = Socket::bind(&with_length(PATH_BYTES_MAX)).expect("it fits");
         connect(longest.path(), PROBE_TIMEOUT).expect("it is reachable");
         Socket::check(longest.path()).expect("a running agent is no error");
         for (path, problem) in [
             (with_length(PATH_BYTES_MAX + 1), "choose a shorter one"),
             (with_length(PATH_BYTES_MAX - 2).join("s"), "its directory"),
-            (folder.join("missing/s"), "No such file"),
-            (folder.clone(), "no socket"),
+            (directory.join("missing/s"), "No such file"),
+            (directory.clone(), "not a socket"),
         ] {
             for outcome in [Socket::check(&path), Socket::bind(&path).map(drop)] {
                 let error = outcome.expect_err(problem).to_string();
                 assert!(error.contains(problem), "{error}");
             }
         }
-        fs::remove_dir_all(&folder).expect("ours");
+        fs::remove_dir_all(&directory).expect("cleanup");
     }
 
     #[test]
     fn successor_keeps_its_file() {
         let path = std::env::temp_dir().join(format!("foca-successor-{}", std::process::id()));
         let first = Socket::bind(&path).expect("a socket");
-        fs::remove_file(&path).expect("ours");
+        fs::remove_file(&path).expect("cleanup");
         let second = Socket::bind(&path).expect("a socket");
         assert!(!first.is_linked());
         drop(first);
@@ -244,7 +250,7 @@ mod tests {
         socket::listen(&stopped.listener, backlog).expect("a smaller backlog");
         let error = (0..10).find_map(|_| connect(&path, PROBE_TIMEOUT).err());
         assert_eq!(error.map(|error| error.kind()), Some(ErrorKind::WouldBlock));
-        let error = check_dead(&path).expect_err("it is only stopped");
-        assert_eq!(error.to_string(), "another process listens there");
+        let error = check_stale(&path).expect_err("it is only stopped");
+        assert_eq!(error.to_string(), "another process is listening on it");
     }
 }

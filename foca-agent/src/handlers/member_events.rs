@@ -1,4 +1,4 @@
-//! Handlers for member events, which follow the roster.
+//! Handlers for serf's `member-*` events, derived from changes of the roster.
 
 use std::sync::Arc;
 
@@ -6,22 +6,24 @@ use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, Update};
 
 use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
-use crate::handlers::spec::{Handler, LEAVE, OF_MEMBERS};
+use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
 
-/// Runs the command for each update, up to this agent's own leave. Members with the same event share one run.
-pub(crate) async fn follow(runner: &Runner) {
+/// Runs the handler for each membership update, up to and including this agent's own leave.
+///
+/// Members with the same event in one update are batched into one run.
+pub(crate) async fn run(runner: &Runner) {
     let mut updates = runner.handle.watch();
     let mut has_warned = false;
-    // No queue: an update has all differences from the one before, however long a run has taken.
+    // No queue is needed, because updates coalesce while the command runs.
     while let Some(update) = updates.next().await {
         has_warned = has_warned || runner.handler.warn_about_filters(&update.view);
         let events = events(&runner.handler, &update);
         if let Some((_, me)) = events.iter().find(|(_, member)| member.is_me) {
             runner.set_me(me);
         }
-        for event in OF_MEMBERS
+        for event in MEMBER_EVENTS
             .into_iter()
-            .filter(|event| runner.handler.is_for(event))
+            .filter(|event| runner.handler.subscribes_to(event))
         {
             let members = events.iter().filter(|(other, _)| *other == event);
             let lines: String = members.map(|(_, member)| line(member)).collect();
@@ -35,12 +37,12 @@ pub(crate) async fn follow(runner: &Runner) {
     }
 }
 
-/// A serf event and its member.
+/// The name of a serf member event, and the member that it concerns.
 type MemberEvent = (&'static str, Arc<MemberView>);
 
 fn events(handler: &Handler, update: &Update) -> Vec<MemberEvent> {
     let filtered = update.roster_changes(|member| handler.accepts(member));
-    // Unfiltered, because the change that makes a member match is an update as well.
+    // Diff without the filters, because a tag change that makes a member match is also an update.
     let updated = update
         .roster_changes(|_| true)
         .into_iter()
@@ -63,7 +65,7 @@ fn membership_event(change: RosterChange) -> Option<MemberEvent> {
             ("member-failed", change.after)
         }
         ChangeKind::Forgotten if !change.member().is_me => ("member-reap", change.before),
-        // A member that has restarted, or whose name lives on elsewhere, is still there.
+        // A member that restarted, or whose name moved to another address, has not departed.
         ChangeKind::Updated
         | ChangeKind::Restarted
         | ChangeKind::Replaced

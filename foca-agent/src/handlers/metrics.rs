@@ -1,4 +1,4 @@
-//! How often a handler has run, and how that went.
+//! Per-handler run counters for `/v1/info` and `/metrics`.
 
 use std::fmt::Write as _;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,63 +10,75 @@ use crate::handlers::process::Outcome;
 use crate::handlers::spec::Handler;
 
 #[derive(Default)]
-pub(crate) struct Counts(Mutex<Inner>);
+pub(crate) struct Counters(Mutex<Inner>);
+
+#[derive(Clone, Copy, Default)]
+struct Totals {
+    count: u64,
+    time: Duration,
+}
 
 #[derive(Default)]
 struct Inner {
-    /// By outcome: how often, and how long it took together.
-    runs: [(u64, Duration); Outcome::ALL.len()],
+    /// Indexed by [`Outcome`].
+    runs: [Totals; Outcome::ALL.len()],
     last: Option<SystemTime>,
     code: Option<i32>,
 }
 
-/// A handler as `/v1/info` shows it.
+/// A handler's entry in `/v1/info`.
 #[derive(Serialize)]
-pub(crate) struct Shown {
-    /// Its place among all handlers, from one.
+pub(crate) struct HandlerInfo {
+    /// The handler's position in the configuration, starting at 1.
     number: usize,
     on: String,
-    /// The command, which can have a token. Only those who may command the agent read it.
+    /// The command line. Only the control socket exposes it, because it may contain credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     run: Option<String>,
     runs: u64,
     failed: u64,
     dropped: u64,
-    /// When it ended last, in seconds since the Unix epoch.
+    /// When the last run finished, in seconds since the Unix epoch.
     last: Option<f64>,
     code: Option<i32>,
 }
 
-impl Counts {
+impl Counters {
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns how often that has happened.
+    /// Records a run or a dropped event, and returns the new count for `outcome`.
     pub(crate) fn add(&self, outcome: Outcome, time: Duration, code: Option<i32>) -> u64 {
         let mut inner = self.lock();
-        let (count, total) = &mut inner.runs[outcome as usize];
-        *count += 1;
-        *total += time;
-        let count = *count;
+        let totals = &mut inner.runs[outcome as usize];
+        totals.count += 1;
+        totals.time += time;
+        let count = totals.count;
         if code.is_some() {
-            (inner.last, inner.code) = (Some(SystemTime::now()), code);
+            inner.last = Some(SystemTime::now());
+            inner.code = code;
         }
         count
     }
 
-    pub(crate) fn show(&self, number: usize, handler: &Handler, run: Option<String>) -> Shown {
+    pub(crate) fn info(
+        &self,
+        number: usize,
+        handler: &Handler,
+        run: Option<String>,
+    ) -> HandlerInfo {
         let inner = self.lock();
-        let count = |outcome: Outcome| inner.runs[outcome as usize].0;
-        let failed = count(Outcome::Failed) + count(Outcome::Ended);
+        let count = |outcome: Outcome| inner.runs[outcome as usize].count;
+        let failed = count(Outcome::Failed) + count(Outcome::TimedOut);
         let since = inner
             .last
             .and_then(|last| last.duration_since(UNIX_EPOCH).ok());
-        Shown {
+        HandlerInfo {
             number,
             on: handler.on.join(","),
             run,
-            runs: count(Outcome::Done) + failed,
+            runs: count(Outcome::Succeeded) + failed,
             failed,
             dropped: count(Outcome::Dropped),
             last: since.map(|since| since.as_secs_f64()),
@@ -75,31 +87,39 @@ impl Counts {
     }
 }
 
-/// The counts of all handlers for Prometheus.
-pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counts)>) -> String {
+/// Renders the counters of all handlers in the Prometheus text format.
+pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>) -> String {
     let mut series = Vec::new();
-    for (number, (handler, counts)) in (1..).zip(all) {
-        // The names of events need no escapes.
+    for (number, (handler, counters)) in (1..).zip(all) {
+        // Event names contain no characters that need escaping.
         let on = handler.on.join(",");
-        for (outcome, (count, time)) in Outcome::ALL.into_iter().zip(counts.lock().runs) {
+        for (outcome, totals) in Outcome::ALL.into_iter().zip(counters.lock().runs) {
             let result = outcome.label();
             let labels = format!("{{handler=\"{number}\",on=\"{on}\",result=\"{result}\"}}");
-            series.push((labels, count as f64, time.as_secs_f64()));
+            series.push((labels, totals));
         }
     }
+
     let mut text = String::new();
-    let mut add = |name: &str, help: &str, value: fn(&(String, f64, f64)) -> f64| {
-        // Writing to memory cannot fail.
+    let mut write_counter = |name: &str, help: &str, value: fn(&Totals) -> f64| {
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} counter");
-        for it in &series {
-            let _ = writeln!(text, "{name}{} {}", it.0, value(it));
+        for (labels, totals) in &series {
+            let _ = writeln!(text, "{name}{labels} {}", value(totals));
         }
     };
     if !series.is_empty() {
-        let help = "How often the commands of handlers ran, or events were dropped.";
-        add("foca_handler_runs_total", help, |it| it.1);
-        let help = "How long the commands of handlers ran.";
-        add("foca_handler_seconds_total", help, |it| it.2);
+        write_counter(
+            "foca_handler_runs_total",
+            "Handler runs and dropped events, by result.",
+            |totals| totals.count as f64,
+        );
+        write_counter(
+            "foca_handler_seconds_total",
+            "Time spent running handlers, by result.",
+            |totals| totals.time.as_secs_f64(),
+        );
     }
+
     text
 }

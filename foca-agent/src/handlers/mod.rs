@@ -1,4 +1,4 @@
-//! Commands that run when something happens.
+//! Event handlers: shell commands that run on membership changes, user events and queries.
 
 mod member_events;
 mod member_list;
@@ -20,25 +20,28 @@ use tokio::sync::mpsc;
 use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Answering;
 use crate::daemon::tasks::Tasks;
-use metrics::{Shown, metrics};
+use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
 pub(crate) use spec::{Handler, is_name};
-use user_events::{Told, WAITING_MAX};
+use user_events::{QUEUE_CAPACITY, QueuedEvent};
 
-/// All handlers of an agent. Clones are the same.
+/// The running handlers of an agent, each with its user event queue. Clones share them.
 #[derive(Clone)]
-pub(crate) struct Handlers(Arc<[(Arc<Runner>, mpsc::Sender<Told>)]>);
+pub(crate) struct Handlers(Arc<[(Arc<Runner>, mpsc::Sender<QueuedEvent>)]>);
 
-/// What `/v1/info` has for them.
+/// The fields that handlers add to `/v1/info`.
 #[derive(Serialize)]
 struct Info {
-    handlers: Vec<Shown>,
+    handlers: Vec<HandlerInfo>,
 }
 
 impl Handlers {
-    /// Starts all handlers. None waits for another. Those for `member-leave` go into `leave_handlers`.
+    /// Spawns independent tasks for each configured handler.
+    ///
+    /// Tasks that handle `member-leave` go into `leave_handlers`, so that they can finish after
+    /// this agent's own leave.
     pub(crate) fn begin(
         context: &Context,
         socket: Option<&Path>,
@@ -48,53 +51,64 @@ impl Handlers {
         let Context {
             options, handle, ..
         } = context;
-        let hears_anybody = !context.has_secret && options.plaintext.is_none();
-        let begin = |handler: &Handler| {
+        let is_unauthenticated = !context.has_secret && options.plaintext.is_none();
+        let spawn = |handler: &Handler| {
             let handler = handler.clone();
-            let handler = match hears_anybody {
+            let handler = match is_unauthenticated {
                 true => handler.of_members(),
                 false => handler,
             };
             let runner = Arc::new(Runner::new(handler, handle, socket));
-            let (sender, events) = mpsc::channel(WAITING_MAX);
-            let (of_members, of_events) = (Arc::clone(&runner), Arc::clone(&runner));
-            if runner.handler.is_for_list() {
-                tasks.spawn(async move { member_list::follow(&of_members).await });
-            } else if runner.handler.is_for(spec::LEAVE) {
-                leave_handlers.spawn(async move { member_events::follow(&of_members).await });
+            let (sender, events) = mpsc::channel(QUEUE_CAPACITY);
+            let member_runner = Arc::clone(&runner);
+            let event_runner = Arc::clone(&runner);
+            if runner.handler.is_list_handler() {
+                tasks.spawn(async move { member_list::run(&member_runner).await });
+            } else if runner.handler.subscribes_to(spec::LEAVE) {
+                leave_handlers.spawn(async move { member_events::run(&member_runner).await });
             } else {
-                tasks.spawn(async move { member_events::follow(&of_members).await });
+                tasks.spawn(async move { member_events::run(&member_runner).await });
             }
-            tasks.spawn(async move { user_events::follow(&of_events, events).await });
+            tasks.spawn(async move { user_events::run(&event_runner, events).await });
             (runner, sender)
         };
-        Self(options.handler.iter().map(begin).collect())
+        Self(options.handler.iter().map(spawn).collect())
     }
 
-    /// Runs them for what other members tell and ask.
+    /// Dispatches incoming user events and queries to the handlers.
     pub(crate) async fn hear(self, answering: Answering) {
-        let ask = |question| user_events::ask(&self.0, question);
-        let tell = |from, time, event| user_events::tell(&self.0, from, time, &event);
-        answering.run(ask, tell).await;
+        let on_query = |query| user_events::dispatch_query(&self.0, query);
+        let on_event = |from, time, event| user_events::dispatch_event(&self.0, from, time, &event);
+        answering.run(on_query, on_event).await;
     }
 
-    /// Adds their counts to what the board shows: for everybody, and with the commands for those who may command this
-    /// agent.
+    /// Adds the handlers' counters to the HTTP API.
+    ///
+    /// Returns the public service, which hides the command lines, followed by the service for the
+    /// control socket, which includes them.
     pub(crate) fn shown_on(&self, board: &Board) -> [Board; 2] {
         let commands: [fn(&Handler) -> Option<String>; 2] =
-            [|_| None, |it| Some(it.command.clone())];
+            [|_| None, |handler| Some(handler.command.clone())];
         commands.map(|command| {
-            let (of_info, of_metrics) = (Arc::clone(&self.0), Arc::clone(&self.0));
-            let info = move || {
-                let handlers = (1..).zip(of_info.iter());
-                let handlers = handlers.map(|(number, (it, _))| {
-                    it.counts.show(number, &it.handler, command(&it.handler))
-                });
-                let handlers = handlers.collect();
-                Info { handlers }
+            let handlers = Arc::clone(&self.0);
+            let info = move || Info {
+                handlers: (1..)
+                    .zip(handlers.iter())
+                    .map(|(number, (runner, _))| {
+                        runner
+                            .counters
+                            .info(number, &runner.handler, command(&runner.handler))
+                    })
+                    .collect(),
             };
-            let metrics =
-                move || metrics(of_metrics.iter().map(|(it, _)| (&it.handler, &it.counts)));
+            let handlers = Arc::clone(&self.0);
+            let metrics = move || {
+                metrics(
+                    handlers
+                        .iter()
+                        .map(|(runner, _)| (&runner.handler, &runner.counters)),
+                )
+            };
             board.also(info, metrics)
         })
     }

@@ -1,4 +1,4 @@
-//! One run of a command, with all processes that it starts.
+//! Execution of a handler command in its own process group, with a timeout.
 
 use std::future::poll_fn;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -20,82 +20,88 @@ use tracing::warn;
 use crate::handlers::reaper::awaited;
 
 /// Time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(5);
+const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// How often a group that ends is looked at.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// How often to check whether a terminated process group has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long output is read on after the command has ended, because something that it left running may have it open.
-const REST: Duration = Duration::from_millis(100);
+/// How long to keep reading output after the command exits. A background job may hold the pipes
+/// open indefinitely.
+const OUTPUT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
-/// Most bytes of stderr that are kept, from its end.
-const SAID_BYTES_MAX: usize = 1_024;
+/// The number of trailing stderr bytes that are kept.
+const STDERR_BYTES_MAX: usize = 1_024;
 
-/// How a command has ended.
+/// The exit status and captured output of a command.
 #[derive(Debug)]
-pub(crate) struct Ran {
+pub(crate) struct RunOutput {
     pub(crate) outcome: Outcome,
-    /// As shells show it.
+    /// The exit code, or 128 plus the signal number as in a shell.
     pub(crate) code: i32,
-    /// The beginning of stdout, if that is a pipe.
-    pub(crate) answer: Vec<u8>,
-    /// The end of stderr.
-    pub(crate) said: Vec<u8>,
+    /// The start of stdout, if it was piped.
+    pub(crate) stdout: Vec<u8>,
+    /// The last [`STDERR_BYTES_MAX`] bytes of stderr.
+    pub(crate) stderr: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
-    Done,
+    Succeeded,
     Failed,
-    /// It took too long.
-    Ended,
-    /// There was no room for the event, so nothing has run.
+    /// The command exceeded its timeout and was terminated.
+    TimedOut,
+    /// The event queue was full, so the command did not run.
     Dropped,
 }
 
 impl Outcome {
-    pub(crate) const ALL: [Self; 4] = [Self::Done, Self::Failed, Self::Ended, Self::Dropped];
+    pub(crate) const ALL: [Self; 4] =
+        [Self::Succeeded, Self::Failed, Self::TimedOut, Self::Dropped];
 
-    /// Its name in metrics.
+    /// Returns the value of the `result` label in metrics.
     pub(crate) const fn label(self) -> &'static str {
         match self {
-            Self::Done => "ok",
+            Self::Succeeded => "ok",
             Self::Failed => "failed",
-            Self::Ended => "timeout",
+            Self::TimedOut => "timeout",
             Self::Dropped => "dropped",
         }
     }
 }
 
-/// Runs a command, and ends it with all that it has started if it takes too long, or if nobody waits for it any more.
-pub(crate) async fn run(command: Command, input: Body, time_max: Duration) -> Ran {
-    let attempt = attempt(command, input, time_max).await;
-    attempt.unwrap_or_else(|error| Ran {
-        outcome: Outcome::Failed,
-        // What shells say of a command that they cannot start.
-        code: 126,
-        answer: Vec::new(),
-        said: error.to_string().into(),
-    })
+/// Runs `command` with `input` on stdin.
+///
+/// Its whole process group is terminated if it exceeds `time_limit` or if the future is dropped.
+pub(crate) async fn run(command: Command, input: Body, time_limit: Duration) -> RunOutput {
+    try_run(command, input, time_limit)
+        .await
+        .unwrap_or_else(|error| RunOutput {
+            outcome: Outcome::Failed,
+            // The exit code that shells use for a command that cannot be executed.
+            code: 126,
+            stdout: Vec::new(),
+            stderr: error.to_string().into(),
+        })
 }
 
-async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::Result<Ran> {
+async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io::Result<RunOutput> {
     command.stdin(Stdio::piped()).stderr(Stdio::piped());
-    let mut group = Group::start(command)?;
+    let mut group = Group::spawn(command)?;
     let stdin = group.leader.stdin.take();
     let mut stdout = group.leader.stdout.take();
     let mut stderr = group.leader.stderr.take();
-    let (mut answer, mut said) = (Vec::new(), Vec::new());
+    let mut stdout_head = Vec::new();
+    let mut stderr_tail = Vec::new();
     let mut is_closed = false;
-    let ended = {
+    let exit = {
         let mut streams = pin!(async {
             tokio::join!(
-                feed(stdin, input),
-                keep_beginning(stdout.as_mut(), &mut answer),
-                keep_end(stderr.as_mut(), &mut said)
+                write_stdin(stdin, input),
+                read_head(stdout.as_mut(), &mut stdout_head),
+                read_tail(stderr.as_mut(), &mut stderr_tail)
             )
         });
-        let ended = timeout(time_max, async {
+        let wait = timeout(time_limit, async {
             loop {
                 tokio::select! {
                     status = group.leader.wait() => return status,
@@ -103,14 +109,14 @@ async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::R
                 }
             }
         });
-        let ended = ended.await;
-        if ended.is_err() {
-            group.end().await;
+        let exit = wait.await;
+        if exit.is_err() {
+            group.terminate().await;
         }
         if !is_closed {
-            is_closed = timeout(REST, streams).await.is_ok();
+            is_closed = timeout(OUTPUT_GRACE_PERIOD, streams).await.is_ok();
         }
-        ended
+        exit
     };
     if !is_closed {
         let pipes = [stdout.map(TryInto::try_into), stderr.map(TryInto::try_into)];
@@ -120,23 +126,25 @@ async fn attempt(mut command: Command, input: Body, time_max: Duration) -> io::R
             }
         }
     }
-    let (outcome, code) = match ended.map(|status| status.map(code)) {
-        Ok(Ok(0)) => (Outcome::Done, 0),
+    let (outcome, code) = match exit.map(|status| status.map(exit_code)) {
+        Ok(Ok(0)) => (Outcome::Succeeded, 0),
         Ok(status) => (Outcome::Failed, status?),
-        Err(_) => (Outcome::Ended, 128 + Signal::SIGTERM as i32),
+        Err(_) => (Outcome::TimedOut, 128 + Signal::SIGTERM as i32),
     };
-    Ok(Ran {
+    Ok(RunOutput {
         outcome,
         code,
-        answer,
-        said,
+        stdout: stdout_head,
+        stderr: stderr_tail,
     })
 }
 
-/// Discards what background jobs still write to `pipe`, because closing it would kill them with SIGPIPE.
+/// Discards what background jobs still write to `pipe`, because closing it would kill them with
+/// SIGPIPE.
 ///
-/// The reader is a process rather than a task, so that jobs survive a restart of the agent and cost it neither file
-/// descriptors nor CPU. It exits when the last writer closes the pipe, and tokio reaps it.
+/// The reader is a process rather than a task, so that jobs survive a restart of the agent and cost
+/// it neither file descriptors nor CPU. It exits when the last writer closes the pipe, and tokio
+/// reaps it.
 fn spawn_drain(pipe: Stdio) -> io::Result<()> {
     let mut cat = Command::new("cat");
     cat
@@ -146,24 +154,25 @@ fn spawn_drain(pipe: Stdio) -> io::Result<()> {
         .stdin(pipe)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
-        // Ctrl-C in the agent's terminal does not reach the jobs, so it must not reach their reader.
+        // Ctrl-C in the agent's terminal does not reach the jobs, so it must not reach their
+        // reader.
         .process_group(0);
     tokio::process::Command::from(cat).spawn().map(drop)
 }
 
-fn code(status: ExitStatus) -> i32 {
+fn exit_code(status: ExitStatus) -> i32 {
     let signal = || 128 + status.signal().unwrap_or_default();
     status.code().unwrap_or_else(signal)
 }
 
-/// A command that leads a process group of its own. If this is dropped while it runs, the group gets SIGTERM.
+/// The process group of a command. Dropping it while the leader runs sends SIGTERM to the group.
 struct Group {
     leader: Child,
     id: Pid,
 }
 
 impl Group {
-    fn start(mut command: Command) -> io::Result<Self> {
+    fn spawn(mut command: Command) -> io::Result<Self> {
         command.process_group(0);
         let leader = tokio::process::Command::from(command).spawn()?;
         let id = leader.id().and_then(|id| i32::try_from(id).ok());
@@ -173,20 +182,20 @@ impl Group {
         Ok(Self { leader, id })
     }
 
-    /// Returns whether there is such a group.
+    /// Sends `signal` to the group, or only probes it if `None`. Returns whether the group exists.
     fn signal(&self, signal: Option<Signal>) -> bool {
         killpg(self.id, signal).is_ok()
     }
 
-    async fn end(&mut self) {
+    async fn terminate(&mut self) {
         self.signal(Some(Signal::SIGTERM));
-        let ended = async {
+        let exit = async {
             let _ = self.leader.wait().await;
             while self.signal(None) {
-                sleep(LOOK_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
-        if timeout(GRACE, ended).await.is_err() {
+        if timeout(KILL_GRACE_PERIOD, exit).await.is_err() {
             self.signal(Some(Signal::SIGKILL));
             let _ = self.leader.wait().await;
         }
@@ -196,14 +205,14 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         awaited().remove(&self.id);
-        // What a command has left behind may go on.
+        // Background jobs of a command that has exited keep running.
         if self.leader.id().is_some() {
             self.signal(Some(Signal::SIGTERM));
         }
     }
 }
 
-async fn feed(stdin: Option<ChildStdin>, input: Body) {
+async fn write_stdin(stdin: Option<ChildStdin>, input: Body) {
     let (Some(mut stdin), mut input) = (stdin, pin!(input)) else {
         return;
     };
@@ -218,8 +227,8 @@ async fn feed(stdin: Option<ChildStdin>, input: Body) {
     }
 }
 
-/// Keeps one byte more than an answer can have.
-async fn keep_beginning(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
+/// Drains `stream`, keeping one byte more than fits in a response so that overflow is detectable.
+async fn read_head(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut stream) = stream else {
         return;
     };
@@ -228,12 +237,12 @@ async fn keep_beginning(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u
     let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
 }
 
-async fn keep_end(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
+async fn read_tail(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut stream) = stream else {
         return;
     };
     while stream.read_buf(kept).await.is_ok_and(|read| read > 0) {
-        let excess = kept.len().saturating_sub(SAID_BYTES_MAX);
+        let excess = kept.len().saturating_sub(STDERR_BYTES_MAX);
         kept.drain(..excess);
     }
 }
@@ -250,28 +259,32 @@ mod tests {
     use super::*;
     use crate::daemon::tasks::in_time;
 
-    async fn shell(script: &str, input: &str, time_max: Duration) -> Ran {
+    async fn shell(script: &str, input: &str, time_limit: Duration) -> RunOutput {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]);
-        run(command, Body::from(input.to_owned()), time_max).await
+        run(command, Body::from(input.to_owned()), time_limit).await
     }
 
     #[tokio::test]
-    async fn command_can_ignore_its_input_and_leave_something_running() {
+    async fn command_can_ignore_stdin_and_leave_a_background_job() {
         let input = "x".repeat(1_000_000);
         let start = Instant::now();
         let script = "sleep 60 & echo $! >&2; exit 3";
-        let ran = shell(script, &input, TEN_SECONDS).await;
-        assert_eq!((ran.outcome, ran.code), (Outcome::Failed, 3));
+        let output = shell(script, &input, TEN_SECONDS).await;
+        assert_eq!((output.outcome, output.code), (Outcome::Failed, 3));
         assert!(start.elapsed() < TEN_SECONDS);
-        let left = String::from_utf8(ran.said).expect("text");
-        let script = format!("kill {left}");
-        assert_eq!(shell(&script, "", TEN_SECONDS).await.code, 0, "it goes on");
+        let job_pid = String::from_utf8(output.stderr).expect("UTF-8");
+        let script = format!("kill {job_pid}");
+        assert_eq!(
+            shell(&script, "", TEN_SECONDS).await.code,
+            0,
+            "the job is still running"
+        );
         let script =
             r#"test "$(wc -c)" = 1000000; e=$?; yes | head -c 9999 >&2; echo end >&2; exit $e"#;
-        let ran = shell(script, &input, TEN_SECONDS).await;
-        assert_eq!((ran.code, ran.said.len()), (0, SAID_BYTES_MAX));
-        assert!(ran.said.ends_with(b"end\n"));
+        let output = shell(script, &input, TEN_SECONDS).await;
+        assert_eq!((output.code, output.stderr.len()), (0, STDERR_BYTES_MAX));
+        assert!(output.stderr.ends_with(b"end\n"));
     }
 
     #[tokio::test]
@@ -285,25 +298,25 @@ mod tests {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]).current_dir(&directory);
         command.stdout(Stdio::piped());
-        let ran = run(command, Body::from(String::new()), TEN_SECONDS).await;
+        let output = run(command, Body::from(String::new()), TEN_SECONDS).await;
         fs::write(directory.join("go"), "").expect("a file");
-        assert_eq!(ran.outcome, Outcome::Done);
-        assert_eq!(ran.answer, b"started\n");
+        assert_eq!(output.outcome, Outcome::Succeeded);
+        assert_eq!(output.stdout, b"started\n");
 
         let status = timeout(TEN_SECONDS, async {
             loop {
                 match fs::read_to_string(directory.join("status")) {
                     Ok(status) if !status.is_empty() => return status,
-                    _ => sleep(LOOK_INTERVAL).await,
+                    _ => sleep(POLL_INTERVAL).await,
                 }
             }
         });
         assert_eq!(status.await.expect("the job finishes"), "0\n");
-        fs::remove_dir_all(&directory).expect("it is ours");
+        fs::remove_dir_all(&directory).expect("cleanup");
     }
 
-    /// Runs a script that writes a line once it is ready. Then the clock is paused, and `then` goes on.
-    async fn once_ready(script: &str, then: impl Future) -> Ran {
+    /// Runs `script`, waits for its first byte of output, pauses the clock and then awaits `then`.
+    async fn once_ready(script: &str, then: impl Future) -> RunOutput {
         let (mut reader, writer) = io::pipe().expect("a pipe");
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]).stdout(writer);
@@ -318,24 +331,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn command_that_takes_too_long_ends_with_all_that_it_started() {
+    async fn timeout_terminates_the_process_group() {
         let script = "(trap 'echo bye >&2; exit' TERM; echo; while :; do sleep 0.01; done) & wait";
         let then = async {
             advance(TEN_SECONDS).await;
             resume();
         };
-        let ran = once_ready(script, then).await;
-        assert_eq!((ran.outcome, ran.code), (Outcome::Ended, 143));
-        assert!(ran.said.ends_with(b"bye\n"));
+        let output = once_ready(script, then).await;
+        assert_eq!((output.outcome, output.code), (Outcome::TimedOut, 143));
+        assert!(output.stderr.ends_with(b"bye\n"));
     }
 
     #[tokio::test]
     async fn command_that_ignores_sigterm_is_killed_five_seconds_later() {
-        let (start, really) = (tokio::time::Instant::now(), Instant::now());
-        let ran = once_ready("trap '' TERM; echo; sleep 60", async {}).await;
-        assert_eq!(ran.outcome, Outcome::Ended);
+        let start = tokio::time::Instant::now();
+        let real_start = Instant::now();
+        let output = once_ready("trap '' TERM; echo; sleep 60", async {}).await;
+        assert_eq!(output.outcome, Outcome::TimedOut);
         assert!((15..18).contains(&start.elapsed().as_secs()));
-        assert!(really.elapsed() < TEN_SECONDS);
+        assert!(real_start.elapsed() < TEN_SECONDS);
     }
 
     const TEN_SECONDS: Duration = Duration::from_secs(10);

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use nix::unistd::Pid;
 
-/// The children whose exit status a handler waits for. Tokio reaps those.
+/// Locks the set of children whose exit status a handler awaits. Tokio reaps those.
 pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
     static AWAITED: Mutex<BTreeSet<Pid>> = Mutex::new(BTreeSet::new());
     AWAITED.lock().unwrap_or_else(PoisonError::into_inner)

@@ -1,4 +1,4 @@
-//! Runs the command of a handler.
+//! Environment, concurrency limits and logging for the runs of one handler.
 
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -13,12 +13,13 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
-use crate::handlers::metrics::Counts;
-use crate::handlers::process::{Outcome, Ran, run};
+use crate::handlers::metrics::Counters;
+use crate::handlers::process::{Outcome, RunOutput, run};
 use crate::handlers::spec::Handler;
 use crate::util::names::name_or_addr;
 
-/// What belongs to the agent alone: its secret, and what systemd tells this process.
+/// Environment variables that handlers do not inherit: the cluster secret and the agent's own
+/// service settings.
 const NOT_INHERITED: [&str; 18] = [
     "FOCA_SECRET",
     "FOCA_AGENT",
@@ -40,21 +41,21 @@ const NOT_INHERITED: [&str; 18] = [
     "WATCHDOG_USEC",
 ];
 
-/// Questions that a handler answers at the same time.
-const ANSWERS_MAX: usize = 8;
+/// The number of queries that one handler processes concurrently.
+const CONCURRENT_QUERIES_MAX: usize = 8;
 
-/// A handler at work.
+/// A handler and its runtime state.
 pub(crate) struct Runner {
     pub(crate) handler: Handler,
     pub(crate) handle: Handle,
-    pub(crate) counts: Counts,
-    /// Its answers under way.
-    pub(crate) answers: Semaphore,
-    /// All other runs come one after the other.
-    turn: Semaphore,
-    /// The control socket of this agent.
+    pub(crate) counters: Counters,
+    /// Limits concurrent query runs to [`CONCURRENT_QUERIES_MAX`].
+    pub(crate) query_slots: Semaphore,
+    /// Serializes all runs other than queries.
+    serial: Semaphore,
+    /// The path of the control socket, passed to commands as `FOCA_AGENT`.
     socket: Option<PathBuf>,
-    /// This agent's last entry, which the view lacks after a leave.
+    /// The last known entry of the local member, which the view no longer has after a leave.
     me: Mutex<Option<MemberView>>,
 }
 
@@ -63,69 +64,72 @@ impl Runner {
         Self {
             handler,
             handle: handle.clone(),
-            counts: Counts::default(),
-            answers: Semaphore::new(ANSWERS_MAX),
-            turn: Semaphore::new(1),
+            counters: Counters::default(),
+            query_slots: Semaphore::new(CONCURRENT_QUERIES_MAX),
+            serial: Semaphore::new(1),
             socket: socket.map(socket_for_handlers),
             me: Mutex::new(handle.view().me().cloned()),
         }
     }
 
-    /// Whether the filters accept the sender of an event or a question.
+    /// Returns whether the handler's filters match the sender of an event or query.
     pub(crate) fn accepts_from(&self, from: &NodeId) -> bool {
         let view = self.handle.view();
         let sender = view.get(&from.socket_addr());
-        self.handler.filters.is_empty() || sender.is_some_and(|it| self.handler.accepts(it))
+        self.handler.filters.is_empty() || sender.is_some_and(|member| self.handler.accepts(member))
     }
 
-    /// Records this agent's entry for the variables of later runs.
+    /// Records the local member's entry for the environment of later runs.
     pub(crate) fn set_me(&self, me: &MemberView) {
         *self.me.lock().unwrap_or_else(PoisonError::into_inner) = Some(me.clone());
     }
 
-    /// Counts an event that found the queue full, and says so the first time.
+    /// Counts an event dropped because the queue was full. Logs a warning for the first one.
     pub(crate) fn drop_event(&self) {
-        let dropped = self.counts.add(Outcome::Dropped, Duration::ZERO, None);
+        let dropped = self.counters.add(Outcome::Dropped, Duration::ZERO, None);
         if dropped == 1 {
             let handler = &self.handler;
-            warn!("handler {handler} is too slow, and misses events; /metrics counts them");
+            warn!("handler {handler} is too slow: dropping events (counted in /metrics)");
         }
     }
 
-    /// Runs the command when it is its turn. Returns whether it succeeded.
+    /// Runs the command once earlier runs have finished, and returns whether it succeeded.
     pub(crate) async fn run(&self, variables: &[(&str, &str)], input: Body) -> bool {
-        // Nobody closes it.
-        let _turn = self.turn.acquire().await;
-        // What it prints is seen where the agent's lines are.
-        let ran = self.finish(variables, input, Stdio::inherit()).await;
-        ran.outcome == Outcome::Done
+        // The semaphore is never closed.
+        let _permit = self.serial.acquire().await;
+        let output = self.execute(variables, input, Stdio::inherit()).await;
+        output.outcome == Outcome::Succeeded
     }
 
-    /// Runs the command at once, and keeps what it prints.
-    pub(crate) async fn answer(&self, variables: &[(&str, &str)], input: Body) -> Ran {
-        self.finish(variables, input, Stdio::piped()).await
+    /// Runs the command without waiting for other runs, and captures its stdout.
+    pub(crate) async fn run_query(&self, variables: &[(&str, &str)], input: Body) -> RunOutput {
+        self.execute(variables, input, Stdio::piped()).await
     }
 
-    async fn finish(&self, variables: &[(&str, &str)], input: Body, stdout: Stdio) -> Ran {
+    async fn execute(&self, variables: &[(&str, &str)], input: Body, stdout: Stdio) -> RunOutput {
         let mut command = self.command();
         command.envs(variables.iter().copied()).stdout(stdout);
         let start = Instant::now();
-        let ran = run(command, input, self.handler.time_max).await;
-        self.counts
-            .add(ran.outcome, start.elapsed(), Some(ran.code));
-        let (handler, said) = (&self.handler, one_line(&ran.said));
-        match ran.outcome {
-            Outcome::Done | Outcome::Dropped => debug!("handler {handler} has run{said}"),
-            Outcome::Failed => warn!("handler {handler} failed with exit code {}{said}", ran.code),
-            Outcome::Ended => {
-                let time = self.handler.time_max;
-                warn!("handler {handler} was ended, because it took longer than {time:?}{said}");
+        let output = run(command, input, self.handler.time_limit).await;
+        self.counters
+            .add(output.outcome, start.elapsed(), Some(output.code));
+        let handler = &self.handler;
+        let stderr = stderr_suffix(&output.stderr);
+        match output.outcome {
+            Outcome::Succeeded | Outcome::Dropped => debug!("handler {handler} finished{stderr}"),
+            Outcome::Failed => warn!(
+                "handler {handler} failed with exit code {}{stderr}",
+                output.code
+            ),
+            Outcome::TimedOut => {
+                let time = self.handler.time_limit;
+                warn!("handler {handler} timed out after {time:?}{stderr}");
             }
         }
-        ran
+        output
     }
 
-    /// The command with the variables that all handlers have.
+    /// Builds the shell command with the environment common to all events.
     fn command(&self) -> Command {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", &self.handler.command]);
@@ -144,15 +148,17 @@ impl Runner {
             command.env("SERF_SELF_NAME", name_or_addr(me));
             command.env("SERF_SELF_ROLE", me.tag("role"));
             for (key, value) in me.tags().iter().filter(|(key, _)| *key != "name") {
-                command.env(format!("SERF_TAG_{}", variable(key)), value);
+                command.env(format!("SERF_TAG_{}", tag_variable(key)), value);
             }
         }
         command
     }
 }
 
-/// The absolute path, because a handler may change its directory, unless only the relative one is
-/// short enough to connect to.
+/// Returns the socket path to pass to handlers.
+///
+/// The path is made absolute because a handler may change directory, unless that would make it too
+/// long to connect to.
 fn socket_for_handlers(path: &Path) -> PathBuf {
     std::path::absolute(path)
         .ok()
@@ -160,18 +166,21 @@ fn socket_for_handlers(path: &Path) -> PathBuf {
         .unwrap_or_else(|| path.to_owned())
 }
 
-/// The key of a tag as serf writes it in the names of variables.
-fn variable(key: &str) -> String {
+/// Converts a tag key to the suffix of its `SERF_TAG_*` variable, as serf does.
+fn tag_variable(key: &str) -> String {
     let is_kept = |char: char| char.is_ascii_uppercase() || char.is_ascii_digit();
     let upper = key.to_uppercase();
     upper.replace(|char| !is_kept(char), "_")
 }
 
-/// What a command said, behind a colon.
-fn one_line(said: &[u8]) -> String {
-    let said = String::from_utf8_lossy(said);
-    let lines = said.lines().map(str::trim).filter(|line| !line.is_empty());
-    let lines: Vec<&str> = lines.collect();
+/// Formats stderr as a single-line suffix for a log message: `": line / line"`, or empty.
+fn stderr_suffix(stderr: &[u8]) -> String {
+    let stderr = String::from_utf8_lossy(stderr);
+    let lines: Vec<&str> = stderr
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .collect();
     match lines.is_empty() {
         true => String::new(),
         false => sanitize(&format!(": {}", lines.join(" / ")).replace('\t', " ")),

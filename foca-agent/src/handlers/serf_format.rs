@@ -1,11 +1,11 @@
-//! Members in the lines that handlers of serf read.
+//! The line format in which serf passes members to handlers on stdin.
 
 use foca_runtime_tokio::MemberView;
 use foca_runtime_tokio::text::sanitize;
 
 use crate::util::names::name_or_addr;
 
-/// The name, the address without its port, the role, and all tags, with tabs between them.
+/// Formats a member as a tab-separated line: name, IP address, role and tags.
 pub(crate) fn line(member: &MemberView) -> String {
     // The name is in the first column.
     let tags = member.tags().iter().filter(|(key, _)| *key != "name");

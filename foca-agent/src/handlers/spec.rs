@@ -1,4 +1,4 @@
-//! What `--handler` says: a command, and when it runs.
+//! Parsing and validation of `--handler` options and `[[handler]]` tables.
 
 use std::time::Duration;
 
@@ -11,16 +11,17 @@ use crate::control::filter_check::{Finding, check_filters};
 use crate::daemon::internal_queries::OWN;
 use crate::util::time::parse_time;
 
-/// Stands for all events, as in serf.
+/// Matches all events, as in serf.
 const ALL: &str = "*";
 
-/// The members have changed. Unlike all others, it is for a command that wants to know the list, and not what happened.
+/// The event whose handler receives the full member list instead of individual changes.
 pub(crate) const MEMBERS: &str = "members";
 
 pub(crate) const LEAVE: &str = "member-leave";
 
-/// The member events of serf. Those of one update run in this order, so an address is released before it is reused.
-pub(crate) const OF_MEMBERS: [&str; 5] = [
+/// The member events of serf. Those of one update run in this order, so an address is released
+/// before it is reused.
+pub(crate) const MEMBER_EVENTS: [&str; 5] = [
     LEAVE,
     "member-failed",
     "member-reap",
@@ -28,51 +29,52 @@ pub(crate) const OF_MEMBERS: [&str; 5] = [
     "member-update",
 ];
 
-/// A member has told all others something. `user:NAME` stands for one kind of event.
+/// Matches every user event. `user:NAME` matches those with one name.
 pub(crate) const USER: &str = "user";
 
-/// A member asks this one, and the command answers. `query:NAME` stands for one kind of question.
+/// Matches every query, and the command's stdout is the response. `query:NAME` matches those with
+/// one name.
 pub(crate) const QUERY: &str = "query";
 
-/// How long a command may run, if the option says nothing else.
-const TIME_MAX: Duration = Duration::from_secs(60);
+/// The timeout of a command whose handler sets none.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A command, and when it runs.
+/// A shell command and the events that trigger it.
 #[derive(Clone, Debug)]
 pub(crate) struct Handler {
     pub(crate) on: Vec<String>,
-    /// All of them must accept a member.
+    /// Tag filters, all of which must match the member that an event concerns or comes from.
     pub(crate) filters: Vec<Filter>,
     pub(crate) command: String,
-    pub(crate) time_max: Duration,
+    pub(crate) time_limit: Duration,
 }
 
-/// A handler in a configuration file, where it can say more.
+/// The table form of a handler, which also allows filters and a timeout.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Table {
     #[serde(default)]
-    on: Texts,
+    on: OneOrMany,
     #[serde(default, rename = "where")]
-    filters: Texts,
+    filters: OneOrMany,
     run: String,
     timeout: Option<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Texts {
+enum OneOrMany {
     One(String),
     Many(Vec<String>),
 }
 
-impl Default for Texts {
+impl Default for OneOrMany {
     fn default() -> Self {
         Self::Many(Vec::new())
     }
 }
 
-impl Texts {
+impl OneOrMany {
     fn as_slice(&self) -> &[String] {
         match self {
             Self::One(text) => std::slice::from_ref(text),
@@ -81,47 +83,50 @@ impl Texts {
     }
 }
 
-/// Parses `[WHAT=]COMMAND` as serf does, or the JSON of a table.
+/// Parses serf's `[EVENTS=]COMMAND` syntax, or a handler table encoded as JSON.
 pub(crate) fn parse_handler(text: &str) -> Result<Handler, String> {
     if text.starts_with('{') {
         let table: Table = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        return Handler::of(table);
+        return Handler::from_table(table);
     }
     let (on, run) = text.split_once('=').unwrap_or((ALL, text));
-    Handler::of(Table {
-        on: Texts::One(on.to_owned()),
-        filters: Texts::default(),
+    Handler::from_table(Table {
+        on: OneOrMany::One(on.to_owned()),
+        filters: OneOrMany::default(),
         run: run.to_owned(),
         timeout: None,
     })
 }
 
 impl Handler {
-    fn of(table: Table) -> Result<Self, String> {
-        let words = table.on.as_slice().iter().flat_map(|text| text.split(','));
-        let mut on: Vec<String> = words.map(|word| word.trim().to_owned()).collect();
-        on.retain(|word| !word.is_empty());
+    fn from_table(table: Table) -> Result<Self, String> {
+        let events = table.on.as_slice().iter().flat_map(|text| text.split(','));
+        let mut on: Vec<String> = events.map(|event| event.trim().to_owned()).collect();
+        on.retain(|event| !event.is_empty());
         if on.is_empty() {
             on.push(ALL.to_owned());
         }
-        on.iter().try_for_each(|word| check(word))?;
-        if on.len() > 1 && on.iter().any(|word| word == MEMBERS) {
-            return Err("members needs a handler of its own".to_owned());
+        on.iter().try_for_each(|event| check_event(event))?;
+        if on.len() > 1 && on.iter().any(|event| event == MEMBERS) {
+            return Err("`members` cannot be combined with other events".to_owned());
         }
         if table.run.trim().is_empty() {
-            return Err("there is no command".to_owned());
+            return Err("the command is empty".to_owned());
         }
-        let filters = table.filters.as_slice().iter();
-        let filters = filters.map(|text| Filter::read(text));
-        let time_max = table.timeout.as_deref().map(parse_time).transpose()?;
-        if time_max.is_some_and(|time| time.is_zero()) {
-            return Err("a command needs some time: timeout is at least 1s".to_owned());
+        let filters = table
+            .filters
+            .as_slice()
+            .iter()
+            .map(|text| Filter::read(text));
+        let time_limit = table.timeout.as_deref().map(parse_time).transpose()?;
+        if time_limit.is_some_and(|time| time.is_zero()) {
+            return Err("the timeout must be at least 1s".to_owned());
         }
         Ok(Self {
             on,
             filters: filters.collect::<Result<_, String>>()?,
             command: table.run,
-            time_max: time_max.unwrap_or(TIME_MAX),
+            time_limit: time_limit.unwrap_or(DEFAULT_TIMEOUT),
         })
     }
 
@@ -144,73 +149,83 @@ impl Handler {
             .is_some()
     }
 
-    /// Whether it gets the list of members, and not events.
-    pub(crate) fn is_for_list(&self) -> bool {
+    /// Returns whether this is a `members` handler, which receives the full member list.
+    pub(crate) fn is_list_handler(&self) -> bool {
         self.on == [MEMBERS]
     }
 
-    /// Whether it runs for an event.
-    pub(crate) fn is_for(&self, event: &str) -> bool {
-        self.on.iter().any(|word| word == ALL || word == event)
+    /// Returns whether the handler subscribes to `event`, explicitly or through `*`.
+    pub(crate) fn subscribes_to(&self, event: &str) -> bool {
+        self.on
+            .iter()
+            .any(|pattern| pattern == ALL || pattern == event)
     }
 
-    /// Whether it runs for events or questions of this very name.
-    pub(crate) fn is_for_name(&self, event: &str, name: &str) -> bool {
-        let mut named = self.on.iter().filter_map(|word| word.split_once(':'));
-        named.any(|it| it == (event, name))
+    /// Returns whether the handler subscribes to exactly `event:name`, such as `user:deploy`.
+    pub(crate) fn subscribes_to_name(&self, event: &str, name: &str) -> bool {
+        let mut named = self.on.iter().filter_map(|pattern| pattern.split_once(':'));
+        named.any(|pair| pair == (event, name))
     }
 
-    /// The same for an agent to which anybody can say something: only for what happens to members.
+    /// Narrows `*` to the member events, for an agent that does not authenticate its peers.
     pub(crate) fn of_members(mut self) -> Self {
-        if self.on.iter().any(|word| word == ALL) {
+        if self.on.iter().any(|event| event == ALL) {
             warn!(
-                "handler {self} hears of members only: events and questions of others need a secret, or --plaintext send"
+                "handler {self} runs only for member events: user events and queries \
+                 need a secret, or --plaintext send"
             );
-            self.on = OF_MEMBERS.map(str::to_owned).to_vec();
+            self.on = MEMBER_EVENTS.map(str::to_owned).to_vec();
         }
         self
     }
 
-    /// Whether other members can make it run by what they say.
+    /// Returns whether the handler explicitly subscribes to user events or queries, which any peer
+    /// can send.
     pub(crate) fn obeys_others(&self) -> bool {
-        let is_said = |word: &String| word.starts_with(USER) || word.starts_with(QUERY);
-        self.on.iter().any(is_said)
+        let is_remote = |event: &String| event.starts_with(USER) || event.starts_with(QUERY);
+        self.on.iter().any(is_remote)
     }
 }
 
-/// Whether `name` is valid for an event or a query.
+/// Returns whether `name` is valid for an event or a query.
 ///
-/// Peers choose names and scripts build paths and commands from them, so `/`, whitespace and shell syntax are rejected.
+/// Peers choose names and scripts build paths and commands from them, so `/`, whitespace and shell
+/// syntax are rejected.
 pub(crate) fn is_name(name: &str) -> bool {
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-:".contains(char);
     (1..=QUESTION_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
 }
 
-/// Whether handlers can have events and questions of this name, because it is none of the agent's own.
-pub(crate) fn is_for_handlers(name: &str) -> bool {
+/// Returns whether `name` is a valid event or query name that is not reserved for the agent.
+pub(crate) fn is_user_name(name: &str) -> bool {
     is_name(name) && !name.starts_with(OWN)
 }
 
-/// As the option has it.
+/// Formats the handler as `EVENTS=COMMAND`.
 impl std::fmt::Display for Handler {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}={}", self.on.join(","), self.command)
     }
 }
 
-fn check(word: &str) -> Result<(), String> {
+fn check_event(event: &str) -> Result<(), String> {
     let others = [ALL, MEMBERS, USER, QUERY];
-    if others.contains(&word) || OF_MEMBERS.contains(&word) {
+    if others.contains(&event) || MEMBER_EVENTS.contains(&event) {
         return Ok(());
     }
-    if let Some((USER | QUERY, name)) = word.split_once(':') {
-        let problem =
-            || format!("{name:?} is no name: it has letters, digits, `.`, `:`, `-` and `_`");
-        return is_for_handlers(name).then_some(()).ok_or_else(problem);
+    if let Some((USER | QUERY, name)) = event.split_once(':') {
+        let problem = || {
+            format!(
+                "invalid name {name:?}: use letters, digits, `.`, `:`, `-` and `_`, \
+                 and do not start with `{OWN}`"
+            )
+        };
+        return is_user_name(name).then_some(()).ok_or_else(problem);
     }
     Err(format!(
-        "{word:?} is no event: those are {}, {USER}, {QUERY} and {MEMBERS}; a command that has a `=` needs `*=` in front",
-        OF_MEMBERS.join(", ")
+        "unknown event {event:?}: expected {}, {USER}, {QUERY} or {MEMBERS}; \
+         prefix a command that contains `=` with `*=`",
+        MEMBER_EVENTS.join(", ")
     ))
 }
 
@@ -219,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn handlers_are_read_as_serf_reads_them() {
+    fn parses_serf_syntax_and_tables() {
         let cases = [
             ("a.sh -v", "*=a.sh -v"),
             ("=a.sh", "*=a.sh"),
@@ -239,20 +254,20 @@ mod tests {
         assert_eq!(handler.filters, ["role=web".parse().expect("valid")]);
         let spaced = parse_handler(r#"{"where":["role = web"],"run":"a.sh"}"#).expect("valid");
         assert_eq!(spaced.filters, handler.filters);
-        assert_eq!(handler.time_max, Duration::from_secs(300));
-        assert!(handler.is_for("member-join") && !handler.is_for("member-leave"));
+        assert_eq!(handler.time_limit, Duration::from_secs(300));
+        assert!(handler.subscribes_to("member-join") && !handler.subscribes_to("member-leave"));
         for (text, problem) in [
-            ("A=1 a.sh", "\"A\" is no event"),
-            ("member-join=", "there is no command"),
-            ("query:a/b=a.sh", "\"a/b\" is no name"),
-            ("user:_own=a.sh", "\"_own\" is no name"),
-            ("members,member-join=a.sh", "a handler of its own"),
+            ("A=1 a.sh", "unknown event \"A\""),
+            ("member-join=", "the command is empty"),
+            ("query:a/b=a.sh", "invalid name \"a/b\""),
+            ("user:_own=a.sh", "invalid name \"_own\""),
+            ("members,member-join=a.sh", "cannot be combined"),
             (r#"{"run":"a","wher":"b=c"}"#, "unknown field `wher`"),
             (r#"{"run":"a","timeout":"0"}"#, "at least 1s"),
             (r#"{"run":"a","where":"b"}"#, "invalid filter \"b\""),
         ] {
-            let refused = parse_handler(text).expect_err(text);
-            assert!(refused.contains(problem), "{refused}");
+            let error = parse_handler(text).expect_err(text);
+            assert!(error.contains(problem), "{error}");
         }
     }
 }

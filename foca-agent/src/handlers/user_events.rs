@@ -1,4 +1,4 @@
-//! Handlers of what other members tell and ask.
+//! Dispatch of user events and queries to handlers.
 
 use std::sync::Arc;
 
@@ -10,44 +10,45 @@ use tokio::time::timeout;
 use crate::daemon::tasks::spawn;
 use crate::handlers::process::Outcome;
 use crate::handlers::runner::Runner;
-use crate::handlers::spec::{QUERY, USER, is_for_handlers};
+use crate::handlers::spec::{QUERY, USER, is_user_name};
 
-/// Most events that wait for a command. More are dropped.
-pub(crate) const WAITING_MAX: usize = 64;
+/// Capacity of each handler's user event queue. Further events are dropped.
+pub(crate) const QUEUE_CAPACITY: usize = 64;
 
-/// Follows an answer that was cut.
-const CUT: &str = "\n(an answer has at most 1,024 bytes)";
+/// Appended to a truncated response.
+const TRUNCATION_NOTICE: &str = "\n(response truncated to 1,024 bytes)";
 
-/// An event for a command.
-pub(crate) struct Told {
+/// A user event that is waiting for its handler.
+pub(crate) struct QueuedEvent {
     from: NodeId,
     time: u32,
     event: NamedEvent,
 }
 
-/// Puts an event in the queues of the handlers that want it.
-pub(crate) fn tell(
-    handlers: &[(Arc<Runner>, mpsc::Sender<Told>)],
+/// Queues a user event for every handler that subscribes to it.
+pub(crate) fn dispatch_event(
+    handlers: &[(Arc<Runner>, mpsc::Sender<QueuedEvent>)],
     from: NodeId,
     time: u32,
     event: &NamedEvent,
 ) {
     for (runner, queue) in handlers {
         let handler = &runner.handler;
-        let is_wanted = handler.is_for(USER) || handler.is_for_name(USER, &event.name);
-        if !is_for_handlers(&event.name) || !is_wanted || !runner.accepts_from(&from) {
+        let is_wanted =
+            handler.subscribes_to(USER) || handler.subscribes_to_name(USER, &event.name);
+        if !is_user_name(&event.name) || !is_wanted || !runner.accepts_from(&from) {
             continue;
         }
         let event = event.clone();
-        if queue.try_send(Told { from, time, event }).is_err() {
+        if queue.try_send(QueuedEvent { from, time, event }).is_err() {
             runner.drop_event();
         }
     }
 }
 
-/// Runs the command for one event after the other.
-pub(crate) async fn follow(runner: &Runner, mut events: mpsc::Receiver<Told>) {
-    while let Some(Told { from, time, event }) = events.recv().await {
+/// Runs the handler for each queued event, in order.
+pub(crate) async fn run(runner: &Runner, mut events: mpsc::Receiver<QueuedEvent>) {
+    while let Some(QueuedEvent { from, time, event }) = events.recv().await {
         let variables = [
             ("SERF_EVENT", USER),
             ("SERF_USER_EVENT", &event.name),
@@ -58,55 +59,60 @@ pub(crate) async fn follow(runner: &Runner, mut events: mpsc::Receiver<Told>) {
     }
 }
 
-/// Lets one handler answer: the first that names the question, or else the first for all. If there is none, the question is
-/// dropped, and the other member is told so.
-pub(crate) fn ask(handlers: &[(Arc<Runner>, mpsc::Sender<Told>)], question: Question) {
-    if !is_for_handlers(&question.name) {
+/// Passes a query to the first handler that subscribes to its name, or else to the first that
+/// subscribes to all queries.
+///
+/// If there is none, the query is dropped, which tells the sender that it is unhandled.
+pub(crate) fn dispatch_query(
+    handlers: &[(Arc<Runner>, mpsc::Sender<QueuedEvent>)],
+    query: Question,
+) {
+    if !is_user_name(&query.name) {
         return;
     }
     let runners = || handlers.iter().map(|(runner, _)| runner);
-    let mut runners_for_from = runners().filter(|it| it.accepts_from(&question.from));
-    let named = runners_for_from
+    let mut candidates = runners().filter(|runner| runner.accepts_from(&query.from));
+    let named = candidates
         .clone()
-        .find(|it| it.handler.is_for_name(QUERY, &question.name));
-    let runner = named.or_else(|| runners_for_from.find(|it| it.handler.is_for(QUERY)));
+        .find(|runner| runner.handler.subscribes_to_name(QUERY, &query.name));
+    let runner = named.or_else(|| candidates.find(|runner| runner.handler.subscribes_to(QUERY)));
     if let Some(runner) = runner.cloned() {
         spawn(async move {
-            // The other member does not wait longer.
-            if let Ok(Ok(_turn)) = timeout(question.within, runner.answers.acquire()).await {
-                answer(&runner, question).await;
+            // Stop waiting for a slot once the sender has timed out.
+            if let Ok(Ok(_permit)) = timeout(query.within, runner.query_slots.acquire()).await {
+                respond(&runner, query).await;
             }
         });
     }
 }
 
-async fn answer(runner: &Runner, mut question: Question) {
-    let payload = payload(std::mem::take(&mut question.payload));
+async fn respond(runner: &Runner, mut query: Question) {
+    let payload = payload(std::mem::take(&mut query.payload));
     let variables = [
         ("SERF_EVENT", QUERY),
-        ("SERF_QUERY_NAME", &question.name),
+        ("SERF_QUERY_NAME", &query.name),
         ("SERF_QUERY_LTIME", "0"),
-        ("FOCA_FROM", &question.from.socket_addr().to_string()),
+        ("FOCA_FROM", &query.from.socket_addr().to_string()),
     ];
-    let ran = runner.answer(&variables, payload).await;
-    let mut text = ran.answer;
-    if ran.outcome == Outcome::Ended {
-        question.fail(1, "it took too long");
+    let output = runner.run_query(&variables, payload).await;
+    let mut text = output.stdout;
+    if output.outcome == Outcome::TimedOut {
+        query.fail(1, "handler timed out");
     } else if text.len() > ANSWER_BYTES_MAX {
-        // No program must take it for the whole answer.
-        text.truncate(ANSWER_BYTES_MAX - CUT.len());
+        // Respond with a failure, so that the sender cannot mistake this for the full output.
+        text.truncate(ANSWER_BYTES_MAX - TRUNCATION_NOTICE.len());
         text.pop_if(|last| *last == b'\n');
-        text.extend(CUT.as_bytes());
-        question.fail(1, text);
-    } else if ran.outcome == Outcome::Done {
-        // It is short enough.
-        let _ = question.answer(text);
+        text.extend(TRUNCATION_NOTICE.as_bytes());
+        query.fail(1, text);
+    } else if output.outcome == Outcome::Succeeded {
+        // This cannot fail, because the length was checked above.
+        let _ = query.answer(text);
     } else {
-        question.fail(ran.code.try_into().unwrap_or(u8::MAX), text);
+        query.fail(output.code.try_into().unwrap_or(u8::MAX), text);
     }
 }
 
-/// Most shells read nothing from a line without an end.
+/// Appends a missing final newline, because the shell's `read` fails on an unterminated line.
 fn payload(mut payload: Vec<u8>) -> Body {
     if payload.last().is_some_and(|last| *last != b'\n') {
         payload.push(b'\n');
@@ -127,28 +133,28 @@ mod tests {
     use crate::handlers::spec::parse_handler;
 
     #[tokio::test]
-    async fn events_without_room_are_counted() {
+    async fn dropped_events_are_counted() {
         let handle = alone();
         let handler = parse_handler("user:deploy=true").expect("valid");
         let runner = Arc::new(Runner::new(handler, &handle, None));
-        let (queue, events) = mpsc::channel(WAITING_MAX);
+        let (queue, events) = mpsc::channel(QUEUE_CAPACITY);
         let handlers = [(runner, queue)];
         for name in ["other", "deploy"] {
-            for _ in 0..WAITING_MAX + 3 {
+            for _ in 0..QUEUE_CAPACITY + 3 {
                 let event = NamedEvent::new(name, "v2");
-                tell(&handlers, handle.identity(), 1, &event);
+                dispatch_event(&handlers, handle.identity(), 1, &event);
             }
         }
         let [(runner, _)] = &handlers;
-        let shown = serde_json::to_value(runner.counts.show(1, &runner.handler, None));
-        assert_eq!(shown.expect("an object")["dropped"], 3);
-        assert_eq!(events.len(), WAITING_MAX);
+        let info = serde_json::to_value(runner.counters.info(1, &runner.handler, None));
+        assert_eq!(info.expect("an object")["dropped"], 3);
+        assert_eq!(events.len(), QUEUE_CAPACITY);
     }
 
     #[tokio::test]
-    async fn eight_questions_are_answered_at_a_time() {
+    async fn at_most_eight_queries_run_concurrently() {
         let directory = env::temp_dir().join(format!("foca-agent-answers-{}", process::id()));
-        fs::create_dir_all(&directory).expect("a folder");
+        fs::create_dir_all(&directory).expect("a directory");
         let [started, may_end] = ["started", "may-end"].map(|name| directory.join(name));
         let command = format!(
             "query:load=echo >> {started:?}; until test -e {may_end:?}; do sleep 0.05; done"
@@ -157,16 +163,18 @@ mod tests {
         let handler = parse_handler(&command).expect("valid");
         let (queue, _events) = mpsc::channel(1);
         let handlers = [(Arc::new(Runner::new(handler, &handle, None)), queue)];
-        let mut questions = handle.questions();
-        let asking = [(); 9].map(|()| {
+        let mut queries = handle.questions();
+        let tasks = [(); 9].map(|()| {
             let handle = handle.clone();
             tokio::spawn(async move {
-                let patience = Duration::from_secs(20);
-                handle.ask(&handle.identity(), "load", b"", patience).await
+                let time_limit = Duration::from_secs(20);
+                handle
+                    .ask(&handle.identity(), "load", b"", time_limit)
+                    .await
             })
         });
-        for _ in &asking {
-            ask(&handlers, in_time(questions.next()).await.expect("it runs"));
+        for _ in &tasks {
+            dispatch_query(&handlers, in_time(queries.next()).await.expect("it runs"));
         }
         let count = || fs::read(&started).map_or(0, |lines| lines.len());
         in_time(async {
@@ -178,10 +186,10 @@ mod tests {
         sleep(Duration::from_millis(200)).await;
         assert_eq!(count(), 8);
         fs::write(&may_end, "").expect("a file");
-        for answer in asking {
-            assert_eq!(answer.await.expect("no panic"), Ok(Vec::new()));
+        for task in tasks {
+            assert_eq!(task.await.expect("no panic"), Ok(Vec::new()));
         }
         assert_eq!(count(), 9);
-        fs::remove_dir_all(&directory).expect("it is ours");
+        fs::remove_dir_all(&directory).expect("cleanup");
     }
 }

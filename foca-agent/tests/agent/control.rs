@@ -214,7 +214,12 @@ fn agents_without_a_socket_run_on() {
     let mut run = command(&["run", "127.0.0.1:0"]);
     run.env("RUNTIME_DIRECTORY", &nowhere);
     let agent = Agent::of(run, directory.join("a"));
-    let has_warned = |agent: &Agent| agent.log().iter().any(|line| line.contains("no commands"));
+    let has_warned = |agent: &Agent| {
+        agent
+            .log()
+            .iter()
+            .any(|line| line.contains("no control socket"))
+    };
     assert!(has_warned(&agent), "{:?}", agent.log());
     let named = nowhere.join("socket");
     let output = finished(PATIENCE, {

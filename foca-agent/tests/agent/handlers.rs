@@ -109,7 +109,7 @@ run = "echo wrong >> $OUT"
     run.env("FOCA_SECRET", "nobody else has to know it");
     let agent = Agent::of(run, directory.join("members"));
     wait_for(&out, "member-join\n");
-    agent.wait_for_line("was ended, because it took longer than 3s: stuck");
+    agent.wait_for_line("timed out after 3s: stuck");
     agent.signal("TERM");
     assert_eq!(agent.end(PATIENCE).0, Some(0));
     wait_for(&out, "member-join\nended\n");
@@ -197,7 +197,7 @@ fn commands_hear_and_answer_other_members() {
     assert_eq!((code, &*answers), (1, failed));
     let (code, answers, _) = printed(&at_b, "query long db1");
     assert_eq!(code, 1);
-    assert!(answers.contains("db1: y\ndb1: (an answer has at most 1,024 bytes)\n"));
+    assert!(answers.contains("db1: y\ndb1: (response truncated to 1,024 bytes)\n"));
 
     for event in ["event other", "event deploy v2", "event deploy v3"] {
         assert_eq!(said(&at_b, event).0, 0);
@@ -255,7 +255,7 @@ fn orphans_are_reaped_by_pid_1() {
     let agent = Agent::of(run, directory("orphans").join("members"));
     agent.wait_for_line("failed with exit code 3");
     within(PATIENCE, "the handler times out", || {
-        let is_timeout = |line: &String| line.contains("took longer than 1s");
+        let is_timeout = |line: &String| line.contains("timed out after 1s");
         agent.log().iter().any(is_timeout).then_some(())
     });
     let children = |pid: &str| {

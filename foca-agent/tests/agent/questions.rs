@@ -26,7 +26,7 @@ fn members_answer_each_other() {
     assert!(error.starts_with("error: 2 of 2 members did not respond: web"));
     let mut answers: Vec<&str> = answers.lines().collect();
     answers.sort_unstable();
-    let nobody = ["web1", "web2"].map(|it| format!("{it}: no answer: nobody there answers load"));
+    let nobody = ["web1", "web2"].map(|it| format!("{it}: no answer: no handler for query load"));
     assert_eq!(answers, nobody);
     let unknown = "error: no member has such tags\n".to_owned();
     assert_eq!(said(&at_b, "query load role=wbe"), (11, unknown));
@@ -76,7 +76,7 @@ fn events_are_in_the_history(at_a: &Path, at_b: &Path) {
         Some(())
     });
     let (code, why) = said(at_a, "event _forget web2");
-    assert!(code == 1 && why.contains("_forget is no name"), "{why}");
+    assert!(code == 1 && why.contains("_forget is reserved"), "{why}");
     let (code, why) = said(at_a, "forget web2");
     assert!(code == 1 && why.contains("web2 is active"), "{why}");
 }
