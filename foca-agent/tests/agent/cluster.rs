@@ -3,7 +3,7 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use crate::process::{Agent, PATIENCE, directory, within};
+use crate::harness::{Agent, PATIENCE, directory, within};
 
 /// More than the maximum time for leaving.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(6);

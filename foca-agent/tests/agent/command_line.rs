@@ -1,6 +1,6 @@
 //! Output of `--help`, `--version` and invalid command lines.
 
-use crate::process::{PATIENCE, command, finished};
+use crate::harness::{PATIENCE, command, finished};
 
 fn said(arguments: &[&str], code: i32) -> String {
     let output = finished(PATIENCE, command(arguments));

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::process::{Agent, PATIENCE, command, directory, finished};
+use crate::harness::{Agent, PATIENCE, command, directory, finished};
 
 const UNKNOWN_KEY: &str = "unknown key zone: `foca-agent run --help` lists the options";
 

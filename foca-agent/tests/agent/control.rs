@@ -10,7 +10,7 @@ use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::process::{Agent, Killed, Lines, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, Killed, Lines, PATIENCE, command, directory, finished, within};
 
 /// The exit code of a command, and what it prints to stdout and to stderr.
 pub(crate) fn printed(agent: &Path, line: &str) -> (i32, String, String) {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::process::{PATIENCE, command, directory, finished};
+use crate::harness::{PATIENCE, command, directory, finished};
 
 /// Pages whose TOML blocks are all agent configuration.
 const PAGES: [&str; 2] = ["README.md", "../docs/OPERATING.md"];

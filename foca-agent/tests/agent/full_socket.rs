@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use foca_runtime_tokio::{Io as _, bind};
 use tokio::time::{sleep, timeout};
 
+use crate::harness::PATIENCE;
 use crate::namespace::{is_isolated, run};
-use crate::process::PATIENCE;
 
 /// Nobody has this address, so datagrams wait in the system until it gives up.
 const ABSENT: ([u8; 4], u16) = ([10, 9, 0, 2], 8000);

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::control::{Site, printed, said};
-use crate::process::{Agent, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
 /// A handler as people write it for serf.
 const SERF_HANDLER: &str = r#"

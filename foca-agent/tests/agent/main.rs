@@ -6,33 +6,33 @@ mod cluster;
 mod command_line;
 mod config;
 mod control;
-mod demonstration;
+mod demo;
+#[cfg(target_os = "linux")]
+mod dns;
 mod doc_examples;
-mod file;
 #[cfg(target_os = "linux")]
 mod full_socket;
 mod handlers;
-mod hostile;
-mod manifest;
+mod harness;
+mod http;
 #[cfg(target_os = "linux")]
-mod names;
+mod icmp;
+mod invalid_options;
+mod kubernetes;
+mod member_file;
 #[cfg(target_os = "linux")]
 mod namespace;
-mod parting;
-mod process;
-mod questions;
-mod refusals;
-#[cfg(target_os = "linux")]
-mod refused;
+mod query;
 mod roster;
 #[cfg(target_os = "linux")]
-mod routes;
+mod routing;
 mod secrets;
 #[cfg(target_os = "linux")]
 mod seed_aliases;
 mod serf;
+mod shutdown;
 mod state_file;
 #[cfg(target_os = "linux")]
 mod systemd;
 mod tags;
-mod web;
+mod untrusted_input;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::process::{PATIENCE, check_tool, finished};
+use crate::harness::{PATIENCE, check_tool, finished};
 
 /// Deadline of a whole test in a namespace.
 const TEST_TIMEOUT: Duration = Duration::from_secs(180);

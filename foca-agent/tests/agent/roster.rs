@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::control::{Site, printed, said};
-use crate::process::{Agent, PATIENCE, directory, within};
+use crate::harness::{Agent, PATIENCE, directory, within};
 
 /// A handler that logs each event with the name of the agent and of the member, and its file.
 fn recorder(test: &str) -> (String, PathBuf) {

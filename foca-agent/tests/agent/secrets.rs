@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 use crate::namespace::{is_isolated, stands_in};
-use crate::process::{Agent, PATIENCE, command, directory, finished, within};
 
 /// Writes files with one and with several secrets. Returns the two secrets.
 fn secrets(directory: &Path) -> [String; 2] {
@@ -367,8 +367,8 @@ fn secret_comes_from_the_environment_and_from_systemd() {
         .env("FOCA_SECRET", &one)
         .stdout(writer)
         .stderr(std::process::Stdio::piped());
-    let mut unread = crate::process::Killed(command.spawn().expect("it starts"));
-    let stderr = crate::process::Lines::of(unread.0.stderr.take().expect("piped"));
+    let mut unread = crate::harness::Killed(command.spawn().expect("it starts"));
+    let stderr = crate::harness::Lines::of(unread.0.stderr.take().expect("piped"));
     assert_eq!((unread.wait().code(), &*stderr.into_text()), (Some(0), ""));
 }
 

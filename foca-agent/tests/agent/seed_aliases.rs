@@ -1,7 +1,7 @@
 //! Joining through addresses that the seed does not advertise.
 
+use crate::harness::{Agent, command, directory};
 use crate::namespace::{is_isolated, run};
-use crate::process::{Agent, command, directory};
 
 const SECRET: &str = "1111111111111111111111111111111111111111111111111111111111111111";
 

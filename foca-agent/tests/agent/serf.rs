@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::control::{Site, printed, said};
-use crate::process::{PATIENCE, directory, within};
+use crate::harness::{PATIENCE, directory, within};
 
 #[test]
 fn event_and_query_names_can_contain_colons() {

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::control::{Site, said};
-use crate::process::{PATIENCE, command, directory, finished};
+use crate::harness::{PATIENCE, command, directory, finished};
 
 #[test]
 fn tags_are_acknowledged_only_once_they_are_saved() {

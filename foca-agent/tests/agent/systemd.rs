@@ -7,7 +7,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::Command;
 use std::time::Instant;
 
-use crate::process::{Agent, PATIENCE, command, directory, finished, has_tool};
+use crate::harness::{Agent, PATIENCE, command, directory, finished, has_tool};
 
 /// Waits for a message that begins like this, and returns it.
 fn told(socket: &UnixDatagram, beginning: &str) -> String {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::process::{Agent, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
 /// The members of a file of `--members-json`, once it has what is wanted.
 fn members(path: &Path, what: &str, wanted: impl Fn(&[Value]) -> bool) -> Vec<Value> {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::control::{Site, printed, said};
-use crate::process::{Agent, PATIENCE, directory, within};
+use crate::harness::{Agent, PATIENCE, directory, within};
 
 #[test]
 fn members_answer_each_other() {

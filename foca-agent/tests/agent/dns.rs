@@ -5,12 +5,12 @@ use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use crate::harness::{Agent, Killed, Lines, PATIENCE, directory, within};
 use crate::namespace::{is_isolated, run, stands_in};
-use crate::process::{Agent, Killed, Lines, PATIENCE, directory, within};
 
 #[test]
 fn seed_name_can_appear_late_and_change() {
-    if !is_isolated("names::seed_name_can_appear_late_and_change") {
+    if !is_isolated("dns::seed_name_can_appear_late_and_change") {
         return;
     }
     let directory = directory("late-name");
@@ -45,7 +45,7 @@ fn seed_name_can_appear_late_and_change() {
 
 #[test]
 fn signal_ends_process_1_during_a_lookup() {
-    if !is_isolated("names::signal_ends_process_1_during_a_lookup") {
+    if !is_isolated("dns::signal_ends_process_1_during_a_lookup") {
         return;
     }
     let directory = directory("silent-resolver");

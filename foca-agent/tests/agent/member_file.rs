@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 
-use crate::process::{Agent, Killed, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, Killed, PATIENCE, command, directory, finished, within};
 
 #[test]
 fn file_is_written_when_its_directory_returns() {
@@ -110,7 +110,7 @@ fn standard_output_is_refused_as_file() {
 #[test]
 fn mounted_file_is_written_in_place() {
     use crate::namespace::{is_isolated, stands_in};
-    if !is_isolated("file::mounted_file_is_written_in_place") {
+    if !is_isolated("member_file::mounted_file_is_written_in_place") {
         return;
     }
     let directory = directory("mounted");

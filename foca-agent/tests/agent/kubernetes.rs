@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::process::{PATIENCE, command, directory, finished, has_tool};
+use crate::harness::{PATIENCE, command, directory, finished, has_tool};
 
 const TO_JSON: &str =
     "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";

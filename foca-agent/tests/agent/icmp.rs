@@ -15,8 +15,8 @@ use nix::sys::socket::{
     sockopt::ReuseAddr,
 };
 
+use crate::harness::{Agent, PATIENCE, command, directory};
 use crate::namespace::is_isolated;
-use crate::process::{Agent, PATIENCE, command, directory};
 
 /// How long the host refuses, or the process is away.
 const SECOND: Duration = Duration::from_secs(1);
@@ -136,7 +136,7 @@ fn assert_never_down(agents: &[Agent]) {
 
 #[test]
 fn host_that_refuses_everything_for_a_second_is_not_declared_down() {
-    if !is_isolated("refused::host_that_refuses_everything_for_a_second_is_not_declared_down") {
+    if !is_isolated("icmp::host_that_refuses_everything_for_a_second_is_not_declared_down") {
         return;
     }
     until_in_time(|| {
@@ -160,7 +160,7 @@ fn host_that_refuses_everything_for_a_second_is_not_declared_down() {
 
 #[test]
 fn member_that_refuses_some_others_is_not_declared_down() {
-    if !is_isolated("refused::member_that_refuses_some_others_is_not_declared_down") {
+    if !is_isolated("icmp::member_that_refuses_some_others_is_not_declared_down") {
         return;
     }
     let (directory, agents) = five("some", "127.0.0.1");
@@ -176,7 +176,7 @@ fn member_that_refuses_some_others_is_not_declared_down() {
 
 #[test]
 fn agents_receive_refusals_after_a_crash() {
-    if !is_isolated("refused::agents_receive_refusals_after_a_crash") {
+    if !is_isolated("icmp::agents_receive_refusals_after_a_crash") {
         return;
     }
     for ip in ["127.0.0.1", "[::1]"] {
@@ -203,7 +203,7 @@ async fn in_virtual_time(what: &str, condition: impl Fn() -> bool) -> Duration {
 /// Real sockets and ICMP errors, but virtual time, so that load cannot change the outcome.
 #[test]
 fn crash_is_known_soon_after_the_first_refusal() {
-    if !is_isolated("refused::crash_is_known_soon_after_the_first_refusal") {
+    if !is_isolated("icmp::crash_is_known_soon_after_the_first_refusal") {
         return;
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -248,7 +248,7 @@ async fn time_to_detect_a_crash(ip: &str) -> Duration {
 
 #[test]
 fn process_that_is_back_after_a_second_is_not_declared_down() {
-    if !is_isolated("refused::process_that_is_back_after_a_second_is_not_declared_down") {
+    if !is_isolated("icmp::process_that_is_back_after_a_second_is_not_declared_down") {
         return;
     }
     until_in_time(|| {

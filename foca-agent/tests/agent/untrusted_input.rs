@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::control::{Site, said};
-use crate::process::{Agent, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
 const DATAGRAMS: usize = 20_000;
 

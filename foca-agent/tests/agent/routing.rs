@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::harness::{Agent, directory};
 use crate::namespace::{is_isolated, run};
-use crate::process::{Agent, directory};
 
 const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
 
@@ -21,7 +21,7 @@ fn pair(test: &str) -> (Agent, Agent) {
 
 #[test]
 fn killed_member_without_route_is_down() {
-    if !is_isolated("routes::killed_member_without_route_is_down") {
+    if !is_isolated("routing::killed_member_without_route_is_down") {
         return;
     }
     let (a, mut b) = pair("unreachable");
@@ -40,7 +40,7 @@ fn killed_member_without_route_is_down() {
 
 #[test]
 fn isolated_agent_reports_an_unsent_goodbye() {
-    if !is_isolated("routes::isolated_agent_reports_an_unsent_goodbye") {
+    if !is_isolated("routing::isolated_agent_reports_an_unsent_goodbye") {
         return;
     }
     let (a, b) = pair("cut-off");

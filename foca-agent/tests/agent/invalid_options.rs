@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::UdpSocket;
 
-use crate::process::{PATIENCE, command, directory, finished};
+use crate::harness::{PATIENCE, command, directory, finished};
 
 /// Expects that `foca-agent run` with these arguments ends with this code and this line.
 fn refused(arguments: &[&str], code: i32, line: &str) {

@@ -3,7 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::process::{Killed, Lines, PATIENCE, command, finished, signal, within};
+use crate::harness::{Killed, Lines, PATIENCE, command, finished, signal, within};
 
 #[test]
 fn demo_ends_with_all_measurements() {

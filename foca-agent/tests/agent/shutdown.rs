@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::control::{Site, said};
-use crate::process::{Agent, Killed, Lines, PATIENCE, command, directory, within};
+use crate::harness::{Agent, Killed, Lines, PATIENCE, command, directory, within};
 
 /// The longest goodbye, with reserve for a loaded machine.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
@@ -133,7 +133,7 @@ fn goes_on_unread(test: &str, level: &str) {
     within(PATIENCE, "the other one leaves", || {
         (!b.is_running()).then_some(())
     });
-    crate::process::signal(child.0.id(), "TERM");
+    crate::harness::signal(child.0.id(), "TERM");
     let status = within(LEAVE_PATIENCE, "it leaves", || {
         child.0.try_wait().expect("a child")
     });
@@ -199,9 +199,9 @@ fn nohup_ignores_sighup() {
                 .then_some(())
         });
     };
-    has_line("no seeds: ");
-    crate::process::signal(child.0.id(), "HUP");
-    crate::process::signal(child.0.id(), "TERM");
+    has_line("nobody to announce to");
+    crate::harness::signal(child.0.id(), "HUP");
+    crate::harness::signal(child.0.id(), "TERM");
     has_line("SIGTERM: leaving the cluster");
     assert!(!log.so_far().iter().any(|line| line.contains("SIGHUP")));
 }
@@ -279,6 +279,6 @@ fn sighup_reads_a_credential_again() {
 
     let mut open = Agent::start(&directory, "open", "127.0.0.1:0", &["--cluster", "open"]);
     open.signal("HUP");
-    open.wait_for_line("SIGHUP: no secret to reload");
+    open.wait_for_line("SIGHUP: there is no secret to read again");
     assert!(open.is_running());
 }

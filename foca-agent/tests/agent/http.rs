@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::control::said;
-use crate::process::{Agent, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
 /// The answer of an agent, with its head.
 fn get(agent: &Agent, path: &str) -> String {
@@ -72,7 +72,7 @@ fn agents_show_who_is_there_and_who_went() {
 #[cfg(target_os = "linux")]
 #[test]
 fn agents_warn_if_other_hosts_can_read() {
-    if !crate::namespace::is_isolated("web::agents_warn_if_other_hosts_can_read") {
+    if !crate::namespace::is_isolated("http::agents_warn_if_other_hosts_can_read") {
         return;
     }
     let directory = directory("open-web");
