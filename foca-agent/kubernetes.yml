@@ -1,11 +1,13 @@
-# Three agents on Kubernetes. Before: foca-agent secret secret.txt; kubectl create secret generic foca --from-file=secret.txt
+# Three agents on Kubernetes. Create the secret first:
+#   foca-agent secret secret.txt
+#   kubectl create secret generic foca --from-file=secret.txt
 apiVersion: v1
 kind: Service
 metadata: {name: foca}
 spec:
-  # The name of the service has the addresses of all pods.
+  # Headless: the service name resolves to every pod.
   clusterIP: None
-  # Otherwise no agent would find another one before it is ready.
+  # Agents must find each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app: foca}
   ports: [{name: gossip, port: 7946, protocol: UDP}]
@@ -16,7 +18,7 @@ metadata: {name: foca}
 spec:
   serviceName: foca
   replicas: 3
-  # A pod is not ready until a peer answers, so the first one cannot start alone.
+  # Readiness needs a peer, so an ordered start would block on the first pod.
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: foca}}
   template:
@@ -24,7 +26,7 @@ spec:
     spec:
       containers:
       - name: foca-agent
-        image: foca-agent:0.1.1   # of your own registry
+        image: foca-agent:0.1.1   # replace with your own image
         command: [foca-agent, run]
         args:
         - 0.0.0.0:7946
