@@ -1,15 +1,15 @@
-//! Three agents: one crashes and returns, one leaves, and the others report it.
+//! Joining, failure detection and graceful leave in small clusters of agents.
 
 use std::net::UdpSocket;
 use std::time::Duration;
 
 use crate::harness::{Agent, PATIENCE, directory, within};
 
-/// More than the maximum time for leaving.
+/// Longer than the graceful leave timeout.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
 
 #[test]
-fn crash_and_goodbye_are_told_apart() {
+fn crash_and_graceful_leave_are_distinguished() {
     let directory = directory("cluster");
     let start = |name: &str, bind_addr: &str, seeds: &[&str]| {
         let seeds: Vec<&str> = seeds.iter().flat_map(|seed| ["-a", *seed]).collect();
@@ -19,7 +19,7 @@ fn crash_and_goodbye_are_told_apart() {
     let a = start("a", "127.0.0.1:0", &[]);
     let a_addr = a.addr.to_string();
     let b = start("b", "127.0.0.1:0", &[&a_addr]);
-    // One working seed is enough, and it may be a name.
+    // One reachable seed is enough, and it may be a host name.
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a port");
     let silent = silent.local_addr().expect("bound").to_string();
     let a_by_name = format!("localhost:{}", a.addr.port());
@@ -52,7 +52,7 @@ fn crash_and_goodbye_are_told_apart() {
         agent.wait_for_line(&format!("member left {b_addr}"));
         agent.wait_for_file(&[a.addr, c.addr]);
     }
-    // It lists the others as it knew them when it left.
+    // The member file keeps the peers that were known at the time of the leave.
     b.wait_for_file(&[a.addr, c.addr]);
     let (code, log) = b.end(LEAVE_PATIENCE);
     assert_eq!(code, Some(0), "{log}");
@@ -68,7 +68,7 @@ fn crash_and_goodbye_are_told_apart() {
 }
 
 #[test]
-fn others_use_the_address_of_the_identity() {
+fn peers_use_the_advertised_address() {
     let directory = directory("identity");
     let a = Agent::start(
         &directory,
@@ -126,7 +126,7 @@ fn other_cluster_names_are_rejected_and_logged() {
 #[test]
 fn restarted_member_returns_without_seeds() {
     let directory = directory("restart");
-    // With less patience a slow start would be a crash.
+    // With a shorter suspicion timeout, a slow restart would be reported as a failure.
     let more = ["--cluster", "restart", "--profile", "wan"];
     let mut a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
     let a_addr = a.addr.to_string();
@@ -139,7 +139,7 @@ fn restarted_member_returns_without_seeds() {
     }
 
     a.kill();
-    // It has no seed. The others find it because they probe its earlier generation.
+    // It has no seeds. Peers rediscover it by probing its previous generation.
     let a = Agent::start(&directory, "a", &a_addr, &more);
     a.wait_for_file(&all);
     for agent in &others {
@@ -153,7 +153,7 @@ fn restarted_member_returns_without_seeds() {
 }
 
 #[test]
-fn silent_seeds_are_logged() {
+fn unresponsive_seeds_are_logged() {
     let directory = directory("unanswered");
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a port");
     let seed = silent.local_addr().expect("bound").to_string();
@@ -163,7 +163,7 @@ fn silent_seeds_are_logged() {
         "127.0.0.1:0",
         &["--cluster", "unanswered", "-a", &seed],
     );
-    within(PATIENCE, "the silence is logged", || {
+    within(PATIENCE, "the unresponsive seed is logged", || {
         let log = a.log();
         let line = log.iter().find(|line| line.contains("no answer for 1"))?;
         assert!(line.contains("WARN") && line.contains(&seed), "{line}");
@@ -172,7 +172,7 @@ fn silent_seeds_are_logged() {
 }
 
 #[test]
-fn unnamed_reachable_cluster_is_warned_about() {
+fn reachable_agent_warns_without_a_cluster_name() {
     let directory = directory("unnamed");
     let warnings = |bind_addr: &str, more: &[&str]| {
         let agent = Agent::start(&directory, "a", bind_addr, more);

@@ -35,13 +35,13 @@ fn help_shows_examples_and_exit_codes() {
 }
 
 #[test]
-fn version_is_that_of_the_package() {
+fn version_matches_the_package() {
     let version = format!("foca-agent {}\n", env!("CARGO_PKG_VERSION"));
     assert_eq!(said(&["--version"], 0), version);
 }
 
 #[test]
-fn invalid_command_line_ends_with_2() {
+fn invalid_command_line_exits_with_2() {
     assert!(said(&[], 2).contains("Usage:"));
     assert!(said(&["run"], 2).contains("BIND_ADDR"));
     assert!(said(&["run", "127.0.0.1:0", "--profile", "moon"], 2).contains("lan, wan, local"));
@@ -49,7 +49,7 @@ fn invalid_command_line_ends_with_2() {
 }
 
 #[test]
-fn endless_input_is_refused() {
+fn endless_input_is_rejected() {
     let mut event = command(&["event", "deploy", "-", "--agent", "/nonexistent"]);
     event.stdin(std::fs::File::open("/dev/zero").expect("a device"));
     let config = command(&["run", "--check", "--config", "/dev/zero"]);

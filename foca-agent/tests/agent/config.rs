@@ -1,4 +1,4 @@
-//! Files of `--config`.
+//! Configuration files: `--config`, `--check` and reloading.
 
 use std::fs;
 use std::process::Command;
@@ -10,7 +10,7 @@ use crate::harness::{Agent, PATIENCE, command, directory, finished};
 const UNKNOWN_KEY: &str = "unknown key zone: `foca-agent run --help` lists the options";
 
 #[test]
-fn file_counts_as_the_command_line() {
+fn config_file_is_checked_loaded_and_reloaded() {
     let directory = directory("config");
     let write = |name: &str, text: &str| {
         let path = directory.join(name);
@@ -69,7 +69,7 @@ fn file_counts_as_the_command_line() {
     );
     assert_eq!(refused.status.code(), Some(2));
 
-    // A pipe to which nobody writes does not keep it from anything.
+    // A reload that blocks on a FIFO without a writer must not prevent shutdown.
     fs::remove_file(&config).expect("it is there");
     let made = Command::new("mkfifo").arg(&config).status();
     assert!(made.expect("a pipe").success());
@@ -79,7 +79,7 @@ fn file_counts_as_the_command_line() {
     assert_eq!(agent.end(PATIENCE).0, Some(0));
 }
 
-/// Runs `--check` on a config file, under the variables of the service unit on the host `host1`.
+/// Runs `--check` on a config file as the systemd unit would on a host named `host1`.
 fn check_as_service(test: &str, text: &str) -> (Option<i32>, String) {
     let unit = include_str!("../../foca-agent.service").replace("%H", "host1");
     let setting = |key| {
@@ -132,7 +132,7 @@ fn missing_keys_are_named_as_in_the_file() {
 }
 
 #[test]
-fn check_shows_the_warnings_of_a_start() {
+fn check_prints_startup_warnings() {
     let file = "bind = '127.0.0.1:0'\nhandler = 'true'\n[tag]\ncluster = 'a'";
     let (code, text) = check_as_service("check-warnings", file);
     assert_eq!(code, Some(0), "{text}");

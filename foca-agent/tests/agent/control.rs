@@ -1,4 +1,4 @@
-//! Commands that ask a running agent.
+//! Client commands against the control socket of a running agent.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -12,18 +12,19 @@ use serde_json::Value;
 
 use crate::harness::{Agent, Killed, Lines, PATIENCE, command, directory, finished, within};
 
-/// The exit code of a command, and what it prints to stdout and to stderr.
+/// Runs a client command against the socket `agent`. Returns its exit code, stdout and stderr.
 pub(crate) fn printed(agent: &Path, line: &str) -> (i32, String, String) {
     let arguments: Vec<&str> = line.split(' ').collect();
     let mut asking = command(&arguments);
     asking.env("FOCA_AGENT", agent);
     let output = finished(PATIENCE, asking);
-    let code = output.status.code().expect("it ended by itself");
+    let code = output.status.code().expect("not killed by a signal");
     let text = |bytes| String::from_utf8(bytes).expect("text");
     (code, text(output.stdout), text(output.stderr))
 }
 
-/// The same for a command that prints nothing but an error if it fails.
+/// Runs a client command. Returns its exit code with stdout on success or stderr on failure, and
+/// asserts that the other stream is empty.
 pub(crate) fn said(agent: &Path, line: &str) -> (i32, String) {
     let (code, stdout, stderr) = printed(agent, line);
     let (text, other) = match code {
@@ -34,7 +35,8 @@ pub(crate) fn said(agent: &Path, line: &str) -> (i32, String) {
     (code, text)
 }
 
-/// Agents of one cluster, with sockets in a folder whose path is short.
+/// A factory for agents of one cluster. Their control sockets are in a temporary directory, because
+/// socket paths must be short.
 pub(crate) struct Site {
     cluster: &'static str,
     sockets: PathBuf,
@@ -52,7 +54,7 @@ impl Site {
         }
     }
 
-    /// An agent and its control socket.
+    /// Starts an agent on a free port, and returns it with the path of its control socket.
     pub(crate) fn start(&self, name: &str, more: &[&str]) -> (Agent, PathBuf) {
         self.start_at(name, "127.0.0.1:0", more)
     }
@@ -74,7 +76,7 @@ impl Drop for Site {
 }
 
 #[test]
-fn commands_ask_a_running_agent() {
+fn client_commands_reach_a_running_agent() {
     let site = Site::new("control");
     let tags = site.directory.join("tags");
     fs::write(&tags, "zone=a").expect("a file");
@@ -116,7 +118,7 @@ fn commands_ask_a_running_agent() {
             .starts_with(&format!("db1, {addr}, in cluster control, "))
     );
 
-    tags_change_by_hand(&a, &at_a, &at_b);
+    check_tag_overrides(&a, &at_a, &at_b);
 
     b.kill();
     a.wait_for_line(&format!("member down {} (web1)", b.addr));
@@ -144,7 +146,7 @@ fn commands_ask_a_running_agent() {
     assert!(!at_a.exists());
 }
 
-fn tags_change_by_hand(a: &Agent, at_a: &Path, at_b: &Path) {
+fn check_tag_overrides(a: &Agent, at_a: &Path, at_b: &Path) {
     let all = "drain=kernel\nrole=db\n".to_owned();
     assert_eq!(said(at_a, "tags drain=kernel zone="), (0, all.clone()));
     assert_eq!(
@@ -153,14 +155,15 @@ fn tags_change_by_hand(a: &Agent, at_a: &Path, at_b: &Path) {
     );
     a.signal("HUP");
     a.wait_for_line("SIGHUP: zone=a is overridden by a tag set at runtime");
-    assert_eq!(said(at_a, "tags"), (0, all), "they stay");
+    assert_eq!(said(at_a, "tags"), (0, all), "overrides survive a reload");
     assert_eq!(said(at_a, "tags drain= zone=b").1, "role=db\nzone=b\n");
     assert_eq!(said(at_a, "tags name=db2").0, 1);
 }
 
-/// A pager can wait for hours, and an agent does not.
+/// The client must read the whole response even if a pager blocks its stdout, because the agent
+/// would time out.
 #[test]
-fn history_is_read_at_once() {
+fn log_reads_the_history_despite_a_blocked_pager() {
     let site = Site::new("pager");
     let path = site.sockets.join("agent.sock");
     let listener = UnixListener::bind(&path).expect("a socket");
@@ -172,11 +175,11 @@ fn history_is_read_at_once() {
     client.set_nonblocking(false).expect("a mode");
     client.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let mut request = BufReader::new(&client).lines().map(|it| it.expect("text"));
-    assert!(request.any(|line| line.is_empty()), "no end");
+    assert!(request.any(|line| line.is_empty()), "incomplete request");
     client.set_write_timeout(Some(PATIENCE)).expect("a time");
     let history = "data: {\"time\":0,\"event\":\"lost\",\"missing\":1}\n".repeat(30_000);
     let answer = write!(client, "HTTP/1.0 200 OK\r\n\r\n{history}");
-    answer.expect("it reads, though nobody reads from it");
+    answer.expect("the client reads while its stdout is blocked");
     drop(client);
     let shown = pager.0.stdout.take().expect("piped");
     assert_eq!(Lines::of(shown).into_text().lines().count(), 30_000);
@@ -184,7 +187,7 @@ fn history_is_read_at_once() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn agents_with_one_port_have_a_socket_each() {
+fn agents_on_the_same_port_get_separate_sockets() {
     let site = Site::new("port");
     let (a, at_a) = site.start("db1", &[]);
     let mut run = command(&["run", &format!("127.0.0.2:{}", a.addr.port())]);
@@ -198,7 +201,7 @@ fn agents_with_one_port_have_a_socket_each() {
         assert_eq!(code, 0, "{info}");
         assert!(info.contains(&agent.addr.to_string()), "{info}");
     }
-    // They have one name as well.
+    // The agents also share a name, so the output identifies them by address.
     assert_eq!(said(&at_a, "wait 2 db1 --timeout 20s").0, 0);
     let (_, answers) = said(&at_a, "ping");
     for agent in [&a, &b] {
@@ -208,7 +211,7 @@ fn agents_with_one_port_have_a_socket_each() {
 }
 
 #[test]
-fn agents_without_a_socket_run_on() {
+fn only_an_explicit_socket_failure_is_fatal() {
     let directory = directory("no-control");
     let nowhere = directory.join("missing/folder");
     let mut run = command(&["run", "127.0.0.1:0"]);
@@ -252,7 +255,7 @@ fn timeout_applies_to_a_stopped_agent() {
     });
 }
 
-/// Sends a request, and returns the connection once the response has this status.
+/// Sends a request, and returns the open connection if the response has the given status.
 fn request(socket: &Path, route: &str, body: &str, status: &str) -> Option<UnixStream> {
     let mut stream = UnixStream::connect(socket).expect("it listens");
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
@@ -305,14 +308,14 @@ fn slow_queries_lock_out_no_other_command() {
 }
 
 #[test]
-fn drained_agent_stays_drained_and_knows_who_was_down() {
+fn tags_and_down_members_survive_a_restart() {
     let site = Site::new("state");
     let state = directory("state-file").join("state.json");
     let with_state = ["--state", state.to_str().expect("text"), "--tag", "zone=a"];
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let silent = silent.local_addr().expect("it is bound").to_string();
     fs::write(&state, format!("{{\"members\":[\"{silent}\"]}}")).expect("a file");
-    // Nobody answers, so it tries the same member again.
+    // No peer responds, so the saved member stays in the state file.
     let (a, _) = site.start("db1", &with_state);
     a.signal("TERM");
     assert_eq!(a.end(PATIENCE).0, Some(0));
@@ -322,7 +325,7 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
     let (b, at_b) = site.start("db2", &["-a", &seed]);
     let (mut c, _) = site.start("db3", &["-a", &seed, "--tag", "role=db"]);
     assert_eq!(said(&at_a, "wait 3 --timeout 20s").0, 0);
-    // With its tags comes the name.
+    // The name arrives together with the tags.
     assert_eq!(said(&at_a, "wait 1 role=db --timeout 20s").0, 0);
     assert_eq!(said(&at_a, "tags drain=kernel zone=").1, "drain=kernel\n");
     c.kill();
@@ -343,7 +346,7 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
     let mode = fs::metadata(&state).expect("the file").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
 
-    // Without a seed, and at another address.
+    // Restart without seeds, on another port.
     let (a, at_a) = site.start("db1", &with_state);
     a.wait_for_line("announcing to 2 members from the state file");
     let lacks_others = |line: &String| line.contains("no seeds: ");
@@ -351,7 +354,7 @@ fn drained_agent_stays_drained_and_knows_who_was_down() {
     assert_eq!(columns(said(&at_a, "members role=db")), db3);
     assert_eq!(said(&at_b, "wait db1 drain=kernel --timeout 20s").0, 0);
     assert_eq!(said(&at_a, "tags").1, "drain=kernel\n");
-    // The other one forgot it meanwhile.
+    // The peer forgot `db3` while `db1` was offline.
     assert_eq!(said(&at_b, "forget db3").0, 11);
     let (code, _, hint) = printed(&at_b, &format!("forget {}", c.addr));
     assert!(code == 0 && hint.contains("does not list"), "{hint}");

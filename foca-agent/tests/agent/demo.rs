@@ -1,4 +1,4 @@
-//! The demonstration runs to its end.
+//! The `demo` command.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::harness::{Killed, Lines, PATIENCE, command, finished, signal, within};
 
 #[test]
-fn demo_ends_with_all_measurements() {
+fn demo_reports_all_measurements() {
     let output = finished(
         Duration::from_secs(40),
         command(&["demo", "--members", "3"]),
@@ -15,9 +15,12 @@ fn demo_ends_with_all_measurements() {
     let stderr = String::from_utf8(output.stderr).expect("text");
     assert_eq!(output.status.code(), Some(0), "{stdout}{stderr}");
     assert_eq!(stderr, "");
-    assert!(!stdout.contains('\x1b'), "stdout is no terminal: {stdout}");
+    assert!(
+        !stdout.contains('\x1b'),
+        "escape codes in piped output: {stdout}"
+    );
 
-    // What the other members reported, in order.
+    // The events that peers report, in order.
     let mut rest = stdout.as_str();
     for line in [
         "sees member 3 up",
@@ -35,7 +38,7 @@ fn demo_ends_with_all_measurements() {
             .unwrap_or_else(|| panic!("{line}: {stdout}"));
         rest = later;
     }
-    // The last table: the two remaining members list the third as left, not as down.
+    // In the last table, the two remaining members list the third as left rather than down.
     assert!(
         stdout.contains("* L o") && stdout.contains("o L *"),
         "{stdout}"
@@ -59,18 +62,18 @@ fn demo_ends_with_all_measurements() {
     for phase in ["join complete after", "back after", "left after"] {
         assert!(measured(phase) < Duration::from_secs(15), "{stdout}");
     }
-    // A confirmation has five rounds of 133 ms. Where the system reports that the host refuses, that is worth one, and the
-    // probe fails at once.
+    // Confirming a failure takes five rounds of 133 ms. An ICMP port unreachable error fails the
+    // probe immediately and counts as one of them.
     let down_after = Duration::from_millis(4 * 133);
     assert!(measured("down after") >= down_after - ROUNDING);
     assert!(measured("down after") >= measured("suspected after"));
 }
 
-/// Printed times have three digits.
+/// Tolerance for durations that are printed with three significant digits.
 const ROUNDING: Duration = Duration::from_millis(10);
 
 #[test]
-fn ctrl_c_ends_the_demo() {
+fn ctrl_c_stops_the_demo() {
     let child = command(&["demo", "--plain"])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -78,7 +81,7 @@ fn ctrl_c_ends_the_demo() {
         .expect("the agent starts");
     let mut child = Killed(child);
     let lines = Lines::of(child.0.stdout.take().expect("piped"));
-    within(PATIENCE, "it begins", || {
+    within(PATIENCE, "the demo starts", || {
         (!lines.so_far().is_empty()).then_some(())
     });
     signal(child.0.id(), "INT");
@@ -87,7 +90,7 @@ fn ctrl_c_ends_the_demo() {
 }
 
 #[test]
-fn demo_ends_quietly_if_nobody_reads_it() {
+fn demo_exits_quietly_on_closed_stdout() {
     let child = command(&["demo", "--members", "2"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

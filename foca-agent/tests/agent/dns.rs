@@ -1,4 +1,4 @@
-//! Seeds by name: available late, changing, and with a resolver that does not answer.
+//! DNS resolution of seeds: late and changing records, and an unresponsive resolver.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::harness::{Agent, Killed, Lines, PATIENCE, directory, within};
-use crate::namespace::{is_isolated, run, stands_in};
+use crate::namespace::{bind_mount, is_isolated, run};
 
 #[test]
 fn seed_name_can_appear_late_and_change() {
@@ -15,13 +15,13 @@ fn seed_name_can_appear_late_and_change() {
     }
     let directory = directory("late-name");
     let hosts = directory.join("hosts");
-    // An address of the other family first, which does not count.
+    // At first the name has only an IPv6 address, which an IPv4 agent ignores.
     fs::write(&hosts, "::1 seed.test\n").expect("a file");
-    stands_in(&hosts, "/etc/hosts");
+    bind_mount(&hosts, "/etc/hosts");
     let more = ["--cluster", "late", "-a", "seed.test:8000"];
     let b = Agent::start(&directory, "b", "127.0.0.2:8000", &more);
     b.wait_for_line("announcing to seed.test:8000");
-    within(PATIENCE, "the name is missed", || {
+    within(PATIENCE, "the failed lookup is logged", || {
         let log = b.log();
         let is_missed = |line: &String| line.contains("seed seed.test:8000 has no address");
         log.iter().any(is_missed).then_some(())
@@ -33,7 +33,7 @@ fn seed_name_can_appear_late_and_change() {
         agent.wait_for_file(&[a.addr, b.addr]);
     }
 
-    // The seed moves while no other member is there.
+    // The seed changes its address while `b` has no peers.
     a.signal("TERM");
     b.wait_for_line("no other member is active");
     fs::write(&hosts, "127.0.0.4 seed.test\n").expect("a file");
@@ -44,19 +44,19 @@ fn seed_name_can_appear_late_and_change() {
 }
 
 #[test]
-fn signal_ends_process_1_during_a_lookup() {
-    if !is_isolated("dns::signal_ends_process_1_during_a_lookup") {
+fn signal_stops_pid_1_during_a_lookup() {
+    if !is_isolated("dns::signal_stops_pid_1_during_a_lookup") {
         return;
     }
     let directory = directory("silent-resolver");
     let configuration = directory.join("resolv.conf");
     fs::write(&configuration, "nameserver 127.0.0.1\n").expect("a file");
-    stands_in(&configuration, "/etc/resolv.conf");
+    bind_mount(&configuration, "/etc/resolv.conf");
     for (name, logged) in [("TERM", "SIGTERM"), ("INT", "SIGINT")] {
-        // A name server that receives questions and never answers.
-        let server = UdpSocket::bind("127.0.0.1:53").expect("nobody else is in this network");
+        // A name server that never responds.
+        let server = UdpSocket::bind("127.0.0.1:53").expect("the port is free in this namespace");
         let patience = server.set_read_timeout(Some(PATIENCE));
-        patience.expect("a time that can be waited for");
+        patience.expect("a nonzero timeout");
         let child = Command::new("unshare")
             .args([
                 "--pid",
@@ -75,12 +75,12 @@ fn signal_ends_process_1_during_a_lookup() {
         run(&format!(
             "kill -{name} $(cat /proc/{pid}/task/{pid}/children)"
         ));
-        let status = within(Duration::from_secs(4), "it ends", || {
+        let status = within(Duration::from_secs(4), "the process exits", || {
             child.0.try_wait().expect("a child")
         });
         assert_eq!(status.code(), Some(0), "{:?}", log.so_far());
         let line = format!("{logged}: leaving the cluster");
-        within(PATIENCE, "it says why", || {
+        within(PATIENCE, "the signal is logged", || {
             let log = log.so_far();
             log.iter()
                 .any(|logged| logged.ends_with(&line))

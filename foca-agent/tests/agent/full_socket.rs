@@ -1,4 +1,4 @@
-//! A socket that takes no more datagrams, after the system reported refused ones.
+//! Backpressure from a full UDP send buffer after an ICMP error.
 
 use std::future::poll_fn;
 use std::net::{SocketAddr, UdpSocket};
@@ -11,12 +11,12 @@ use tokio::time::{sleep, timeout};
 use crate::harness::PATIENCE;
 use crate::namespace::{is_isolated, run};
 
-/// Nobody has this address, so datagrams wait in the system until it gives up.
+/// No host has this address, so datagrams stay queued in the kernel until ARP times out.
 const ABSENT: ([u8; 4], u16) = ([10, 9, 0, 2], 8000);
 
 #[test]
-fn full_socket_is_waited_for_after_a_refusal() {
-    if !is_isolated("full_socket::full_socket_is_waited_for_after_a_refusal") {
+fn full_socket_does_not_spin_after_an_icmp_error() {
+    if !is_isolated("full_socket::full_socket_does_not_spin_after_an_icmp_error") {
         return;
     }
     run("ip link add name one type veth peer name two && ip link set one up && ip link set two up");
@@ -33,7 +33,7 @@ fn full_socket_is_waited_for_after_a_refusal() {
         assert!(sent.is_ok(), "{sent:?}");
         let refused = poll_fn(|cx| io.poll_refused(cx, &mut [0; 64]));
         assert_eq!(timeout(PATIENCE, refused).await, Ok((7, closed)));
-        // The reactor takes note.
+        // Let the reactor process the error event.
         sleep(Duration::from_millis(10)).await;
 
         let start = Instant::now();
@@ -54,8 +54,8 @@ fn full_socket_is_waited_for_after_a_refusal() {
             start.elapsed()
         );
         assert!(polls <= 10, "{polls} polls");
-        // The system gives up, and the socket has room again. Its reports about each lost datagram
-        // can be more than one operation overlooks.
+        // Once ARP times out, the buffer drains. The kernel reports an error per lost datagram,
+        // which can be more than a single send skips.
         let sent = async {
             while poll_fn(|cx| io.poll_send(cx, b"more", closed))
                 .await

@@ -1,4 +1,4 @@
-//! Commands that run when something happens.
+//! Event handlers of running agents.
 
 use std::fs;
 use std::path::Path;
@@ -9,14 +9,14 @@ use serde_json::Value;
 use crate::control::{Site, printed, said};
 use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
-/// A handler as people write it for serf.
+/// A typical serf handler script.
 const SERF_HANDLER: &str = r#"
 while IFS='	' read -r name ip role tags; do
     echo "$SERF_EVENT at $SERF_SELF_NAME ($SERF_SELF_ROLE, $SERF_TAG_DATA_CENTER): $name $ip $role $tags" >> "$OUT"
 done"#;
 
-/// What the handler writes if it is called as serf documents it: the kind of the event and this agent's name, role and tags in
-/// variables, and a line for each member with tabs between its name, address, role and tags.
+/// Returns the output of [`SERF_HANDLER`] when it is invoked as serf documents: the event and the
+/// agent's name, role and tags in the environment, and one tab-separated line per member on stdin.
 fn under_serf(directory: &Path, event: &str, input: &str) -> String {
     let (out, lines) = (directory.join("serf"), directory.join("lines"));
     let _ = fs::remove_file(&out);
@@ -43,11 +43,11 @@ fn wait_for(path: &Path, expected: &str) {
 }
 
 #[test]
-fn handlers_of_serf_write_the_same_lines() {
+fn serf_handlers_produce_the_same_output() {
     let directory = directory("handlers");
     let out = directory.join("foca");
     let mut run = command(&["run", "127.0.0.1:0", "--profile", "local"]);
-    // Otherwise the first `=` would end the name of an event.
+    // Without `*=`, the script's first `=` would be parsed as the end of the event list.
     let all = format!("*={SERF_HANDLER}");
     run.args(["--cluster", "handlers", "--handler", &all]);
     run.args([
@@ -116,10 +116,10 @@ run = "echo wrong >> $OUT"
 }
 
 #[test]
-fn list_of_members_arrives_until_the_command_succeeds() {
+fn members_handler_is_retried_until_it_succeeds() {
     let directory = directory("members-handler");
     let (out, config) = (directory.join("out"), directory.join("agent.toml"));
-    // It fails once, and nothing changes after that.
+    // The command fails once after the last change, so only a retry can deliver the list.
     let text = r#"
 bind = "127.0.0.1:0"
 cluster = "members-handler"
@@ -169,7 +169,7 @@ mv "$OUT.new" "$OUT"
 }
 
 #[test]
-fn commands_hear_and_answer_other_members() {
+fn handlers_receive_events_and_respond_to_queries() {
     let site = Site::new("heard");
     let secret = directory("heard-secret").join("secret");
     fs::write(&secret, "a long enough passphrase").expect("a file");
@@ -202,7 +202,7 @@ fn commands_hear_and_answer_other_members() {
     for event in ["event other", "event deploy v2", "event deploy v3"] {
         assert_eq!(said(&at_b, event).0, 0);
     }
-    within(PATIENCE, "both are heard", || {
+    within(PATIENCE, "both events are handled", || {
         let heard = fs::read_to_string(&out).ok()?;
         let lines: Vec<&str> = heard.lines().collect();
         let is_right = |line: &&str| line.starts_with("user deploy ");
@@ -234,7 +234,7 @@ fn orphans_are_reaped_by_pid_1() {
     if !crate::namespace::is_isolated("handlers::orphans_are_reaped_by_pid_1") {
         return;
     }
-    // Three orphans: one exits, one dies of a real-time signal, and one of the timeout.
+    // Three orphans: one exits, one is killed by a real-time signal, and one by the timeout.
     let script = "(true &); (sh -c 'kill -40 $$' &); sleep 100 | cat";
     let slow = serde_json::json!({"on": "member-join", "run": script, "timeout": "1s"});
     let mut run = Command::new("unshare");

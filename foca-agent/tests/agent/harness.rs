@@ -1,4 +1,4 @@
-//! Processes of the agent, and waiting with a time-out.
+//! Helpers that spawn agents, capture their output and wait for conditions.
 
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::net::SocketAddr;
@@ -10,13 +10,13 @@ use std::{env, fs, thread};
 
 use tokio::signal::unix::SignalKind;
 
-/// Time-out of each condition in a test.
+/// The default timeout for a condition in a test.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Time between two checks of a condition without notification.
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
+/// The interval at which conditions are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The agent's command with a clean environment.
+/// Returns a command for the agent binary with a clean environment.
 pub(crate) fn command(arguments: &[&str]) -> Command {
     reset_sighup_for_children();
     let mut command = Command::new(env!("CARGO_BIN_EXE_foca-agent"));
@@ -55,7 +55,8 @@ fn reset_sighup_for_children() {
     });
 }
 
-/// Whether `probe` succeeds. If not, the test is reported as skipped, or fails if `CI=true`.
+/// Returns whether the command `probe` succeeds. If not, reports the test as skipped, or panics if
+/// `CI=true`.
 pub(crate) fn has_tool(tool: &str, probe: &[&str]) -> bool {
     let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
     check_tool(tool, probe, is_ci)
@@ -82,22 +83,22 @@ fn missing_tool_fails_where_it_is_required() {
     check_tool("a missing tool", &["/nonexistent/tool"], true);
 }
 
-/// Waits until `look` finds something.
-pub(crate) fn within<T>(time_max: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+/// Polls until the closure returns a value. Panics with the description `what` on timeout.
+pub(crate) fn within<T>(time_max: Duration, what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
         assert!(
             start.elapsed() < time_max,
-            "this did not happen within {time_max:?}: {what}"
+            "timed out after {time_max:?} waiting for: {what}"
         );
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Runs a process to its end.
+/// Runs a command to completion and captures its output. Panics on timeout.
 pub(crate) fn finished(time_max: Duration, mut command: Command) -> Output {
     let child = command
         .stdout(Stdio::piped())
@@ -107,7 +108,7 @@ pub(crate) fn finished(time_max: Duration, mut command: Command) -> Output {
     let mut running = Killed(child);
     let stdout = Lines::of(running.0.stdout.take().expect("piped"));
     let stderr = Lines::of(running.0.stderr.take().expect("piped"));
-    let what = format!("the end of {command:?}");
+    let what = format!("{command:?} exits");
     let status = within(time_max, &what, || running.0.try_wait().expect("a child"));
     Output {
         status,
@@ -116,9 +117,9 @@ pub(crate) fn finished(time_max: Duration, mut command: Command) -> Output {
     }
 }
 
-/// Sends a signal, such as `TERM`.
+/// Sends the signal `name`, such as `TERM`, to a process.
 pub(crate) fn signal(pid: u32, name: &str) {
-    // The shell's built-in `kill`, because a program of that name is not available everywhere.
+    // Use the shell builtin, because a `kill` binary is not installed everywhere.
     let status = Command::new("sh")
         .args(["-c", &format!("kill -{name} {pid}")])
         .status()
@@ -126,7 +127,7 @@ pub(crate) fn signal(pid: u32, name: &str) {
     assert!(status.success(), "cannot send SIG{name} to {pid}");
 }
 
-/// An empty directory for one test.
+/// Creates an empty scratch directory for one test.
 pub(crate) fn directory(test: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
     let _ = fs::remove_dir_all(&path);
@@ -134,7 +135,8 @@ pub(crate) fn directory(test: &str) -> PathBuf {
     path
 }
 
-/// The output of a process, read line by line in a thread. The process must not panic, even if the test did not notice.
+/// The output of a process, collected line by line on a thread. Dropping it fails the test if the
+/// process panicked.
 pub(crate) struct Lines {
     read: Arc<Mutex<Vec<String>>>,
     reader: Option<thread::JoinHandle<()>>,
@@ -161,7 +163,7 @@ impl Lines {
     }
 
     pub(crate) fn into_text(mut self) -> String {
-        let reader = self.reader.take().expect("it reads until now");
+        let reader = self.reader.take().expect("the reader thread");
         within(PATIENCE, "the output is closed", || {
             reader.is_finished().then_some(())
         });
@@ -174,7 +176,7 @@ impl Lines {
 impl Drop for Lines {
     fn drop(&mut self) {
         let lines = self.so_far().join("\n");
-        // Says why the test has failed.
+        // Print the output to help diagnose the failure.
         if thread::panicking() {
             return eprintln!("{lines}");
         }
@@ -182,7 +184,7 @@ impl Drop for Lines {
     }
 }
 
-/// A child process that ends with its test.
+/// A child process that is killed on drop.
 pub(crate) struct Killed(pub(crate) Child);
 
 impl Drop for Killed {
@@ -201,25 +203,27 @@ impl Killed {
     }
 }
 
-/// An agent that takes part in a cluster.
+/// A running `foca-agent run` process, with its log and member file.
 pub(crate) struct Agent {
     child: Killed,
     log: Lines,
     file: PathBuf,
-    /// The address that it listens on.
+    /// The bound UDP address.
     pub(crate) addr: SocketAddr,
 }
 
 impl Agent {
-    /// Starts `foca-agent run` with a member file in `directory`. Its timing is the usual one: with
-    /// `--profile local` a busy machine can have members declared down.
+    /// Starts an agent whose member file is `name` in `directory`.
+    ///
+    /// It uses the default profile, because `--profile local` causes false failure detections on a
+    /// loaded machine.
     pub(crate) fn start(directory: &Path, name: &str, bind_addr: &str, more: &[&str]) -> Self {
         let mut command = command(&["run", bind_addr]);
         command.args(more);
         Self::of(command, directory.join(name))
     }
 
-    /// Starts this command with a member file.
+    /// Spawns `command` with `file` as its member file, and waits until it is listening.
     pub(crate) fn of(mut command: Command, file: PathBuf) -> Self {
         let child = command
             .arg("-f")
@@ -230,7 +234,7 @@ impl Agent {
             .expect("the agent starts");
         let mut child = Killed(child);
         let log = Lines::of(child.0.stderr.take().expect("piped"));
-        let addr = within(PATIENCE, "the agent says where it listens", || {
+        let addr = within(PATIENCE, "the agent logs its address", || {
             let lines = log.so_far();
             let (_, rest) = lines
                 .iter()
@@ -249,15 +253,15 @@ impl Agent {
         self.log.so_far()
     }
 
-    /// Waits for a line that ends like this.
-    pub(crate) fn wait_for_line(&self, ending: &str) {
-        let what = format!("{} logs {ending:?}", self.addr);
-        within(PATIENCE, &what, || self.has_line(ending).then_some(()));
+    /// Waits for a log line that ends with `suffix`.
+    pub(crate) fn wait_for_line(&self, suffix: &str) {
+        let what = format!("{} logs {suffix:?}", self.addr);
+        within(PATIENCE, &what, || self.has_line(suffix).then_some(()));
     }
 
-    /// Whether there is a line that ends like this.
-    pub(crate) fn has_line(&self, ending: &str) -> bool {
-        self.log().iter().any(|line| line.ends_with(ending))
+    /// Returns whether a log line ends with `suffix`.
+    pub(crate) fn has_line(&self, suffix: &str) -> bool {
+        self.log().iter().any(|line| line.ends_with(suffix))
     }
 
     pub(crate) fn file(&self) -> String {
@@ -282,14 +286,14 @@ impl Agent {
         signal(self.child.0.id(), name);
     }
 
-    /// How many threads it has.
+    /// Returns the number of threads in the process.
     #[cfg(target_os = "linux")]
     pub(crate) fn threads(&self) -> usize {
         let tasks = fs::read_dir(format!("/proc/{}/task", self.child.0.id()));
         tasks.expect("it runs").count()
     }
 
-    /// Ends it with SIGKILL.
+    /// Kills the agent with SIGKILL and reaps it.
     pub(crate) fn kill(&mut self) {
         self.child.0.kill().expect("it runs");
         self.child.0.wait().expect("it was killed");
@@ -299,9 +303,9 @@ impl Agent {
         self.child.0.try_wait().expect("a child").is_none()
     }
 
-    /// Waits for its end. Returns its exit code and its log.
+    /// Waits for the agent to exit, and returns its exit code and log.
     pub(crate) fn end(mut self, time_max: Duration) -> (Option<i32>, String) {
-        let what = format!("the end of {}", self.addr);
+        let what = format!("{} exits", self.addr);
         let status = within(time_max, &what, || {
             self.child.0.try_wait().expect("a child")
         });

@@ -1,4 +1,4 @@
-//! What agents show to browsers and programs.
+//! The `--http` listener.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -9,9 +9,9 @@ use serde_json::Value;
 use crate::control::said;
 use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
-/// The answer of an agent, with its head.
+/// Sends a `GET` request to the agent, and returns the response including its headers.
 fn get(agent: &Agent, path: &str) -> String {
-    let addr = within(PATIENCE, "the agent says where it answers", || {
+    let addr = within(PATIENCE, "the agent logs its HTTP address", || {
         let log = agent.log();
         let (_, rest) = log.iter().find_map(|line| line.split_once("http://"))?;
         rest.strip_suffix('/').map(str::to_owned)
@@ -26,7 +26,7 @@ fn get(agent: &Agent, path: &str) -> String {
 }
 
 #[test]
-fn agents_show_who_is_there_and_who_went() {
+fn http_lists_members_and_hides_handler_commands() {
     let directory = directory("web");
     let token = "member-failed=: Bearer t0ken";
     let more = [
@@ -71,8 +71,8 @@ fn agents_show_who_is_there_and_who_went() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn agents_warn_if_other_hosts_can_read() {
-    if !crate::namespace::is_isolated("http::agents_warn_if_other_hosts_can_read") {
+fn non_loopback_listener_causes_a_warning() {
+    if !crate::namespace::is_isolated("http::non_loopback_listener_causes_a_warning") {
         return;
     }
     let directory = directory("open-web");

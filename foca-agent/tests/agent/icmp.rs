@@ -1,4 +1,4 @@
-//! Hosts that refuse datagrams: because a process died, or because of a firewall.
+//! Failure detection with ICMP port unreachable errors, caused by a crash or a firewall.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd as _;
@@ -18,24 +18,25 @@ use nix::sys::socket::{
 use crate::harness::{Agent, PATIENCE, command, directory};
 use crate::namespace::is_isolated;
 
-/// How long the host refuses, or the process is away.
+/// How long the port stays closed.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// More than what follows a second of refusals.
-const AFTERMATH: Duration = Duration::from_secs(4);
+/// Long enough for a false failure detection to appear after the outage.
+const SETTLE_TIME: Duration = Duration::from_secs(4);
 
-/// Stands before a member like a firewall: what comes from others than `allowed` is refused.
-struct Gate(Arc<AtomicBool>);
+/// A UDP proxy in front of a member. It forwards datagrams from allowed peers, and all others get
+/// ICMP port unreachable.
+struct Firewall(Arc<AtomicBool>);
 
-impl Gate {
+impl Firewall {
     fn open(outer: SocketAddr, inner: SocketAddr, allowed: &[SocketAddr]) -> Self {
         let is_closed = Arc::new(AtomicBool::new(false));
         for from in allowed {
-            // A connected socket receives from its peer alone.
+            // A connected socket receives only from its peer.
             let socket = shared_socket(outer);
             socket.connect(from).expect("an address");
             let patience = socket.set_read_timeout(Some(Duration::from_millis(5)));
-            patience.expect("a time that can be waited for");
+            patience.expect("a nonzero timeout");
             let is_closed = Arc::clone(&is_closed);
             thread::spawn(move || {
                 let forward = UdpSocket::bind("127.0.0.1:0").expect("a free port");
@@ -51,22 +52,22 @@ impl Gate {
     }
 }
 
-impl Drop for Gate {
+impl Drop for Firewall {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
-/// Several sockets at one address.
+/// Binds a socket with `SO_REUSEADDR`, so that several can share `addr`.
 fn shared_socket(addr: SocketAddr) -> UdpSocket {
     let (family, kind) = (AddressFamily::Inet, SockType::Datagram);
     let socket = socket(family, kind, SockFlag::SOCK_CLOEXEC, None).expect("a socket");
     setsockopt(&socket, ReuseAddr, &true).expect("an option");
-    bind(socket.as_raw_fd(), &SockaddrStorage::from(addr)).expect("an address for several");
+    bind(socket.as_raw_fd(), &SockaddrStorage::from(addr)).expect("a shared address");
     socket.into()
 }
 
-/// Starts an agent with the usual timing, whose log has a line for each refused datagram.
+/// Starts an agent with the default profile that logs every ICMP error.
 fn start(directory: &Path, arguments: &[&str]) -> Agent {
     let mut command = command(&["run"]);
     command.args(arguments);
@@ -74,7 +75,7 @@ fn start(directory: &Path, arguments: &[&str]) -> Agent {
     Agent::of(command, directory.join(arguments[0]))
 }
 
-/// Five agents that know each other.
+/// Starts five agents and waits until their views converge.
 fn five(test: &str, ip: &str) -> (PathBuf, Vec<Agent>) {
     let directory = directory(test);
     let start = |n| {
@@ -89,22 +90,22 @@ fn five(test: &str, ip: &str) -> (PathBuf, Vec<Agent>) {
     (directory, agents)
 }
 
-/// Datagrams of these agents that were refused.
+/// Counts the ICMP errors that these agents have logged.
 fn refusals(agents: &[Agent]) -> usize {
     let logs = agents.iter().flat_map(Agent::log);
     logs.filter(|line| line.contains(" refused to=")).count()
 }
 
-/// One more agent, behind a gate.
+/// Starts an agent that advertises the firewall's address instead of its own.
 fn gated(directory: &Path) -> Agent {
     let more = ["-i", "127.0.0.1:8009", "-a", "127.0.0.1:8000"];
     start(directory, &[&["127.0.0.1:8008"], &more[..]].concat())
 }
 
-fn gate(allowed: &[Agent]) -> Gate {
+fn gate(allowed: &[Agent]) -> Firewall {
     let allowed: Vec<SocketAddr> = allowed.iter().map(|agent| agent.addr).collect();
     let port = |port| SocketAddr::from(([127, 0, 0, 1], port));
-    Gate::open(port(8009), port(8008), &allowed)
+    Firewall::open(port(8009), port(8008), &allowed)
 }
 
 fn wait_until_joined(agents: &[Agent]) {
@@ -113,16 +114,21 @@ fn wait_until_joined(agents: &[Agent]) {
     }
 }
 
-/// Whether the machine was so busy that the others may declare the member down.
-fn took_longer(start: Instant) -> bool {
+/// Returns whether load stretched the outage so much that peers may rightly declare the member
+/// down.
+fn outage_overran(start: Instant) -> bool {
     start.elapsed() > SECOND + SECOND / 5
 }
 
-/// Tries again while the machine is too busy.
-fn until_in_time(attempt: impl Fn() -> bool) {
+/// Repeats `attempt` until it returns `true`, which means that its outage was not stretched by
+/// load.
+fn retry_if_overloaded(attempt: impl Fn() -> bool) {
     let start = Instant::now();
     while !attempt() {
-        assert!(start.elapsed() < 2 * PATIENCE, "never in time");
+        assert!(
+            start.elapsed() < 2 * PATIENCE,
+            "the machine stayed overloaded"
+        );
     }
 }
 
@@ -135,11 +141,11 @@ fn assert_never_down(agents: &[Agent]) {
 }
 
 #[test]
-fn host_that_refuses_everything_for_a_second_is_not_declared_down() {
-    if !is_isolated("icmp::host_that_refuses_everything_for_a_second_is_not_declared_down") {
+fn one_second_of_icmp_errors_is_not_a_failure() {
+    if !is_isolated("icmp::one_second_of_icmp_errors_is_not_a_failure") {
         return;
     }
-    until_in_time(|| {
+    retry_if_overloaded(|| {
         let (directory, agents) = five("second", "127.0.0.1");
         let open = gate(&agents);
         let _gated = gated(&directory);
@@ -148,10 +154,10 @@ fn host_that_refuses_everything_for_a_second_is_not_declared_down() {
         drop(open);
         thread::sleep(SECOND);
         let _open = gate(&agents);
-        if took_longer(closed) {
+        if outage_overran(closed) {
             return false;
         }
-        thread::sleep(AFTERMATH);
+        thread::sleep(SETTLE_TIME);
         assert!(refusals(&agents) > 0);
         assert_never_down(&agents);
         true
@@ -159,8 +165,8 @@ fn host_that_refuses_everything_for_a_second_is_not_declared_down() {
 }
 
 #[test]
-fn member_that_refuses_some_others_is_not_declared_down() {
-    if !is_isolated("icmp::member_that_refuses_some_others_is_not_declared_down") {
+fn member_firewalled_from_some_peers_stays_up() {
+    if !is_isolated("icmp::member_firewalled_from_some_peers_stays_up") {
         return;
     }
     let (directory, agents) = five("some", "127.0.0.1");
@@ -168,15 +174,15 @@ fn member_that_refuses_some_others_is_not_declared_down() {
     let _open = gate(allowed);
     let _gated = gated(&directory);
     wait_until_joined(&agents);
-    thread::sleep(3 * AFTERMATH);
+    thread::sleep(3 * SETTLE_TIME);
     assert_eq!(refusals(allowed), 0);
     assert!(refusals(refused) > 0);
     assert_never_down(&agents);
 }
 
 #[test]
-fn agents_receive_refusals_after_a_crash() {
-    if !is_isolated("icmp::agents_receive_refusals_after_a_crash") {
+fn agents_receive_icmp_errors_after_a_crash() {
+    if !is_isolated("icmp::agents_receive_icmp_errors_after_a_crash") {
         return;
     }
     for ip in ["127.0.0.1", "[::1]"] {
@@ -202,8 +208,8 @@ async fn in_virtual_time(what: &str, condition: impl Fn() -> bool) -> Duration {
 
 /// Real sockets and ICMP errors, but virtual time, so that load cannot change the outcome.
 #[test]
-fn crash_is_known_soon_after_the_first_refusal() {
-    if !is_isolated("icmp::crash_is_known_soon_after_the_first_refusal") {
+fn icmp_errors_speed_up_crash_detection() {
+    if !is_isolated("icmp::icmp_errors_speed_up_crash_detection") {
         return;
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -218,7 +224,7 @@ fn crash_is_known_soon_after_the_first_refusal() {
     }
 }
 
-/// The time from the first refused datagram until all peers have declared the member down.
+/// Measures the time from the first ICMP error until all peers have declared the member down.
 async fn time_to_detect_a_crash(ip: &str) -> Duration {
     let addr =
         |number: u64| -> SocketAddr { format!("{ip}:800{number}").parse().expect("an address") };
@@ -247,11 +253,11 @@ async fn time_to_detect_a_crash(ip: &str) -> Duration {
 }
 
 #[test]
-fn process_that_is_back_after_a_second_is_not_declared_down() {
-    if !is_isolated("icmp::process_that_is_back_after_a_second_is_not_declared_down") {
+fn restart_within_a_second_is_not_a_failure() {
+    if !is_isolated("icmp::restart_within_a_second_is_not_a_failure") {
         return;
     }
-    until_in_time(|| {
+    retry_if_overloaded(|| {
         let (directory, mut agents) = five("back", "127.0.0.1");
         let mut dead = agents.pop().expect("one of five");
         let killed = Instant::now();
@@ -259,14 +265,14 @@ fn process_that_is_back_after_a_second_is_not_declared_down() {
         thread::sleep(SECOND);
         let addr = dead.addr.to_string();
         let _back = start(&directory, &[&addr, "-a", "127.0.0.1:8000"]);
-        if took_longer(killed) {
+        if outage_overran(killed) {
             return false;
         }
         let restarted = format!("member restarted {}", dead.addr);
         agents
             .iter()
             .for_each(|agent| agent.wait_for_line(&restarted));
-        thread::sleep(AFTERMATH);
+        thread::sleep(SETTLE_TIME);
         assert_never_down(&agents);
         true
     });

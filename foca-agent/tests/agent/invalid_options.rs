@@ -1,11 +1,12 @@
-//! Invalid settings are refused with one line and an exit code of their own.
+//! Invalid options, each rejected with a one-line error and a specific exit code.
 
 use std::fs;
 use std::net::UdpSocket;
 
 use crate::harness::{PATIENCE, command, directory, finished};
 
-/// Expects that `foca-agent run` with these arguments ends with this code and this line.
+/// Asserts that `foca-agent run` with these arguments exits with `code` and prints only the error
+/// `line`.
 fn refused(arguments: &[&str], code: i32, line: &str) {
     let output = finished(PATIENCE, command(&[&["run"], arguments].concat()));
     let stderr = String::from_utf8(output.stderr).expect("text");
@@ -15,7 +16,7 @@ fn refused(arguments: &[&str], code: i32, line: &str) {
 }
 
 #[test]
-fn invalid_addresses_are_refused() {
+fn invalid_addresses_are_rejected() {
     refused(
         &["localhost:8000"],
         3,
@@ -62,7 +63,7 @@ fn invalid_addresses_are_refused() {
 }
 
 #[test]
-fn port_in_use_is_refused() {
+fn port_in_use_is_rejected() {
     let taken = UdpSocket::bind("127.0.0.1:0").expect("a port");
     let addr = taken.local_addr().expect("bound").to_string();
     refused(
@@ -73,8 +74,8 @@ fn port_in_use_is_refused() {
 }
 
 #[test]
-fn address_of_another_host_is_refused() {
-    // Reserved for documentation: no host has it.
+fn non_local_address_is_rejected() {
+    // This range is reserved for documentation, so no host has the address.
     let arguments = ["run", "192.0.2.1:8000"];
     let output = finished(PATIENCE, command(&arguments));
     let stderr = String::from_utf8(output.stderr).expect("text");
@@ -87,7 +88,7 @@ fn address_of_another_host_is_refused() {
 }
 
 #[test]
-fn impossible_seeds_are_refused() {
+fn unusable_seeds_are_rejected() {
     refused(
         &["127.0.0.1:0", "-a", "127.0.0.1:1", "-a", "no host:8000"],
         5,
@@ -111,7 +112,7 @@ fn impossible_seeds_are_refused() {
 }
 
 #[test]
-fn unreachable_identity_is_refused() {
+fn unreachable_identity_is_rejected() {
     let port = UdpSocket::bind("127.0.0.1:0")
         .and_then(|socket| socket.local_addr())
         .expect("a port that was free a moment ago")
@@ -135,7 +136,7 @@ fn unreachable_identity_is_refused() {
 }
 
 #[test]
-fn unwritable_file_is_refused() {
+fn unwritable_file_is_rejected() {
     let directory = directory("unwritable");
     let missing = directory.join("missing/members");
     refused(
@@ -158,7 +159,7 @@ fn unwritable_file_is_refused() {
 }
 
 #[test]
-fn file_with_two_purposes_is_refused_and_kept() {
+fn file_with_two_purposes_is_rejected_and_kept() {
     let directory = directory("two-purposes");
     let (file, link) = (directory.join("file"), directory.join("link"));
     std::os::unix::fs::symlink(&file, &link).expect("a link");
@@ -187,5 +188,5 @@ fn file_with_two_purposes_is_refused_and_kept() {
     fs::remove_file(&file).expect("it was there");
     let run = ["run", "127.0.0.1:0", "--state", file_path, "-f", link_path];
     let output = finished(PATIENCE, command(&run));
-    assert_eq!(output.status.code(), Some(7), "a file that will be there");
+    assert_eq!(output.status.code(), Some(7), "the file does not exist yet");
 }

@@ -1,4 +1,4 @@
-//! The example for Kubernetes.
+//! The example Kubernetes manifest.
 
 use std::process::Command;
 
@@ -10,7 +10,7 @@ const TO_JSON: &str =
     "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
 
 #[test]
-fn manifest_for_kubernetes_is_valid() {
+fn manifest_is_valid() {
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/kubernetes.yml");
     let mut python = Command::new("python3");
     python.args(["-c", TO_JSON, manifest]);

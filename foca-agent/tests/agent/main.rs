@@ -1,4 +1,4 @@
-//! Tests of the agent as its users run it: real processes, real sockets on loopback, real signals.
+//! End-to-end tests of the agent binary, with real processes, loopback sockets and signals.
 
 #![cfg(unix)]
 

@@ -1,4 +1,4 @@
-//! The member file while other users, the disk or a container interfere with it.
+//! Recovery of the member file from deletion, write errors and bind mounts.
 
 use std::fs::{self, File};
 
@@ -10,8 +10,8 @@ fn file_is_written_when_its_directory_returns() {
     let inner = directory.join("inner");
     fs::create_dir(&inner).expect("a directory");
     let a = Agent::start(&inner, "a", "127.0.0.1:0", &["--cluster", "file"]);
-    // The agent can be writing into it.
-    within(PATIENCE, "the directory goes", || {
+    // Retry, because the agent may be creating a file in the directory.
+    within(PATIENCE, "the directory is removed", || {
         fs::remove_dir_all(&inner).ok()
     });
 
@@ -62,11 +62,11 @@ fn idle_agent_has_one_thread() {
     let directory = directory("threads");
     let json = directory.join("json");
     let json_path = json.to_str().expect("text");
-    // The control socket and its history are there as well.
+    // The control socket and its history are enabled by default, so they are covered too.
     let more = ["--cluster", "threads", "--members-json", json_path];
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
     fs::remove_file(&json).expect("it is there");
-    within(PATIENCE, "a thread has looked", || {
+    within(PATIENCE, "the writer thread restores the file", || {
         json.exists().then_some(())
     });
     within(PATIENCE, "only the member's thread is left", || {
@@ -75,7 +75,7 @@ fn idle_agent_has_one_thread() {
 }
 
 #[test]
-fn standard_output_is_refused_as_file() {
+fn stdout_is_rejected_as_member_file() {
     let directory = directory("stdout");
     let path = directory.join("output");
     fs::write(&path, "").expect("a file");
@@ -91,7 +91,9 @@ fn standard_output_is_refused_as_file() {
             .spawn()
             .expect("the agent starts");
         let mut child = Killed(child);
-        let status = within(PATIENCE, "it ends", || child.0.try_wait().expect("a child"));
+        let status = within(PATIENCE, "the process exits", || {
+            child.0.try_wait().expect("a child")
+        });
         assert_eq!(status.code(), Some(7), "{name}");
     }
     assert_eq!(fs::read_to_string(&path).expect("it is there"), "");
@@ -109,7 +111,7 @@ fn standard_output_is_refused_as_file() {
 #[cfg(target_os = "linux")]
 #[test]
 fn mounted_file_is_written_in_place() {
-    use crate::namespace::{is_isolated, stands_in};
+    use crate::namespace::{bind_mount, is_isolated};
     if !is_isolated("member_file::mounted_file_is_written_in_place") {
         return;
     }
@@ -121,7 +123,7 @@ fn mounted_file_is_written_in_place() {
         "what was there before is longer than a list of two\n".repeat(9),
     )
     .expect("a file");
-    stands_in(&outside, inside.to_str().expect("text"));
+    bind_mount(&outside, inside.to_str().expect("text"));
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &["--cluster", "mounted"]);
     let more = ["--cluster", "mounted", "-a", &a.addr.to_string()];
     let b = Agent::start(&directory, "b", "127.0.0.1:0", &more);

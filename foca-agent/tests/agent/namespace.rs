@@ -1,5 +1,4 @@
-//! Runs tests that change names and routes in a network namespace, so that the host's stay
-//! unchanged.
+//! Linux namespaces for tests that change DNS, routes or mounts, so that the host is unaffected.
 
 use std::env;
 use std::path::Path;
@@ -8,7 +7,7 @@ use std::time::Duration;
 
 use crate::harness::{PATIENCE, check_tool, finished};
 
-/// Deadline of a whole test in a namespace.
+/// Timeout of a whole test inside a namespace.
 const TEST_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The PID namespace ensures that no agent outlives a test that is killed at its deadline.
@@ -22,15 +21,16 @@ const UNSHARE: [&str; 7] = [
     "--mount-proc",
 ];
 
-/// Set for the test inside the namespace.
+/// The environment variable that marks the test process inside the namespace.
 const INSIDE: &str = "FOCA_TEST_IS_ISOLATED";
 
-/// Set where tests must not be skipped.
+/// The environment variable that makes missing namespace support a failure instead of a skip.
 const REQUIRED: &str = "FOCA_TEST_NAMESPACES";
 
-/// Runs the test `name` again in a network namespace of its own, with loopback up and private
-/// mounts. Returns whether this process is inside: the caller continues if so, and returns
-/// otherwise.
+/// Re-runs the test `name` in new network, mount and PID namespaces, with loopback up.
+///
+/// Returns `true` in the inner process, which must run the test body. The outer process gets
+/// `false` once the inner one has passed, or if the test is skipped.
 pub(crate) fn is_isolated(name: &str) -> bool {
     if env::var_os(INSIDE).is_some() {
         run("ip link set lo up");
@@ -55,11 +55,14 @@ pub(crate) fn is_isolated(name: &str) -> bool {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
     assert!(output.status.success(), "{stdout}\n{stderr}");
-    assert!(stdout.contains("1 passed"), "{name} is no test: {stdout}");
+    assert!(
+        stdout.contains("1 passed"),
+        "no test named {name}: {stdout}"
+    );
     false
 }
 
-/// Runs one command in the namespace.
+/// Runs a shell command and asserts that it succeeds.
 pub(crate) fn run(line: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-c", line]);
@@ -67,7 +70,7 @@ pub(crate) fn run(line: &str) {
     assert!(output.status.success(), "{line}: {output:?}");
 }
 
-/// Replaces a file of the system by `file`, for this test alone.
-pub(crate) fn stands_in(file: &Path, for_path: &str) {
-    run(&format!("mount --bind '{}' {for_path}", file.display()));
+/// Bind-mounts `file` over `target` in this test's mount namespace.
+pub(crate) fn bind_mount(file: &Path, target: &str) {
+    run(&format!("mount --bind '{}' {target}", file.display()));
 }

@@ -1,4 +1,4 @@
-//! Handlers and commands identify members by name.
+//! Identification of members by name in handlers and commands.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::control::{Site, printed, said};
 use crate::harness::{Agent, PATIENCE, directory, within};
 
-/// A handler that logs each event with the name of the agent and of the member, and its file.
+/// Returns a handler that logs each event as `AGENT EVENT MEMBER`, and the path of that log.
 fn recorder(test: &str) -> (String, PathBuf) {
     let out = directory(test).join("events");
     let run = format!(

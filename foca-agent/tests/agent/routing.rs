@@ -1,4 +1,4 @@
-//! Network failures that the system reports still count as silence of the other members.
+//! Failure detection and graceful leave when sends fail with routing errors.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use crate::namespace::{is_isolated, run};
 
 const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
 
-/// Two agents that know each other, each with an address whose route can be removed.
+/// Starts two joined agents on separate IP addresses, so that each route can be removed.
 fn pair(test: &str) -> (Agent, Agent) {
     let directory = directory(test);
     let a = Agent::start(&directory, "a", "127.0.0.1:8000", &["--cluster", test]);
@@ -39,12 +39,12 @@ fn killed_member_without_route_is_down() {
 }
 
 #[test]
-fn isolated_agent_reports_an_unsent_goodbye() {
-    if !is_isolated("routing::isolated_agent_reports_an_unsent_goodbye") {
+fn isolated_agent_reports_an_unsent_leave_notice() {
+    if !is_isolated("routing::isolated_agent_reports_an_unsent_leave_notice") {
         return;
     }
     let (a, b) = pair("cut-off");
-    // No datagram can be sent any more, to any destination.
+    // Make every send fail.
     run("ip route add prohibit 127.0.0.1 table local; ip route add prohibit 127.0.0.2 table local");
     a.signal("TERM");
     let (code, log) = a.end(LEAVE_PATIENCE);

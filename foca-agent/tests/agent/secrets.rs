@@ -1,4 +1,4 @@
-//! Agents with a secret.
+//! Cluster secrets: sources, rotation and the rollout of encryption.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
-use crate::namespace::{is_isolated, stands_in};
+use crate::namespace::{bind_mount, is_isolated};
 
-/// Writes files with one and with several secrets. Returns the two secrets.
+/// Generates the secret files `one` and `two`, and returns their contents.
 fn secrets(directory: &Path) -> [String; 2] {
     ["one", "two"].map(|name| {
         let path = directory.join(name);
@@ -16,7 +16,7 @@ fn secrets(directory: &Path) -> [String; 2] {
         let made = finished(PATIENCE, command(&["secret", path]));
         assert!(made.status.success());
         let mode = fs::metadata(path).expect("the file").permissions().mode();
-        assert_eq!(mode & 0o077, 0, "nobody else can read it");
+        assert_eq!(mode & 0o077, 0, "only the owner has access");
         let again = finished(PATIENCE, command(&["secret", path]));
         assert_eq!(again.status.code(), Some(8));
         let problem = String::from_utf8(again.stderr).expect("text");
@@ -28,7 +28,8 @@ fn secrets(directory: &Path) -> [String; 2] {
     })
 }
 
-/// What `foca-agent keys` prints about members, and whether all have all keys.
+/// Runs `foca-agent keys` against `members`. Returns its lines and whether every member has every
+/// key.
 fn keys(file: &str, members: &[&Agent]) -> (Vec<String>, bool) {
     let mut command = command(&["keys", "--secret-file", file, "--cluster", "sealed"]);
     command.args(members.iter().map(|agent| agent.addr.to_string()));
@@ -40,7 +41,7 @@ fn keys(file: &str, members: &[&Agent]) -> (Vec<String>, bool) {
     )
 }
 
-/// The id of the key that an agent seals with.
+/// Returns the ID of the key that the agent currently seals with.
 fn key(agent: &Agent) -> String {
     let ids = || {
         let log = agent.log();
@@ -51,11 +52,11 @@ fn key(agent: &Agent) -> String {
         let (_, rest) = line.split_once("sealed with key ")?;
         Some(rest[..8].to_owned())
     };
-    within(PATIENCE, "it names its key", ids)
+    within(PATIENCE, "the key ID is logged", ids)
 }
 
 #[test]
-fn secret_is_replaced_while_agents_run() {
+fn secret_is_rotated_while_agents_run() {
     let directory = directory("rotation");
     let [one, two] = secrets(&directory);
     let file = directory.join("secret");
@@ -86,7 +87,7 @@ fn secret_is_replaced_while_agents_run() {
     assert_eq!(of_b, &format!("{}  accepts {old}, sends {old}", b.addr));
 
     b.signal("HUP");
-    within(PATIENCE, "both have both", || {
+    within(PATIENCE, "both agents have both keys", || {
         keys(path, &[&a, &b]).1.then_some(())
     });
     for secrets in [format!("{two}{one}"), two] {
@@ -126,8 +127,8 @@ fn secret_is_replaced_while_agents_run() {
 }
 
 #[test]
-fn every_address_of_a_name_is_asked() {
-    if !is_isolated("secrets::every_address_of_a_name_is_asked") {
+fn keys_queries_every_address_of_a_name() {
+    if !is_isolated("secrets::keys_queries_every_address_of_a_name") {
         return;
     }
     let directory = directory("names-of-members");
@@ -141,15 +142,15 @@ fn every_address_of_a_name_is_asked() {
         Agent::start(&directory, name, bind_addr, &[&options, more].concat())
     };
     let _lacks_one = start("a", "127.0.0.2:8000", "one", &[]);
-    // It answers from the address that the system chooses, 127.0.0.1.
+    // This agent responds from 127.0.0.1, the source address that the kernel picks.
     let _complete = start("b", "0.0.0.0:8001", "both", &["-i", "127.0.0.3:8001"]);
     let _complete = start("c", "127.0.0.4:8000", "both", &[]);
     let hosts = directory.join("hosts");
-    // Nobody listens at the first address.
+    // No agent listens on the first address.
     let text =
         "::1 all.test\n127.0.0.4 all.test\n127.0.0.2 all.test\n::1 c.test\n127.0.0.4 c.test\n";
     fs::write(&hosts, text).expect("a file");
-    stands_in(&hosts, "/etc/hosts");
+    bind_mount(&hosts, "/etc/hosts");
 
     let asked = |member: &str| {
         let arguments = [
@@ -161,7 +162,7 @@ fn every_address_of_a_name_is_asked() {
         ];
         let output = finished(PATIENCE, command(&[&arguments[..], &[member]].concat()));
         let lines = String::from_utf8(output.stdout).expect("text");
-        // The ids of the keys differ in each run.
+        // Count the keys, because their IDs differ between runs.
         let lines = lines.lines().map(|line| {
             let (member, keys) = line.split_once("  accepts ").expect("an answer");
             let accepted = keys
@@ -184,7 +185,7 @@ fn every_address_of_a_name_is_asked() {
 }
 
 #[test]
-fn cluster_begins_to_use_a_secret() {
+fn encryption_is_rolled_out_in_a_running_cluster() {
     let directory = directory("plaintext");
     secrets(&directory);
     let path = directory.join("one");
@@ -212,7 +213,7 @@ fn cluster_begins_to_use_a_secret() {
         [format!("{seed}  accepts plaintext, sends plaintext")]
     );
 
-    // The next step, once all members have the secret.
+    // The next step of the rollout, once all members have the secret.
     drop(plain);
     sends.wait_for_file(&[sends.addr]);
     let seals = with("c", "accept", &sends.addr.to_string());
@@ -226,7 +227,7 @@ fn cluster_begins_to_use_a_secret() {
 }
 
 #[test]
-fn both_sides_of_a_wrong_secret_say_so() {
+fn both_sides_log_a_secret_mismatch() {
     let directory = directory("wrong-secret");
     secrets(&directory);
     let path = |name: &str| directory.join(name).to_str().expect("text").to_owned();
@@ -262,7 +263,7 @@ fn both_sides_of_a_wrong_secret_say_so() {
 }
 
 #[test]
-fn unusable_secret_prevents_the_start() {
+fn unusable_secret_prevents_startup() {
     for (arguments, variable, problem) in [
         (
             &["--secret-file", "/nowhere/secret"][..],
@@ -292,7 +293,7 @@ fn unusable_secret_prevents_the_start() {
 }
 
 #[test]
-fn passphrase_that_systems_write_differently_causes_a_warning() {
+fn passphrase_with_accents_causes_a_warning() {
     let directory = directory("accent");
     let file = directory.join("secret");
     fs::write(&file, "caf\u{e9} au lait, s'il vous pla\u{ee}t").expect("a file");
@@ -304,11 +305,11 @@ fn passphrase_that_systems_write_differently_causes_a_warning() {
 }
 
 #[test]
-fn unreadable_credential_prevents_the_start() {
+fn unreadable_credential_prevents_startup() {
     let directory = directory("unreadable");
     let leads_nowhere = directory.join("foca-secret");
     std::os::unix::fs::symlink(directory.join("missing"), &leads_nowhere).expect("a link");
-    // No folder: the system says neither that the credential is there nor that it is not.
+    // With a file in place of the directory, the lookup fails with an error other than "not found".
     let no_folder = directory.join("file");
     fs::write(&no_folder, "").expect("a file");
     for credentials in [directory, no_folder] {
@@ -323,7 +324,7 @@ fn unreadable_credential_prevents_the_start() {
 }
 
 #[test]
-fn passphrase_without_memory_for_it_is_an_error() {
+fn out_of_memory_in_key_derivation_is_an_error() {
     let mut command = Command::new("sh");
     let line = "ulimit -v 24576; exec \"$0\" run 127.0.0.1:0";
     command
@@ -344,7 +345,7 @@ fn secret_comes_from_the_environment_and_from_systemd() {
     let path = file.to_str().expect("text");
     let agent = Agent::start(&directory, "a", "127.0.0.1:0", &["--secret-file", path]);
     agent.wait_for_file(&[agent.addr]);
-    // Everybody can read this one, other than what `foca-agent secret` makes.
+    // Unlike a file created by `foca-agent secret`, this one is world-readable.
     assert!(
         agent
             .log()
@@ -359,7 +360,7 @@ fn secret_comes_from_the_environment_and_from_systemd() {
         command.env(variable, value);
         assert!(finished(PATIENCE, command).status.success(), "{variable}");
     }
-    // As after `foca-agent keys | head`.
+    // Close stdout early, as in `foca-agent keys | head`.
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let mut command = command(&["keys", &agent.addr.to_string()]);
@@ -373,7 +374,7 @@ fn secret_comes_from_the_environment_and_from_systemd() {
 }
 
 #[test]
-fn folder_is_no_secret() {
+fn directory_is_rejected_as_secret_file() {
     let directory = directory("folder");
     let path = directory.to_str().expect("text");
     let output = finished(

@@ -21,7 +21,7 @@ fn seed_is_joined_through_any_address_of_its_host() {
                 .envs(secret.map(|secret| ("FOCA_SECRET", secret)));
             Agent::of(command, directory.join(own_port.to_string()))
         };
-        // The seed shares the list of the first joiner, so it has an alias of its own as a seed.
+        // The seed has the same seed list as the first joiner, which includes an alias of itself.
         let agents = [
             start("10.0.0.1", port, "127.0.0.1"),
             start("10.0.0.2", port + 1, "127.0.0.1"),

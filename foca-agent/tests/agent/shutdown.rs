@@ -1,4 +1,4 @@
-//! How the agent ends.
+//! Signals, graceful shutdown, and closed or misconfigured logs.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
@@ -12,10 +12,10 @@ use nix::unistd::Pid;
 use crate::control::{Site, said};
 use crate::harness::{Agent, Killed, Lines, PATIENCE, command, directory, within};
 
-/// The longest goodbye, with reserve for a loaded machine.
+/// The graceful leave timeout, plus a margin for a loaded machine.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
 
-/// Two agents with slow timing, so that a goodbye takes a while.
+/// Starts two agents with the `wan` profile, so that a graceful leave takes a while.
 fn slow_pair(test: &str) -> (Agent, Agent) {
     let directory = directory(test);
     let more = ["--cluster", test, "--profile", "wan"];
@@ -42,7 +42,7 @@ fn ctrl_c_leaves_within_the_time_limit() {
     a.wait_for_line(&format!("member left {b_addr}"));
     a.wait_for_line("no other member is active");
 
-    // No member is left to say goodbye to.
+    // The last member has no peer to notify.
     a.wait_for_file(&[a.addr]);
     a.signal("TERM");
     let (code, log) = a.end(LEAVE_PATIENCE);
@@ -79,7 +79,7 @@ fn sigterm_flushes_events_or_warns() {
 }
 
 #[test]
-fn second_signal_ends_the_agent_at_once() {
+fn second_signal_exits_immediately() {
     let (_a, b) = slow_pair("hurried");
     b.signal("TERM");
     b.wait_for_line("SIGTERM: leaving the cluster");
@@ -90,17 +90,17 @@ fn second_signal_ends_the_agent_at_once() {
 }
 
 #[test]
-fn closed_log_does_not_end_the_agent() {
+fn agent_survives_a_closed_log() {
     for (test, level) in [
         ("unread", ""),
         ("unread-all", "trace"),
         ("unread-unknown", "a=b=c,,"),
     ] {
-        goes_on_unread(test, level);
+        check_survives_closed_log(test, level);
     }
 }
 
-fn goes_on_unread(test: &str, level: &str) {
+fn check_survives_closed_log(test: &str, level: &str) {
     let directory = directory(test);
     let child = command(&[
         "run",
@@ -125,12 +125,12 @@ fn goes_on_unread(test: &str, level: &str) {
     let (_, rest) = first.split_once("listening on ").expect("where it listens");
     let seed = rest.split(',').next().expect("an address").to_owned();
 
-    // From here on every event causes a line that cannot be written.
+    // The log pipe is now closed, so every further log write fails.
     let more = ["--cluster", test, "-a", &seed];
     let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
     b.wait_for_line(&format!("member up {seed}"));
     b.signal("TERM");
-    within(PATIENCE, "the other one leaves", || {
+    within(PATIENCE, "the peer exits", || {
         (!b.is_running()).then_some(())
     });
     crate::harness::signal(child.0.id(), "TERM");
@@ -206,7 +206,7 @@ fn nohup_ignores_sighup() {
     assert!(!log.so_far().iter().any(|line| line.contains("SIGHUP")));
 }
 
-/// Kills the process named in a PID file on drop. It is for processes that are not our children.
+/// Kills the process named in a PID file on drop, for processes that are not our children.
 struct PidFile(PathBuf);
 
 impl Drop for PidFile {
@@ -222,7 +222,7 @@ impl Drop for PidFile {
 }
 
 #[test]
-fn closed_terminal_ends_the_agent() {
+fn closed_terminal_stops_the_agent() {
     let directory = directory("terminal");
     let secret = directory.join("secret");
     fs::write(&secret, "correct horse battery staple").expect("a file");
@@ -237,7 +237,7 @@ fn closed_terminal_ends_the_agent() {
         env!("CARGO_BIN_EXE_foca-agent"),
         other.addr
     );
-    // Runs it in a terminal of its own.
+    // `script` runs the agent in a new pseudo-terminal.
     let terminal = Command::new("script")
         .args(["-qec", &line, "/dev/null"])
         .env("SHELL", "/bin/sh")
@@ -256,7 +256,7 @@ fn closed_terminal_ends_the_agent() {
 }
 
 #[test]
-fn sighup_reads_a_credential_again() {
+fn sighup_reloads_a_credential() {
     let directory = directory("reload");
     let secret = directory.join("foca-secret");
     fs::write(&secret, "correct horse battery staple").expect("a file");

@@ -1,4 +1,4 @@
-//! What the service manager is told, and its unit file.
+//! The `sd_notify` protocol and the systemd unit file.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -9,23 +9,23 @@ use std::time::Instant;
 
 use crate::harness::{Agent, PATIENCE, command, directory, finished, has_tool};
 
-/// Waits for a message that begins like this, and returns it.
-fn told(socket: &UnixDatagram, beginning: &str) -> String {
+/// Waits for a notification that starts with `prefix`, and returns it.
+fn told(socket: &UnixDatagram, prefix: &str) -> String {
     socket.set_read_timeout(Some(PATIENCE)).expect("a time");
     let mut others = Vec::new();
     let deadline = Instant::now() + PATIENCE;
     loop {
         // Watchdog messages keep the read timeout from ever expiring.
-        assert!(Instant::now() < deadline, "no {beginning}, only {others:?}");
+        assert!(Instant::now() < deadline, "no {prefix}, only {others:?}");
         let mut bytes = [0; 1_024];
         let len = match socket.recv(&mut bytes) {
             Ok(len) => len,
-            // A test that was stopped and goes on has not waited for its time.
+            // Stopping and continuing the test process interrupts the read before its timeout.
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-            Err(error) => panic!("{beginning} was not told, only {others:?}: {error}"),
+            Err(error) => panic!("no {prefix}, only {others:?}: {error}"),
         };
         let text = String::from_utf8_lossy(&bytes[..len]).into_owned();
-        if text.starts_with(beginning) {
+        if text.starts_with(prefix) {
             return text;
         }
         others.push(text);
@@ -33,7 +33,7 @@ fn told(socket: &UnixDatagram, beginning: &str) -> String {
 }
 
 #[test]
-fn service_manager_is_told_everything() {
+fn systemd_is_notified_of_each_state() {
     let directory = directory("systemd");
     let path = directory.join("notify");
     let at_path = UnixDatagram::bind(&path).expect("a socket");
@@ -71,7 +71,7 @@ fn unit_file_is_valid() {
     if !has_tool("systemd-analyze", &["systemd-analyze", "--version"]) {
         return;
     }
-    // The programs have to exist.
+    // `systemd-analyze` requires the unit's executables to exist.
     let installed = env!("CARGO_BIN_EXE_foca-agent");
     let unit = unit.replace("/usr/local/bin/foca-agent", installed);
     let path = directory("unit").join("foca-agent.service");

@@ -1,4 +1,4 @@
-//! Agents that tell each other about themselves.
+//! Propagation, reloading and validation of tags.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 
-/// The members of a file of `--members-json`, once it has what is wanted.
+/// Waits until the members in a `--members-json` file satisfy `wanted`, and returns them.
 fn members(path: &Path, what: &str, wanted: impl Fn(&[Value]) -> bool) -> Vec<Value> {
     within(PATIENCE, what, || {
         let file: Value = serde_json::from_str(&fs::read_to_string(path).ok()?).expect("whole");
@@ -17,7 +17,7 @@ fn members(path: &Path, what: &str, wanted: impl Fn(&[Value]) -> bool) -> Vec<Va
 }
 
 #[test]
-fn tags_are_known_to_all_and_can_change() {
+fn tags_propagate_and_reload() {
     let directory = directory("tags");
     let (tags, json) = (directory.join("tags.txt"), directory.join("members.json"));
     let [tags_path, json_path] = [&tags, &json].map(|path| path.to_str().expect("text"));
@@ -69,14 +69,18 @@ fn tags_are_known_to_all_and_can_change() {
     b.wait_for_line("line 1: \"zone\" is not KEY=VALUE");
 
     b.signal("TERM");
-    members(&json, "the goodbye arrives", |members| members.len() == 1);
+    members(&json, "the peer leaves the list", |members| {
+        members.len() == 1
+    });
     a.wait_for_line(&format!("member left {} (b-1)", b.addr));
     a.signal("TERM");
-    members(&json, "it has left as well", |members| members.is_empty());
+    members(&json, "the agent leaves its own list", |members| {
+        members.is_empty()
+    });
 }
 
 #[test]
-fn unusable_tags_prevent_the_start() {
+fn invalid_tags_prevent_startup() {
     let directory = directory("no-tags");
     let file = directory.join("tags");
     let path = file.to_str().expect("text");

@@ -1,4 +1,4 @@
-//! Hostile input: invalid datagrams, and text that would corrupt a terminal.
+//! Untrusted input: invalid datagrams, and text that would corrupt a terminal.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::thread;
@@ -10,12 +10,12 @@ use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
 const DATAGRAMS: usize = 20_000;
 
 #[test]
-fn garbage_causes_one_line_with_the_reason() {
+fn garbage_is_rejected_without_flooding_the_log() {
     survive_garbage("hostile", &[]);
 }
 
 #[test]
-fn garbage_does_no_harm_to_agents_with_a_secret() {
+fn garbage_is_rejected_with_encryption() {
     let file = directory("hostile-secret").join("secret");
     std::fs::write(&file, "correct horse battery staple").expect("a file");
     let path = file.to_str().expect("text");
@@ -34,7 +34,7 @@ fn survive_garbage(test: &str, options: &[&str]) {
     }
 
     send_garbage(a.addr);
-    // It still works: a new member joins, and all agree.
+    // The cluster still works: a new member joins, and all views converge.
     let c = Agent::start(&directory, "c", "127.0.0.1:0", &more);
     for agent in [&a, &b, &c] {
         agent.wait_for_file(&[a.addr, b.addr, c.addr]);
@@ -57,7 +57,7 @@ fn survive_garbage(test: &str, options: &[&str]) {
     }
 }
 
-/// Sends random bytes for about a second. Half of the datagrams begin like a valid one.
+/// Sends random datagrams for about a second. Half of them start with a valid header.
 fn send_garbage(to: SocketAddr) {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
     let mut random = 0x2545_F491_4F6C_DD1D_u64;
@@ -71,7 +71,7 @@ fn send_garbage(to: SocketAddr) {
     for number in 0..DATAGRAMS {
         let mut datagram: Vec<u8> = (0..next() % 1_400).map(|_| next() as u8).collect();
         if number % 2 == 0 {
-            // Magic and a version, as docs/PROTOCOL.md has them.
+            // The magic number and a version, as specified in docs/PROTOCOL.md.
             datagram.splice(..0, [0xF0, 0xCA, 1 + (number / 2 % 2) as u8]);
         }
         // The receiver's buffer may be full.
