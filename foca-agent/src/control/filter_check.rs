@@ -18,6 +18,9 @@ const COMPARED_BYTES_MAX: usize = 128;
 /// Quotes and pattern syntax of other tools, which filters take literally.
 const PUNCTUATION: &str = "\"'“”‘’()[]{}^$=~ \u{fffd}";
 
+/// The documented tag for draining a host. It is normally absent, so it is never taken for a typo.
+const DRAIN_KEY: &str = "drain";
+
 /// A filter that excludes no member and may be a mistake.
 #[derive(Debug)]
 pub(crate) struct Finding {
@@ -61,7 +64,8 @@ impl fmt::Display for Finding {
             ),
             Cause::DecoratedValue(known) => write!(
                 f,
-                "values are literal and case-sensitive, one per filter; did you mean {:?}?",
+                "values are literal and case-sensitive, one per filter; did you mean {:?}? \
+                 If not, remove the filter",
                 format!("{key}!={known}")
             ),
             Cause::UnknownKey => write!(f, "no member has the tag {key:?}"),
@@ -100,7 +104,10 @@ fn diagnose<'a>(filter: &Filter, members: impl Iterator<Item = &'a Tags> + Clone
             return Some(Cause::State);
         }
         let keys: BTreeSet<&String> = members.flat_map(Tags::keys).collect();
-        return match keys.into_iter().find(|known| is_near_miss(key, known)) {
+        return match keys
+            .into_iter()
+            .find(|known| key != DRAIN_KEY && is_near_miss(key, known))
+        {
             Some(known) => Some(Cause::MisspeltKey(known.clone())),
             None => filter.is_negated().then_some(Cause::UnknownKey),
         };
@@ -211,6 +218,16 @@ mod tests {
             let finding = check(&format!("role!={value}")).expect(value);
             assert!(finding.is_error(), "{value}");
             assert_eq!(finding.cause, Cause::DecoratedValue("db".to_owned()));
+        }
+    }
+
+    #[test]
+    fn drain_is_never_a_misspelt_key() {
+        let tags = Tags::from([("train".to_owned(), "yes".to_owned())]);
+        for text in ["drain=", "drain!=kernel"] {
+            let filter = text.parse().expect(text);
+            let findings = check_filters(&[filter], [&tags].into_iter());
+            assert!(!findings.iter().any(Finding::is_error), "{findings:?}");
         }
     }
 
