@@ -61,17 +61,12 @@ impl Control {
                 socket: Socket::bind(path).map_err(|error| control_error(path, error))?,
                 default_directory: None,
             }),
-            None => bind_default(bound)
-                .inspect_err(|error| {
-                    warn!(
-                        "no control socket, so `foca-agent members` and similar will fail: {error}"
-                    );
-                })
-                .ok(),
+            None => bind_default(bound).inspect_err(warn_unavailable).ok(),
         })
     }
 
-    /// Checks that the `--control` path is usable, without binding it.
+    /// Checks that the `--control` path is usable without binding it, and warns if there is
+    /// neither such a path nor a default directory.
     ///
     /// An agent that still listens there is not an error, because a configuration is usually
     /// checked before a restart.
@@ -80,7 +75,11 @@ impl Control {
             Some(path) if path.as_os_str() != DISABLED => {
                 Socket::check(path).map_err(|error| control_error(path, error))
             }
-            _ => Ok(()),
+            Some(_) => Ok(()),
+            None => {
+                let _ = require_default_directory().inspect_err(warn_unavailable);
+                Ok(())
+            }
         }
     }
 
@@ -123,10 +122,18 @@ fn create_directory(path: &Path) -> io::Result<()> {
     }
 }
 
-fn bind_default(bound: SocketAddr) -> io::Result<Control> {
-    let directory = default_directory().ok_or_else(|| {
+fn warn_unavailable(error: &io::Error) {
+    warn!("no control socket, so `foca-agent members` and similar will fail: {error}");
+}
+
+fn require_default_directory() -> io::Result<PathBuf> {
+    default_directory().ok_or_else(|| {
         io::Error::other("XDG_RUNTIME_DIR is not set; set a socket path with --control PATH")
-    })?;
+    })
+}
+
+fn bind_default(bound: SocketAddr) -> io::Result<Control> {
+    let directory = require_default_directory()?;
     let with_path = |error| io::Error::other(format!("{}: {error}", directory.display()));
     create_directory(&directory).map_err(with_path)?;
     let by_port = Socket::bind(&directory.join(format!("agent-{}.sock", bound.port())));
