@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use foca_runtime_tokio::{Change, Handle, NodeId, Why};
+use foca_runtime_tokio::{Change, Handle, NodeId, GoneReason};
 use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;
@@ -50,8 +50,8 @@ impl Listener {
 fn raw_changes(change: &Change<NodeId>) -> impl Iterator<Item = RawChange> {
     let (kinds, member) = match change {
         Change::Up(member) => ([Some("up"), None], member),
-        Change::Gone(member, Why::Left) => ([Some("left"), None], member),
-        Change::Gone(member, Why::Replaced) => ([Some("restarted"), None], member),
+        Change::Gone(member, GoneReason::Left) => ([Some("left"), None], member),
+        Change::Gone(member, GoneReason::Replaced) => ([Some("restarted"), None], member),
         Change::Gone(member, _) => ([Some("down"), None], member),
         Change::Changed { from, to } => {
             let state = (from.state != to.state).then(|| state(to));

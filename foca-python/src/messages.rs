@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use foca_runtime_tokio::{
-    self as runtime, AskError, EventError, Handle, NamedEvent, NodeId, UserEvents,
+    self as runtime, QueryError, EventError, Handle, NamedEvent, NodeId, UserEvents,
 };
 use pyo3::exceptions::{PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
@@ -186,7 +186,7 @@ impl Text {
 
 /// An outgoing query that awaits its response.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct PendingQuery(Pollable<Result<Vec<u8>, AskError>>);
+pub(crate) struct PendingQuery(Pollable<Result<Vec<u8>, QueryError>>);
 
 impl PendingQuery {
     pub(crate) fn new(
@@ -196,7 +196,7 @@ impl PendingQuery {
         (name, payload): (String, Vec<u8>),
         within: Duration,
     ) -> PyResult<Self> {
-        let id = id.ok_or_else(|| raised(AskError::Down))?;
+        let id = id.ok_or_else(|| raised(QueryError::Down))?;
         let node = node.clone();
         let mut answer = Box::pin(async move { node.ask(&id, &name, &payload, within).await });
         Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx)).map(Self)
@@ -215,18 +215,18 @@ impl PendingQuery {
     }
 }
 
-fn raised(error: AskError) -> PyErr {
+fn raised(error: QueryError) -> PyErr {
     let text = error.to_string();
     match error {
-        AskError::TooLong => PyValueError::new_err(text),
-        AskError::NoAnswer | AskError::Busy => PyTimeoutError::new_err(text),
-        AskError::Stopped => EndedError::new_err(text),
-        AskError::Down
-        | AskError::TakesNoPart
-        | AskError::Unanswered
-        | AskError::Failed { .. }
-        | AskError::TooMany
-        | AskError::NeedsNative
+        QueryError::TooLong => PyValueError::new_err(text),
+        QueryError::NoAnswer | QueryError::Busy => PyTimeoutError::new_err(text),
+        QueryError::Stopped => EndedError::new_err(text),
+        QueryError::Down
+        | QueryError::TakesNoPart
+        | QueryError::Unanswered
+        | QueryError::Failed { .. }
+        | QueryError::TooMany
+        | QueryError::NeedsNative
         | _ => UnansweredError::new_err(text),
     }
 }

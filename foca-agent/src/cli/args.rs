@@ -53,7 +53,7 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     /// Parses a command line, merged with the config file that `--config` names.
-    pub(crate) fn of(mut line: Vec<OsString>) -> clap::error::Result<Self> {
+    pub(crate) fn parse_with_config(mut line: Vec<OsString>) -> clap::error::Result<Self> {
         let file = merge_config_file(&mut line)?;
         let mut command = Self::command();
         let mut matches = command.try_get_matches_from_mut(line).map_err(|error| {
@@ -103,7 +103,7 @@ pub(crate) fn lenient() -> Command {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
     /// Run the agent.
-    Run(Box<MemberOptions>),
+    Run(Box<AgentOptions>),
     /// List cluster members and their tags.
     #[cfg(unix)]
     Members(client::MembersOptions),
@@ -140,7 +140,7 @@ pub(crate) enum Action {
 }
 
 #[derive(Args, Clone, Debug)]
-pub(crate) struct MemberOptions {
+pub(crate) struct AgentOptions {
     #[command(flatten)]
     pub(crate) run: RunOptions,
 
@@ -232,7 +232,7 @@ pub(crate) struct MemberOptions {
     file: Option<ConfigFile>,
 }
 
-impl MemberOptions {
+impl AgentOptions {
     /// Returns warnings about probable mistakes in the config file.
     pub(crate) fn warnings(&self) -> &[String] {
         self.file.as_ref().map_or(&[], |file| &file.warnings)
@@ -247,7 +247,7 @@ impl MemberOptions {
     }
 }
 
-impl From<RunOptions> for MemberOptions {
+impl From<RunOptions> for AgentOptions {
     fn from(run: RunOptions) -> Self {
         Self {
             run,

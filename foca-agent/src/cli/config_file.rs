@@ -373,7 +373,7 @@ impl<'a> Parser<'a> {
                 };
                 Err(format!("{name} takes one value, not a list{hint}"))
             }
-            Err(error) => Err(in_one_line(&error)),
+            Err(error) => Err(clap_error_line(&error)),
         }
     }
 
@@ -437,7 +437,7 @@ pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
 }
 
 /// Returns the message of a clap error on one line, without the usage text.
-pub(crate) fn in_one_line(error: &clap::Error) -> String {
+pub(crate) fn clap_error_line(error: &clap::Error) -> String {
     let text = error.to_string();
     let text = text.strip_prefix("error: ").unwrap_or(&text);
     let lines = text

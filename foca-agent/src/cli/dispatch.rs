@@ -11,7 +11,7 @@ use crate::cli::args::{Action, Arguments};
 use crate::commands;
 use crate::commands::check::check;
 use crate::commands::keys::keys;
-use crate::commands::run::take_part;
+use crate::commands::run::run_with_options;
 use crate::keyring::source::new_secret;
 use crate::logging::{log_as, log_if_asked, log_warnings};
 use crate::{Failure, demo};
@@ -23,7 +23,7 @@ const BLOCKING_THREAD_KEEP_ALIVE: Duration = Duration::from_millis(500);
 /// Runs `foca-agent` with the arguments of the current process, and returns its exit code.
 #[must_use]
 pub fn program() -> ExitCode {
-    let arguments = Arguments::of(std::env::args_os().collect());
+    let arguments = Arguments::parse_with_config(std::env::args_os().collect());
     match execute(arguments.unwrap_or_else(|error| error.exit()).action) {
         Ok(()) | Err(Failure::Unread) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -45,7 +45,7 @@ fn execute(action: Action) -> Result<(), Failure> {
             block_on(Builder::new_current_thread(), async {
                 #[cfg(target_os = "linux")]
                 crate::daemon::tasks::spawn(crate::handlers::reap_orphans());
-                take_part(&options).await
+                run_with_options(&options).await
             })
         }
         #[cfg(unix)]

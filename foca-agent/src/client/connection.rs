@@ -39,7 +39,7 @@ impl Agent {
         }
         let mut found = SocketScan::default();
         let mut searched = Vec::new();
-        for directory in control::folders() {
+        for directory in control::socket_directories() {
             searched.push(match found.scan(&directory) {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
                     format!("{} ({error})", directory.display())

@@ -3,7 +3,7 @@
 use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
 
 use crate::Failure;
-use crate::cli::args::MemberOptions;
+use crate::cli::args::AgentOptions;
 use crate::daemon::address;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http;
@@ -15,7 +15,7 @@ use crate::tags::parse as tags;
 use crate::util::stdout::put;
 
 /// Validates the options and all files, and prints the effective settings without the secret.
-pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
+pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
     let advertised = addresses.check()?;
@@ -44,7 +44,7 @@ pub(crate) async fn check(options: &MemberOptions) -> Result<(), Failure> {
         if options.plaintext.is_none() {
             for handler in &options.handler {
                 // Warns if the missing secret restricts the handler.
-                handler.clone().of_members();
+                handler.clone().restrict_to_member_events();
             }
         }
     }

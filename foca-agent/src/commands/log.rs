@@ -14,7 +14,7 @@ use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
 use crate::client::schema::{Entry, MemberRef};
 use crate::client::selector::Selector;
-use crate::daemon::forget::{forgotten, forgotten_members};
+use crate::daemon::forget::{forgotten, parse_forget_members};
 use crate::util::names::with_name;
 use crate::util::time::date;
 
@@ -101,7 +101,7 @@ fn describe(entry: &Entry) -> String {
     }
     if let Some(name) = &entry.name {
         let payload = payload(entry);
-        let user_event = match (forgotten(name, &payload), forgotten_members(name, &payload)) {
+        let user_event = match (forgotten(name, &payload), parse_forget_members(name, &payload)) {
             (Some(member), _) => format!("forgot {}", member.socket_addr()),
             (_, Some(members)) => {
                 let labels = members

@@ -9,7 +9,7 @@ use crate::client::format::tags;
 use crate::client::output::{print_json, print_text, warn};
 use crate::client::schema::{Member, MemberList};
 use crate::client::selector::Selector;
-use crate::util::names::{ALSO_LEFT, NOBODY_CHOSEN, called, nobody, nobody_here};
+use crate::util::names::{LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, nobody, unknown_current_member};
 use crate::util::time::{age, now};
 
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
@@ -39,7 +39,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         return Err(Failure::WhichMember(match options.all {
             _ if !selector.filters.is_empty() => format!("{} and has such tags", nobody(word)),
             true => nobody(word),
-            false => nobody_here(word),
+            false => unknown_current_member(word),
         }));
     }
     list.members
@@ -52,8 +52,8 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     // A misspelt filter must not look like success.
     match list.members.is_empty() && !selector.filters.is_empty() {
         true => Err(Failure::WhichMember(match options.all {
-            true => NOBODY_CHOSEN.to_owned(),
-            false => NOBODY_CHOSEN.to_owned() + ALSO_LEFT,
+            true => NO_FILTER_MATCH.to_owned(),
+            false => NO_FILTER_MATCH.to_owned() + LEFT_MEMBERS_HINT,
         })),
         false => Ok(()),
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tracing::info;
 
-use crate::cli::args::MemberOptions;
+use crate::cli::args::AgentOptions;
 use crate::daemon::bind::{Addresses, log_startup};
 use crate::daemon::context::Context;
 use crate::daemon::event_log::EventLog;
@@ -18,7 +18,7 @@ use crate::daemon::startup::Startup;
 use crate::keyring::policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
-use crate::tags::overrides::OwnTags;
+use crate::tags::overrides::LocalTags;
 use crate::tags::parse as tags;
 use crate::{Failure, RunOptions};
 
@@ -31,11 +31,11 @@ use crate::{Failure, RunOptions};
 ///
 /// If the agent fails to start, or stops for any reason other than a graceful leave.
 pub async fn run(options: &RunOptions) -> Result<(), Failure> {
-    take_part(&options.clone().into()).await
+    run_with_options(&options.clone().into()).await
 }
 
 /// Runs the agent like [`run`], with the options that the public [`RunOptions`] lacks.
-pub(crate) async fn take_part(options: &MemberOptions) -> Result<(), Failure> {
+pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failure> {
     // Before anything that can block, because PID 1 of a container ignores unhandled signals.
     let mut signals = Signals::catch().map_err(signal_failure)?;
     let has_reloadable_files =
@@ -81,7 +81,7 @@ pub(crate) async fn take_part(options: &MemberOptions) -> Result<(), Failure> {
     let context = Context {
         handle: node.handle.clone(),
         options: Arc::new(options.clone()),
-        tags: OwnTags::new(&node.handle, startup.layers),
+        tags: LocalTags::new(&node.handle, startup.layers),
         has_secret: rotation.is_some(),
     };
     let services = Services::start(context, files, listeners, hangups, rotation)?;

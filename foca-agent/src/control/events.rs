@@ -12,8 +12,8 @@ use crate::control::filter_check::check_filters;
 use crate::control::query::{MemberRef, parse_filters};
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::daemon::forget::{address_event, forget, member_events};
-use crate::daemon::internal_queries::OWN;
-use crate::util::names::{is_called, name, nobody, with_name};
+use crate::daemon::internal_queries::RESERVED_PREFIX;
+use crate::util::names::{matches_member, name, nobody, with_name};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -76,9 +76,9 @@ const FORGET_BY_ADDRESS_HINT: &str = "; if peers still list it, run `foca-agent 
 pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
     let EventRequest { name, payload } = parse_body(body)?;
     check_name(&name)?;
-    if name.starts_with(OWN) {
+    if name.starts_with(RESERVED_PREFIX) {
         let message =
-            format!("{name} is reserved: names that start with `{OWN}` are internal to the agent");
+            format!("{name} is reserved: names that start with `{RESERVED_PREFIX}` are internal to the agent");
         return Err(bad_request("bad_name", message));
     }
     broadcast(handle, &NamedEvent::new(name, payload))?;
@@ -128,7 +128,7 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
     let matching = handle
         .view()
         .roster()
-        .filter(|member| is_called(&selector, member));
+        .filter(|member| matches_member(&selector, member));
     let (active, departed): (Vec<_>, Vec<_>) =
         matching.partition(|member| member.state.is_active());
     let conflict = |code, message| Problem::new(StatusCode::CONFLICT, code, message);

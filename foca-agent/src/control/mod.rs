@@ -18,11 +18,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use foca_http::{Board, Bounds, serve};
+use foca_http::{StatusService, Limits, serve};
 use tracing::{info, warn};
 
 use crate::Failure;
-use crate::cli::args::MemberOptions;
+use crate::cli::args::AgentOptions;
 use crate::daemon::context::Context;
 use listener::Listener;
 use routes::Routes;
@@ -52,7 +52,7 @@ impl Control {
     /// Failing to bind an explicit `--control` path is an error. Failing to bind the default path
     /// only logs a warning and returns `None`.
     pub(crate) fn bind(
-        options: &MemberOptions,
+        options: &AgentOptions,
         bound: SocketAddr,
     ) -> Result<Option<Self>, Failure> {
         Ok(match &options.control {
@@ -70,7 +70,7 @@ impl Control {
     ///
     /// An agent that still listens there is not an error, because a configuration is usually
     /// checked before a restart.
-    pub(crate) fn check(options: &MemberOptions) -> Result<(), Failure> {
+    pub(crate) fn check(options: &AgentOptions) -> Result<(), Failure> {
         match &options.control {
             Some(path) if path.as_os_str() != DISABLED => {
                 Socket::check(path).map_err(|error| control_error(path, error))
@@ -88,19 +88,19 @@ impl Control {
     }
 
     /// Serves requests until the future is dropped.
-    pub(crate) async fn serve(self, board: Board, context: Context) {
+    pub(crate) async fn serve(self, service: StatusService, context: Context) {
         let path = self.path().to_owned();
         let listener = match Listener::new(self) {
             Ok(listener) => listener,
             Err(error) => return warn!("cannot serve the control socket: {error}"),
         };
         info!("control socket at {}", path.display());
-        let mut limits = Bounds::default();
+        let mut limits = Limits::default();
         limits.connections_max = CONNECTIONS_MAX;
         limits.body_bytes_max = BODY_BYTES_MAX;
-        let rejections = board.refused();
+        let rejections = service.refused();
         let routes = Routes {
-            board,
+            service,
             tags: context.tags,
             handle: context.handle,
         };
@@ -166,7 +166,7 @@ fn user_directory() -> Option<PathBuf> {
 }
 
 /// Returns the directories that client commands search for control sockets.
-pub(crate) fn folders() -> Vec<PathBuf> {
+pub(crate) fn socket_directories() -> Vec<PathBuf> {
     let mut paths = vec![PathBuf::from(SYSTEM_DIRECTORY)];
     for directory in default_directory().into_iter().chain(user_directory()) {
         if !paths.contains(&directory) {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use foca_http::{Body, Filter, Problem};
 use foca_runtime_tokio::text::{escape_json, replace_controls};
 use foca_runtime_tokio::{
-    AskError, Handle, MemberView, NodeId, QUESTION_BYTES_MAX, QUESTION_TIME_MAX, State, View,
+    QueryError, Handle, MemberView, NodeId, QUESTION_BYTES_MAX, QUESTION_TIME_MAX, State, View,
 };
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use crate::control::filter_check::check_filters;
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
-use crate::util::names::{NOBODY_CHOSEN, is_called, nobody_here, truncated};
+use crate::util::names::{NO_FILTER_MATCH, matches_member, unknown_current_member, truncated};
 
 /// Concurrent requests per query. Keeps the total of all queries below the runtime's limit on
 /// outgoing queries.
@@ -118,22 +118,22 @@ impl QueryRequest {
             return Err(bad_request("bad_filter", finding.to_string()));
         }
         let is_unknown =
-            |selector: &&String| !members.iter().any(|member| is_called(selector, member));
+            |selector: &&String| !members.iter().any(|member| matches_member(selector, member));
         if let Some(selector) = self.member.iter().find(is_unknown) {
-            return Err(unknown_member(nobody_here(selector)));
+            return Err(unknown_member(unknown_current_member(selector)));
         }
         let is_selected = |member: &Arc<MemberView<NodeId>>| {
             let is_named = self.member.is_empty()
                 || self
                     .member
                     .iter()
-                    .any(|selector| is_called(selector, member));
+                    .any(|selector| matches_member(selector, member));
             is_named && Filter::all_match(&filters, member)
         };
         let selected: Vec<_> = members.into_iter().filter(is_selected).collect();
         match selected.is_empty() {
             // A misspelt filter must not look like success.
-            true => Err(unknown_member(NOBODY_CHOSEN)),
+            true => Err(unknown_member(NO_FILTER_MATCH)),
             false => Ok(Targets {
                 members: selected,
                 warnings: findings.iter().map(ToString::to_string).collect(),
@@ -267,7 +267,7 @@ async fn query_member(
         seconds: start.elapsed().as_secs_f64(),
         outcome: match result {
             Ok(text) => Outcome::from_response(0, &text),
-            Err(AskError::Failed { code, text }) => Outcome::from_response(code, &text),
+            Err(QueryError::Failed { code, text }) => Outcome::from_response(code, &text),
             Err(cause) => Outcome::from_error(&cause, &query, time_limit),
         },
     };
@@ -285,24 +285,24 @@ impl Outcome {
         Self::Response { code, answer }
     }
 
-    fn from_error(cause: &AskError, query: &QueryRequest, time_limit: Duration) -> Self {
+    fn from_error(cause: &QueryError, query: &QueryRequest, time_limit: Duration) -> Self {
         let (error, message) = match cause {
-            AskError::NoAnswer => ("no_answer", format!("no answer in {time_limit:?}")),
-            AskError::Down => ("down", "down".to_owned()),
-            AskError::TakesNoPart => {
+            QueryError::NoAnswer => ("no_answer", format!("no answer in {time_limit:?}")),
+            QueryError::Down => ("down", "down".to_owned()),
+            QueryError::TakesNoPart => {
                 let message = "no answer: its version does not support queries";
                 ("takes_no_part", message.to_owned())
             }
-            AskError::Unanswered => (
+            QueryError::Unanswered => (
                 "unanswered",
                 format!("no answer: no handler for query {}", query.name),
             ),
-            AskError::Busy => ("busy", "no answer: too many concurrent queries".to_owned()),
-            AskError::TooLong
-            | AskError::TooMany
-            | AskError::Failed { .. }
-            | AskError::Stopped
-            | AskError::NeedsNative
+            QueryError::Busy => ("busy", "no answer: too many concurrent queries".to_owned()),
+            QueryError::TooLong
+            | QueryError::TooMany
+            | QueryError::Failed { .. }
+            | QueryError::Stopped
+            | QueryError::NeedsNative
             | _ => ("not_asked", format!("not sent: {cause}")),
         };
         Self::NoResponse { error, message }

@@ -5,7 +5,7 @@ use foca_runtime_tokio::QUESTION_NAME_BYTES_MAX;
 use http::StatusCode;
 use serde::Deserialize;
 
-use crate::handlers::is_name;
+use crate::handlers::is_valid_name;
 
 pub(crate) fn bad_request(code: &'static str, problem: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, code, problem)
@@ -19,7 +19,7 @@ pub(crate) fn parse_body<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Pr
 
 /// Rejects a query or event name that no handler could match.
 pub(crate) fn check_name(name: &str) -> Result<(), Problem> {
-    if is_name(name) {
+    if is_valid_name(name) {
         return Ok(());
     }
     let message = format!(

@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use foca_http::{Board, Body, Problem, json};
+use foca_http::{StatusService, Body, Problem, json};
 use foca_runtime_tokio::Handle;
 use http::{Method, Request, Response, StatusCode};
 use tokio::time::timeout;
@@ -17,7 +17,7 @@ use tracing::info;
 use crate::control::events::{post_event, post_forget};
 use crate::control::query::query;
 use crate::control::request::{bad_request, parse_body};
-use crate::tags::overrides::OwnTags;
+use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
 /// How long a tag update waits for the state file to be flushed. Clients time out after 30 s.
@@ -25,13 +25,13 @@ const SAVE_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone)]
 pub(crate) struct Routes {
-    pub(crate) board: Board,
-    pub(crate) tags: OwnTags,
+    pub(crate) service: StatusService,
+    pub(crate) tags: LocalTags,
     pub(crate) handle: Handle,
 }
 
 /// Changes the tags of this agent, and responds with all of them once the state file is durable.
-async fn set_tags(own: &OwnTags, body: &[u8]) -> Result<Response<Body>, Problem> {
+async fn set_tags(own: &LocalTags, body: &[u8]) -> Result<Response<Body>, Problem> {
     let requested: Tags = parse_body(body)?;
     let mut tags = Tags::new();
     for (key, value) in &requested {
@@ -44,7 +44,7 @@ async fn set_tags(own: &OwnTags, body: &[u8]) -> Result<Response<Body>, Problem>
         tags.insert(key, value);
     }
     let all = own
-        .set_by_hand(tags)
+        .set_overrides(tags)
         .map_err(|error| bad_request("too_long", error.to_string()))?;
     if !requested.is_empty() {
         info!("set through the control socket: {}", describe(&all));
@@ -55,7 +55,7 @@ async fn set_tags(own: &OwnTags, body: &[u8]) -> Result<Response<Body>, Problem>
 
 /// Flushes the state file. A failure does not undo the change, because a host with a broken disk
 /// is one that operators need to drain.
-async fn save(own: &OwnTags) -> Result<(), Problem> {
+async fn save(own: &LocalTags) -> Result<(), Problem> {
     let Some(state) = &own.state else {
         return Ok(());
     };
@@ -97,7 +97,7 @@ impl Service<Request<Bytes>> for Routes {
                     Ok(response.unwrap_or_else(Response::from))
                 });
             }
-            _ => return Box::pin(self.board.call(request)),
+            _ => return Box::pin(self.service.call(request)),
         };
         Box::pin(ready(Ok(response.unwrap_or_else(Response::from))))
     }

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use foca_runtime_tokio::Handle;
 
-use crate::cli::args::MemberOptions;
-use crate::tags::overrides::OwnTags;
+use crate::cli::args::AgentOptions;
+use crate::tags::overrides::LocalTags;
 
 /// The node, options and tags of a running agent. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Context {
     pub(crate) handle: Handle,
     /// The options at startup. A reload does not change them.
-    pub(crate) options: Arc<MemberOptions>,
-    pub(crate) tags: OwnTags,
+    pub(crate) options: Arc<AgentOptions>,
+    pub(crate) tags: LocalTags,
     /// Whether the node has a cluster secret. Only a restart changes this.
     #[cfg_attr(not(unix), expect(dead_code, reason = "there are no handlers"))]
     pub(crate) has_secret: bool,

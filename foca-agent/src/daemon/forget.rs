@@ -76,7 +76,7 @@ pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
 /// removed.
 pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     let mut removed = Vec::new();
-    if let Some(members) = forgotten_members(&event.name, &event.payload) {
+    if let Some(members) = parse_forget_members(&event.name, &event.payload) {
         for (id, name) in members {
             removed.extend(handle.forget_member(&name, &id));
         }
@@ -113,7 +113,7 @@ pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
 
 /// Returns the identities and names in a [`FORGET_MEMBERS`] event, or `None` for any other or a
 /// malformed event.
-pub(crate) fn forgotten_members(name: &str, payload: &[u8]) -> Option<Vec<(NodeId, String)>> {
+pub(crate) fn parse_forget_members(name: &str, payload: &[u8]) -> Option<Vec<(NodeId, String)>> {
     let payload = (name == FORGET_MEMBERS).then_some(payload)?;
     let members: Vec<(String, String)> = serde_json::from_slice(payload).ok()?;
     Some(

@@ -4,12 +4,12 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
-use foca_http::{Board, Bounds, serve};
+use foca_http::{StatusService, Limits, serve};
 use tokio::runtime::Builder;
 use tracing::{info, warn};
 
 use crate::Failure;
-use crate::cli::args::MemberOptions;
+use crate::cli::args::AgentOptions;
 use crate::daemon::address;
 
 /// A TCP listener that is bound but not yet serving.
@@ -21,7 +21,7 @@ pub(crate) struct HttpServer {
 
 impl HttpServer {
     /// Binds the `--http` address, if one is configured.
-    pub(crate) fn bind(options: &MemberOptions) -> Result<Option<Self>, Failure> {
+    pub(crate) fn bind(options: &AgentOptions) -> Result<Option<Self>, Failure> {
         let Some(text) = &options.http else {
             return Ok(None);
         };
@@ -42,7 +42,7 @@ impl HttpServer {
 
     /// Serves requests on a dedicated thread, so that they cannot delay the node's acks. The thread
     /// runs until the process exits.
-    pub(crate) fn serve(self, service: &Board) -> Result<(), Failure> {
+    pub(crate) fn serve(self, service: &StatusService) -> Result<(), Failure> {
         info!("serving HTTP at http://{}/", self.addr);
         warn_if_public(self.addr);
         let rejections = service.refused();
@@ -53,7 +53,7 @@ impl HttpServer {
                 let _guard = runtime.enter();
                 tokio::net::TcpListener::from_std(self.listener)?
             };
-            let server = serve(listener, service, Bounds::default(), rejections);
+            let server = serve(listener, service, Limits::default(), rejections);
             let thread = thread::Builder::new().name("foca-http".to_owned());
             thread.spawn(move || runtime.block_on(server))
         });

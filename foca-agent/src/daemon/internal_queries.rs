@@ -9,13 +9,13 @@ use crate::daemon::forget::forget;
 use crate::daemon::status::{STATUS, Status};
 
 /// Prefix of query and event names reserved for the agent. Commands and handlers cannot use it.
-pub(crate) const OWN: char = '_';
+pub(crate) const RESERVED_PREFIX: char = '_';
 
 /// How long a status response is cached, because building one visits every member.
 const STATUS_TTL: Duration = Duration::from_millis(200);
 
 /// The only consumer of the node's queries and named events.
-pub(crate) struct Answering {
+pub(crate) struct Dispatcher {
     handle: Handle,
     queries: Questions,
     events: UserEvents<NodeId, AnyEvent>,
@@ -23,7 +23,7 @@ pub(crate) struct Answering {
     status: Option<(Instant, Vec<u8>)>,
 }
 
-impl Answering {
+impl Dispatcher {
     /// Subscribes to queries and events, so that none is missed before [`Self::run`].
     pub(crate) fn new(handle: &Handle) -> Self {
         Self {
@@ -46,12 +46,12 @@ impl Answering {
         loop {
             tokio::select! {
                 query = self.queries.next() => match query {
-                    Some(query) if query.name.starts_with(OWN) => self.handle_query(query),
+                    Some(query) if query.name.starts_with(RESERVED_PREFIX) => self.handle_query(query),
                     Some(query) => on_query(query),
                     None => return,
                 },
                 Some(received) = self.events.next() => match received.value.0 {
-                    Some(event) if event.name.starts_with(OWN) => {
+                    Some(event) if event.name.starts_with(RESERVED_PREFIX) => {
                         forget(&self.handle, &event, &received.from);
                     }
                     Some(event) => on_event(received.from, received.time, event),
@@ -77,12 +77,12 @@ impl Answering {
 
 #[cfg(test)]
 mod tests {
-    use foca_runtime_tokio::AskError;
+    use foca_runtime_tokio::QueryError;
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
     use crate::daemon::node::alone;
-    use crate::daemon::tasks::in_time;
+    use crate::daemon::tasks::with_timeout;
 
     #[tokio::test]
     async fn only_unreserved_names_are_passed_on() {
@@ -95,13 +95,13 @@ mod tests {
             }
         };
         let on_event = move |from, _, event| sender.send((from, event)).expect("a reader");
-        tokio::spawn(Answering::new(&handle).run(on_query, on_event));
+        tokio::spawn(Dispatcher::new(&handle).run(on_query, on_event));
 
         let timeout = Duration::from_secs(20);
         let ask = |name| handle.ask(&me, name, b"", timeout);
         assert_eq!(ask("load").await, Ok(b"0.7".to_vec()));
         for name in ["other", "_other"] {
-            assert_eq!(ask(name).await, Err(AskError::Unanswered), "{name}");
+            assert_eq!(ask(name).await, Err(QueryError::Unanswered), "{name}");
         }
         let status = ask(STATUS).await.expect("a response");
         let status: Status = serde_json::from_slice(&status).expect("valid");
@@ -111,6 +111,6 @@ mod tests {
             handle.send_event(&event).expect("within the size limit");
         }
         let expected = (me, NamedEvent::new("deploy", "v2"));
-        assert_eq!(in_time(events.recv()).await, Some(expected));
+        assert_eq!(with_timeout(events.recv()).await, Some(expected));
     }
 }

@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use foca_http::Board;
+use foca_http::StatusService;
 
 use crate::Failure;
-use crate::cli::args::MemberOptions;
+use crate::cli::args::AgentOptions;
 #[cfg(unix)]
 use crate::control::Control;
 use crate::daemon::context::Context;
@@ -27,7 +27,7 @@ impl Listeners {
         not(unix),
         expect(unused_variables, reason = "there is no control socket")
     )]
-    pub(crate) fn bind(options: &MemberOptions, bound: SocketAddr) -> Result<Self, Failure> {
+    pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
             http: HttpServer::bind(options)?,
             #[cfg(unix)]
@@ -51,8 +51,8 @@ impl Listeners {
     pub(crate) fn serve(
         self,
         context: &Context,
-        public: &Board,
-        private: Board,
+        public: &StatusService,
+        private: StatusService,
         tasks: &mut Tasks,
     ) -> Result<(), Failure> {
         #[cfg(unix)]

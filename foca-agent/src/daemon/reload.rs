@@ -5,14 +5,14 @@ use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 
 use crate::Failure;
-use crate::cli::args::{Action, Arguments, MemberOptions};
-use crate::cli::config_file::in_one_line;
+use crate::cli::args::{Action, Arguments, AgentOptions};
+use crate::cli::config_file::clap_error_line;
 use crate::daemon::context::Context;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
-use crate::tags::overrides::OwnTags;
+use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{self as tags, Tags, describe};
 
 /// Options that a reload applies. All others need a restart.
@@ -22,7 +22,7 @@ const RELOADABLE: [&str; 3] = ["secret-file", "tag", "tags"];
 pub(crate) struct Reloader {
     context: Context,
     /// The options as last loaded.
-    options: MemberOptions,
+    options: AgentOptions,
     hangups: Hangups,
     notifier: Notifier,
     /// `None` without a secret.
@@ -37,7 +37,7 @@ impl Reloader {
         rotation: Option<Rotation>,
     ) -> Self {
         Self {
-            options: MemberOptions::clone(&context.options),
+            options: AgentOptions::clone(&context.options),
             context,
             hangups,
             notifier,
@@ -76,7 +76,7 @@ impl Reloader {
 
     async fn read_options(&mut self) {
         // The file can be a pipe, which must not block the thread that drives the node.
-        let read = spawn_blocking(|| Arguments::of(std::env::args_os().collect()));
+        let read = spawn_blocking(|| Arguments::parse_with_config(std::env::args_os().collect()));
         match read.await {
             Ok(Ok(Arguments { action })) => {
                 if let Action::Run(options) = action {
@@ -89,7 +89,7 @@ impl Reloader {
             Ok(Err(error)) => {
                 error!(
                     "SIGHUP: keeping the current settings: {}",
-                    in_one_line(&error)
+                    clap_error_line(&error)
                 );
             }
             Err(error) => error!("SIGHUP: keeping the current settings: {error}"),
@@ -97,7 +97,7 @@ impl Reloader {
     }
 }
 
-async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, hangups: &Hangups) {
+async fn read_secret(rotation: &mut Option<Rotation>, options: &AgentOptions, hangups: &Hangups) {
     // Under `nohup`, only files named on the command line are reloaded.
     if hangups.is_nohup() && options.secret_file.is_none() {
         return;
@@ -112,7 +112,7 @@ async fn read_secret(rotation: &mut Option<Rotation>, options: &MemberOptions, h
     }
 }
 
-async fn read_tags(local: &OwnTags, options: &MemberOptions) {
+async fn read_tags(local: &LocalTags, options: &AgentOptions) {
     if options.tags.is_none() && options.config.is_none() {
         return;
     }

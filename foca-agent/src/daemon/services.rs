@@ -1,10 +1,10 @@
 //! Background tasks of a running agent.
 
-use foca_http::Board;
+use foca_http::StatusService;
 
 use crate::Failure;
 use crate::daemon::context::Context;
-use crate::daemon::internal_queries::Answering;
+use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::reload::Reloader;
 use crate::daemon::signals::Hangups;
@@ -42,8 +42,8 @@ impl Services {
         if let Some(rotation) = &rotation {
             tasks.spawn(rotation.watch());
         }
-        let dispatcher = Answering::new(&context.handle);
-        let (service, history) = Board::without_thread(&context.handle);
+        let dispatcher = Dispatcher::new(&context.handle);
+        let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);
 
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
@@ -51,9 +51,9 @@ impl Services {
         #[cfg(unix)]
         let [public, private] = {
             let socket = listeners.control_path();
-            let handlers = Handlers::begin(&context, socket, &mut tasks, &mut leave_handlers);
-            let services = handlers.shown_on(&service);
-            tasks.spawn(handlers.hear(dispatcher));
+            let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
+            let services = handlers.extend_services(&service);
+            tasks.spawn(handlers.dispatch(dispatcher));
             services
         };
         #[cfg(not(unix))]

@@ -8,7 +8,7 @@ use foca_runtime_tokio::{MetaSettings, NodeConfig, NodeId, PostcardCodec};
 use tracing::warn;
 
 use crate::Failure;
-use crate::cli::args::{MemberOptions, RETENTION_DEFAULT};
+use crate::cli::args::{AgentOptions, RETENTION_DEFAULT};
 use crate::persist::files::check_distinct_paths;
 use crate::persist::snapshot::{Owner, State};
 use crate::persist::snapshot_load::{self as state_file, OnDamage};
@@ -35,7 +35,7 @@ pub(crate) struct Startup {
 impl Startup {
     /// Loads the state file and layers its tag overrides over the configured `tags`.
     pub(crate) fn load(
-        options: &MemberOptions,
+        options: &AgentOptions,
         tags: Tags,
         on_damage: OnDamage,
     ) -> Result<Self, Failure> {
@@ -66,7 +66,7 @@ impl Startup {
     /// Returns the configuration of a node that advertises `addr`, without seeds and secret.
     pub(crate) fn node_config(
         &self,
-        options: &MemberOptions,
+        options: &AgentOptions,
         addr: SocketAddr,
     ) -> NodeConfig<NodeId, PostcardCodec> {
         let mut meta_settings = MetaSettings::default();

@@ -30,7 +30,7 @@ impl Tasks {
 
 /// Awaits `future` in a test, and panics if that takes longer than 20 s.
 #[cfg(test)]
-pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
+pub(crate) async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     let deadline = std::time::Duration::from_secs(20);
     tokio::time::timeout(deadline, future)
         .await

@@ -117,7 +117,7 @@ mod tests {
 
     use super::*;
     use crate::daemon::node::{alone, started};
-    use crate::daemon::tasks::in_time;
+    use crate::daemon::tasks::with_timeout;
     use crate::handlers::spec::parse_handler;
 
     #[test]
@@ -169,7 +169,7 @@ mod tests {
         let handler = parse_handler(handler).expect("valid");
         let handle = alone();
         let mut updates = handle.watch();
-        let _ = in_time(updates.next()).await;
+        let _ = with_timeout(updates.next()).await;
         let set = |handle: &Handle, tags: [(&str, String); 2]| {
             handle.set_tags(tags).expect("the tags fit")
         };
@@ -182,7 +182,7 @@ mod tests {
             }
         };
         tokio::select! {
-            _ = in_time(debounced_change(&handler, &mut updates, 2 * DEBOUNCE)) => {}
+            _ = with_timeout(debounced_change(&handler, &mut updates, 2 * DEBOUNCE)) => {}
             () = churn => {}
         }
         let seconds = start.elapsed().as_secs();
@@ -190,7 +190,7 @@ mod tests {
 
         set(&handle, [("drain", "yes".to_owned()), ("n", String::new())]);
         assert_eq!(
-            in_time(next_change(&handler, &mut updates)).await,
+            with_timeout(next_change(&handler, &mut updates)).await,
             Some(()),
             "the member leaves the list"
         );

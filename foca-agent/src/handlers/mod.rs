@@ -13,18 +13,18 @@ mod user_events;
 use std::path::Path;
 use std::sync::Arc;
 
-use foca_http::Board;
+use foca_http::StatusService;
 use serde::Serialize;
 use tokio::sync::mpsc;
 
 use crate::daemon::context::Context;
-use crate::daemon::internal_queries::Answering;
+use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::tasks::Tasks;
 use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
-pub(crate) use spec::{Handler, is_name};
+pub(crate) use spec::{Handler, is_valid_name};
 use user_events::{QUEUE_CAPACITY, QueuedEvent};
 
 /// The running handlers of an agent, each with its user event queue. Clones share them.
@@ -42,7 +42,7 @@ impl Handlers {
     ///
     /// Tasks that handle `member-leave` go into `leave_handlers`, so that they can finish after
     /// this agent's own leave.
-    pub(crate) fn begin(
+    pub(crate) fn spawn(
         context: &Context,
         socket: Option<&Path>,
         tasks: &mut Tasks,
@@ -55,7 +55,7 @@ impl Handlers {
         let spawn = |handler: &Handler| {
             let handler = handler.clone();
             let handler = match is_unauthenticated {
-                true => handler.of_members(),
+                true => handler.restrict_to_member_events(),
                 false => handler,
             };
             let runner = Arc::new(Runner::new(handler, handle, socket));
@@ -76,17 +76,17 @@ impl Handlers {
     }
 
     /// Dispatches incoming user events and queries to the handlers.
-    pub(crate) async fn hear(self, answering: Answering) {
+    pub(crate) async fn dispatch(self, dispatcher: Dispatcher) {
         let on_query = |query| user_events::dispatch_query(&self.0, query);
         let on_event = |from, time, event| user_events::dispatch_event(&self.0, from, time, &event);
-        answering.run(on_query, on_event).await;
+        dispatcher.run(on_query, on_event).await;
     }
 
     /// Adds the handlers' counters to the HTTP API.
     ///
     /// Returns the public service, which hides the command lines, followed by the service for the
     /// control socket, which includes them.
-    pub(crate) fn shown_on(&self, board: &Board) -> [Board; 2] {
+    pub(crate) fn extend_services(&self, service: &StatusService) -> [StatusService; 2] {
         let commands: [fn(&Handler) -> Option<String>; 2] =
             [|_| None, |handler| Some(handler.command.clone())];
         commands.map(|command| {
@@ -109,7 +109,7 @@ impl Handlers {
                         .map(|(runner, _)| (&runner.handler, &runner.counters)),
                 )
             };
-            board.also(info, metrics)
+            service.also(info, metrics)
         })
     }
 }

@@ -257,7 +257,7 @@ mod tests {
     use tokio::time::{advance, pause, resume};
 
     use super::*;
-    use crate::daemon::tasks::in_time;
+    use crate::daemon::tasks::with_timeout;
 
     async fn shell(script: &str, input: &str, time_limit: Duration) -> RunOutput {
         let mut command = Command::new("/bin/sh");
@@ -323,7 +323,7 @@ mod tests {
         let ready = spawn_blocking(move || reader.read_exact(&mut [0]));
         let run = run(command, Body::from(String::new()), TEN_SECONDS);
         let and_then = async {
-            in_time(ready).await.expect("no panic").expect("a line");
+            with_timeout(ready).await.expect("no panic").expect("a line");
             pause();
             then.await
         };

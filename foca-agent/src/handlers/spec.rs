@@ -8,7 +8,7 @@ use serde::Deserialize;
 use tracing::warn;
 
 use crate::control::filter_check::{Finding, check_filters};
-use crate::daemon::internal_queries::OWN;
+use crate::daemon::internal_queries::RESERVED_PREFIX;
 use crate::util::time::parse_time;
 
 /// Matches all events, as in serf.
@@ -168,7 +168,7 @@ impl Handler {
     }
 
     /// Narrows `*` to the member events, for an agent that does not authenticate its peers.
-    pub(crate) fn of_members(mut self) -> Self {
+    pub(crate) fn restrict_to_member_events(mut self) -> Self {
         if self.on.iter().any(|event| event == ALL) {
             warn!(
                 "handler {self} runs only for member events: user events and queries \
@@ -181,7 +181,7 @@ impl Handler {
 
     /// Returns whether the handler explicitly subscribes to user events or queries, which any peer
     /// can send.
-    pub(crate) fn obeys_others(&self) -> bool {
+    pub(crate) fn is_triggered_by_peers(&self) -> bool {
         let is_remote = |event: &String| event.starts_with(USER) || event.starts_with(QUERY);
         self.on.iter().any(is_remote)
     }
@@ -191,14 +191,14 @@ impl Handler {
 ///
 /// Peers choose names and scripts build paths and commands from them, so `/`, whitespace and shell
 /// syntax are rejected.
-pub(crate) fn is_name(name: &str) -> bool {
+pub(crate) fn is_valid_name(name: &str) -> bool {
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-:".contains(char);
     (1..=QUESTION_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
 }
 
 /// Returns whether `name` is a valid event or query name that is not reserved for the agent.
 pub(crate) fn is_user_name(name: &str) -> bool {
-    is_name(name) && !name.starts_with(OWN)
+    is_valid_name(name) && !name.starts_with(RESERVED_PREFIX)
 }
 
 /// Formats the handler as `EVENTS=COMMAND`.
@@ -217,7 +217,7 @@ fn check_event(event: &str) -> Result<(), String> {
         let problem = || {
             format!(
                 "invalid name {name:?}: use letters, digits, `.`, `:`, `-` and `_`, \
-                 and do not start with `{OWN}`"
+                 and do not start with `{RESERVED_PREFIX}`"
             )
         };
         return is_user_name(name).then_some(()).ok_or_else(problem);

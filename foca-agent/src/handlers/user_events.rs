@@ -129,7 +129,7 @@ mod tests {
 
     use super::*;
     use crate::daemon::node::alone;
-    use crate::daemon::tasks::in_time;
+    use crate::daemon::tasks::with_timeout;
     use crate::handlers::spec::parse_handler;
 
     #[tokio::test]
@@ -174,10 +174,10 @@ mod tests {
             })
         });
         for _ in &tasks {
-            dispatch_query(&handlers, in_time(queries.next()).await.expect("it runs"));
+            dispatch_query(&handlers, with_timeout(queries.next()).await.expect("it runs"));
         }
         let count = || fs::read(&started).map_or(0, |lines| lines.len());
-        in_time(async {
+        with_timeout(async {
             while count() < 8 {
                 sleep(Duration::from_millis(10)).await;
             }

@@ -8,7 +8,7 @@ use foca_runtime_tokio::{
 use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
-use crate::cli::args::{Allowed, MemberOptions};
+use crate::cli::args::{Allowed, AgentOptions};
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::{Failure, RunOptions};
@@ -25,7 +25,7 @@ pub(crate) struct EncryptionPolicy {
 }
 
 impl EncryptionPolicy {
-    pub(crate) fn from_options(options: &MemberOptions) -> Result<Self, Failure> {
+    pub(crate) fn from_options(options: &AgentOptions) -> Result<Self, Failure> {
         let source = Source::find(options.secret_file.as_deref());
         if source.is_none() && options.plaintext == Some(Allowed::Accept) {
             let problem = "--plaintext accept needs a --secret-file";
@@ -37,7 +37,7 @@ impl EncryptionPolicy {
             && let Some(handler) = options
                 .handler
                 .iter()
-                .find(|handler| handler.obeys_others())
+                .find(|handler| handler.is_triggered_by_peers())
         {
             return Err(Failure::Secret(format!(
                 "--handler {handler} can be triggered by any host unless there is a secret; use --secret-file, or allow it with --plaintext send"

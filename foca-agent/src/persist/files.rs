@@ -8,12 +8,12 @@ use std::{fs, io};
 use foca_runtime_tokio::{Handle, NodeId, View};
 
 use crate::Failure;
-use crate::cli::args::MemberOptions;
+use crate::cli::args::AgentOptions;
 use crate::persist::atomic_file::AtomicFile;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
 use crate::persist::writer::{Kind, Writer, WriterTask};
-use crate::tags::overrides::OwnTags;
+use crate::tags::overrides::LocalTags;
 
 /// Minimum interval between writes of the address list.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -32,7 +32,7 @@ pub(crate) struct Files {
 
 impl Files {
     pub(crate) fn create(
-        options: &MemberOptions,
+        options: &AgentOptions,
         addr: SocketAddr,
         state: &State,
         owner: Owner,
@@ -62,7 +62,7 @@ impl Files {
     }
 
     /// Spawns the tasks that keep the files up to date, and gives `tags` the state file's writer.
-    pub(crate) fn spawn_writers(mut self, handle: &Handle, tags: &mut OwnTags) -> Vec<WriterTask> {
+    pub(crate) fn spawn_writers(mut self, handle: &Handle, tags: &mut LocalTags) -> Vec<WriterTask> {
         let members = self.members.map(|file| {
             let handle = handle.clone();
             Writer::new(Kind::Members, file, INTERVAL, move || list(&handle.view()))
@@ -89,7 +89,7 @@ impl Files {
     }
 
     /// Checks that [`create`](Self::create) would succeed, without changing any file.
-    pub(crate) fn probe(options: &MemberOptions, state: &State) -> Result<(), Failure> {
+    pub(crate) fn probe(options: &AgentOptions, state: &State) -> Result<(), Failure> {
         let contents = state.to_json();
         for (kind, path) in [
             (Kind::Members, &options.run.filename),
@@ -137,7 +137,7 @@ fn unwritable(kind: Kind, path: &Path, error: io::Error) -> Failure {
 }
 
 /// Rejects an output file that another option also names.
-pub(crate) fn check_distinct_paths(options: &MemberOptions) -> Result<(), Failure> {
+pub(crate) fn check_distinct_paths(options: &AgentOptions) -> Result<(), Failure> {
     let written = [
         ("--members-json", Kind::Members, &options.members_json),
         ("--state", Kind::State, &options.state),
@@ -219,14 +219,14 @@ mod tests {
         let addr = handle.identity().socket_addr();
         let files =
             Files::create(&options, addr, &State::default(), Owner::default()).expect("a file");
-        let mut tags = OwnTags::new(&handle, Layers::default());
+        let mut tags = LocalTags::new(&handle, Layers::default());
         let _writers = files.spawn_writers(&handle, &mut tags);
         let start = Instant::now();
         let mut last = String::new();
         let mut seconds = Vec::new();
         for n in 0..250 {
             let changed = [("n".to_owned(), n.to_string())].into();
-            tags.set_by_hand(changed).expect("within the size limit");
+            tags.set_overrides(changed).expect("within the size limit");
             sleep(Duration::from_millis(100)).await;
             let text = fs::read_to_string(&path).expect("the file");
             if text != last {

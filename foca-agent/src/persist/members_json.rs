@@ -30,7 +30,7 @@ pub(crate) fn contents(handle: &Handle) -> String {
 mod tests {
     use super::*;
     use crate::daemon::node::alone;
-    use crate::daemon::tasks::in_time;
+    use crate::daemon::tasks::with_timeout;
 
     #[tokio::test]
     async fn control_characters_in_tags_are_replaced() {
@@ -39,7 +39,7 @@ mod tests {
         set.expect("within the size limit");
         let mut updates = handle.watch();
         while handle.view().me().is_none_or(|me| me.tags().is_empty()) {
-            in_time(updates.next()).await.expect("the node is running");
+            with_timeout(updates.next()).await.expect("the node is running");
         }
         let text = contents(&handle);
         assert!(text.contains("\"zone\":\"a\u{fffd}[2J\u{fffd}\""), "{text}");

@@ -9,7 +9,7 @@ use crate::tags::parse::Tags;
 
 /// The local node's tags. Clones share them.
 #[derive(Clone)]
-pub(crate) struct OwnTags {
+pub(crate) struct LocalTags {
     handle: Handle,
     layers: Arc<Mutex<Layers>>,
     /// The writer of the state file, which persists the overrides.
@@ -24,7 +24,7 @@ pub(crate) struct Layers {
     pub(crate) overrides: Tags,
 }
 
-impl OwnTags {
+impl LocalTags {
     /// Wraps the tags that the node was started with.
     pub(crate) fn new(handle: &Handle, layers: Layers) -> Self {
         Self {
@@ -51,7 +51,7 @@ impl OwnTags {
     /// An empty value removes the tag. Setting a tag to its configured value clears the override,
     /// so that reloads apply to it again.
     #[cfg(unix)]
-    pub(crate) fn set_by_hand(&self, tags: Tags) -> Result<Tags, MetaError> {
+    pub(crate) fn set_overrides(&self, tags: Tags) -> Result<Tags, MetaError> {
         self.change(|layers| {
             for (key, value) in tags {
                 let configured = layers.configured.get(&key).map_or("", String::as_str);
@@ -100,21 +100,21 @@ mod tests {
             configured: zone("a"),
             overrides: Tags::new(),
         };
-        let tags = OwnTags::new(&alone(), layers);
+        let tags = LocalTags::new(&alone(), layers);
         for overrides in ["b", ""] {
-            tags.set_by_hand(zone(overrides))
+            tags.set_overrides(zone(overrides))
                 .expect("within the size limit");
             assert_eq!(tags.layers().overrides, zone(overrides));
-            tags.set_by_hand(zone("a")).expect("within the size limit");
+            tags.set_overrides(zone("a")).expect("within the size limit");
             assert_eq!(tags.set_configured(zone("c")), Ok(zone("c")));
             tags.set_configured(zone("a"))
                 .expect("within the size limit");
         }
         // An override is cleared only by setting that tag explicitly.
-        tags.set_by_hand(zone("b")).expect("within the size limit");
+        tags.set_overrides(zone("b")).expect("within the size limit");
         tags.set_configured(zone("b"))
             .expect("within the size limit");
-        tags.set_by_hand(Tags::new())
+        tags.set_overrides(Tags::new())
             .expect("within the size limit");
         assert_eq!(tags.set_configured(zone("c")), Ok(zone("b")));
     }

@@ -36,7 +36,7 @@ pub(crate) fn truncated(text: &str) -> String {
 
 /// Returns whether `word` is the member's name, its address, or its IP address without the port.
 #[cfg(unix)]
-pub(crate) fn is_called(word: &str, member: &MemberView<NodeId>) -> bool {
+pub(crate) fn matches_member(word: &str, member: &MemberView<NodeId>) -> bool {
     let addr = member.id.socket_addr().to_string();
     is_name_of(word, member.name(), &addr)
 }
@@ -55,17 +55,17 @@ pub(crate) fn nobody(word: &str) -> String {
 
 /// Returns the error message for an unknown member, with a hint that those that left are excluded.
 #[cfg(unix)]
-pub(crate) fn nobody_here(word: &str) -> String {
-    nobody(word) + ALSO_LEFT
+pub(crate) fn unknown_current_member(word: &str) -> String {
+    nobody(word) + LEFT_MEMBERS_HINT
 }
 
 /// Hint appended to errors of commands that exclude members that have left.
 #[cfg(unix)]
-pub(crate) const ALSO_LEFT: &str = "; `foca-agent members --all` also lists those that left";
+pub(crate) const LEFT_MEMBERS_HINT: &str = "; `foca-agent members --all` also lists those that left";
 
 /// Error message for filters that match no member.
 #[cfg(unix)]
-pub(crate) const NOBODY_CHOSEN: &str = "no member has such tags";
+pub(crate) const NO_FILTER_MATCH: &str = "no member has such tags";
 
 /// Returns a member's name, or its address if it has no name.
 pub(crate) fn called<'a>(name: &'a str, addr: &'a str) -> &'a str {

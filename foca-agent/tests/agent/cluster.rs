@@ -3,18 +3,18 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use crate::harness::{Agent, PATIENCE, directory, within};
+use crate::harness::{Agent, TIMEOUT, directory, wait_until};
 
 /// Longer than the graceful leave timeout.
-const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
 
 #[test]
 fn crash_and_graceful_leave_are_distinguished() {
     let directory = directory("cluster");
     let start = |name: &str, bind_addr: &str, seeds: &[&str]| {
         let seeds: Vec<&str> = seeds.iter().flat_map(|seed| ["-a", *seed]).collect();
-        let more = [&["--cluster", "three"], seeds.as_slice()].concat();
-        Agent::start(&directory, name, bind_addr, &more)
+        let extra_args = [&["--cluster", "three"], seeds.as_slice()].concat();
+        Agent::start(&directory, name, bind_addr, &extra_args)
     };
     let a = start("a", "127.0.0.1:0", &[]);
     let a_addr = a.addr.to_string();
@@ -54,14 +54,14 @@ fn crash_and_graceful_leave_are_distinguished() {
     }
     // The member file keeps the peers that were known at the time of the leave.
     b.wait_for_file(&[a.addr, c.addr]);
-    let (code, log) = b.end(LEAVE_PATIENCE);
+    let (code, log) = b.wait_for_exit(LEAVE_TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
 
     a.signal("TERM");
     c.wait_for_file(&[c_addr]);
     c.signal("TERM");
     for agent in [a, c] {
-        let (code, log) = agent.end(PATIENCE);
+        let (code, log) = agent.wait_for_exit(TIMEOUT);
         assert_eq!(code, Some(0), "{log}");
         assert!(!log.contains(&format!("member down {b_addr}")), "{log}");
     }
@@ -92,9 +92,7 @@ fn peers_use_the_advertised_address() {
             .filter(|line| line.contains("nothing is encrypted"))
             .count()
     };
-    within(PATIENCE, "the warning", || {
-        (warnings(&a) == 1).then_some(())
-    });
+    wait_until(TIMEOUT, "the warning", || (warnings(&a) == 1).then_some(()));
     assert_eq!(warnings(&b), 0, "{:?}", b.log());
 }
 
@@ -109,7 +107,7 @@ fn other_cluster_names_are_rejected_and_logged() {
         "127.0.0.1:0",
         &["--cluster", "two", "-a", &seed],
     );
-    within(PATIENCE, "the reason is logged", || {
+    wait_until(TIMEOUT, "the reason is logged", || {
         let log = a.log();
         log.iter()
             .any(|line| {
@@ -127,10 +125,10 @@ fn other_cluster_names_are_rejected_and_logged() {
 fn restarted_member_returns_without_seeds() {
     let directory = directory("restart");
     // With a shorter suspicion timeout, a slow restart would be reported as a failure.
-    let more = ["--cluster", "restart", "--profile", "wan"];
-    let mut a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", "restart", "--profile", "wan"];
+    let mut a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     let a_addr = a.addr.to_string();
-    let more_with_seed = [more.as_slice(), &["-a", &a_addr]].concat();
+    let more_with_seed = [extra_args.as_slice(), &["-a", &a_addr]].concat();
     let others =
         ["b", "c"].map(|name| Agent::start(&directory, name, "127.0.0.1:0", &more_with_seed));
     let all = [a.addr, others[0].addr, others[1].addr];
@@ -140,7 +138,7 @@ fn restarted_member_returns_without_seeds() {
 
     a.kill();
     // It has no seeds. Peers rediscover it by probing its previous generation.
-    let a = Agent::start(&directory, "a", &a_addr, &more);
+    let a = Agent::start(&directory, "a", &a_addr, &extra_args);
     a.wait_for_file(&all);
     for agent in &others {
         agent.wait_for_line(&format!("member restarted {a_addr}"));
@@ -163,7 +161,7 @@ fn unresponsive_seeds_are_logged() {
         "127.0.0.1:0",
         &["--cluster", "unanswered", "-a", &seed],
     );
-    within(PATIENCE, "the unresponsive seed is logged", || {
+    wait_until(TIMEOUT, "the unresponsive seed is logged", || {
         let log = a.log();
         let line = log.iter().find(|line| line.contains("no answer for 1"))?;
         assert!(line.contains("WARN") && line.contains(&seed), "{line}");
@@ -174,14 +172,14 @@ fn unresponsive_seeds_are_logged() {
 #[test]
 fn reachable_agent_warns_without_a_cluster_name() {
     let directory = directory("unnamed");
-    let warnings = |bind_addr: &str, more: &[&str]| {
-        let agent = Agent::start(&directory, "a", bind_addr, more);
+    let warnings = |bind_addr: &str, extra_args: &[&str]| {
+        let agent = Agent::start(&directory, "a", bind_addr, extra_args);
         agent.wait_for_line(&format!(
             "peers can join with -a 127.0.0.1:{}",
             agent.addr.port()
         ));
         agent.signal("TERM");
-        let (_, log) = agent.end(PATIENCE);
+        let (_, log) = agent.wait_for_exit(TIMEOUT);
         log.lines()
             .filter(|line| line.contains("WARN") && line.contains("without a name merge"))
             .count()

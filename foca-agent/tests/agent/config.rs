@@ -5,7 +5,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::harness::{Agent, PATIENCE, command, directory, finished};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
 
 const UNKNOWN_KEY: &str = "unknown key zone: `foca-agent run --help` lists the options";
 
@@ -15,7 +15,7 @@ fn config_file_is_checked_loaded_and_reloaded() {
     let write = |name: &str, text: &str| {
         let path = directory.join(name);
         fs::write(&path, text).expect("a file");
-        path.to_str().expect("text").to_owned()
+        path.to_str().expect("UTF-8").to_owned()
     };
     let tags = write("tags", "rack=7\nzone=b\n");
     let secret = write("secret", "a long enough passphrase\n");
@@ -24,21 +24,21 @@ fn config_file_is_checked_loaded_and_reloaded() {
     );
     let config = write("agent.toml", &format!("{text}tag.zone = \"a\"\n"));
 
-    let check = finished(PATIENCE, command(&["run", "--config", &config, "--check"]));
-    let said = String::from_utf8(check.stdout).expect("text");
-    assert_eq!(check.status.code(), Some(0), "{said}");
+    let check = run_to_completion(TIMEOUT, command(&["run", "--config", &config, "--check"]));
+    let report = String::from_utf8(check.stdout).expect("UTF-8");
+    assert_eq!(check.status.code(), Some(0), "{report}");
     assert!(
-        said.contains("\ntag = { \"rack\" = \"7\", \"zone\" = \"a\" }\n# key "),
-        "{said}"
+        report.contains("\ntag = { \"rack\" = \"7\", \"zone\" = \"a\" }\n# key "),
+        "{report}"
     );
-    assert!(!said.contains("passphrase"), "{said}");
-    let again = write("again.toml", &said);
-    let check = finished(PATIENCE, command(&["run", "--config", &again, "--check"]));
-    assert_eq!(String::from_utf8(check.stdout).expect("text"), said);
+    assert!(!report.contains("passphrase"), "{report}");
+    let again = write("again.toml", &report);
+    let check = run_to_completion(TIMEOUT, command(&["run", "--config", &again, "--check"]));
+    assert_eq!(String::from_utf8(check.stdout).expect("UTF-8"), report);
 
     let mut run = command(&["run", "--config", &config, "--log", "json"]);
     run.env("RUST_LOG", "info");
-    let agent = Agent::of(run, directory.join("members"));
+    let agent = Agent::spawn(run, directory.join("members"));
     agent.wait_for_line("\"message\":\"tags rack=7 zone=a\"}");
     write(
         "agent.toml",
@@ -61,22 +61,22 @@ fn config_file_is_checked_loaded_and_reloaded() {
         "keeping the current settings: {config}, line 2, column 1: {UNKNOWN_KEY}\"}}"
     ));
 
-    let refused = finished(PATIENCE, command(&["run", "--config", &config]));
-    let said = String::from_utf8(refused.stderr).expect("text");
+    let rejected = run_to_completion(TIMEOUT, command(&["run", "--config", &config]));
+    let report = String::from_utf8(rejected.stderr).expect("UTF-8");
     assert_eq!(
-        said,
+        report,
         format!("error: {config}, line 2, column 1: {UNKNOWN_KEY}\n")
     );
-    assert_eq!(refused.status.code(), Some(2));
+    assert_eq!(rejected.status.code(), Some(2));
 
     // A reload that blocks on a FIFO without a writer must not prevent shutdown.
-    fs::remove_file(&config).expect("it is there");
+    fs::remove_file(&config).expect("the path exists");
     let made = Command::new("mkfifo").arg(&config).status();
     assert!(made.expect("a pipe").success());
     agent.signal("HUP");
     sleep(Duration::from_millis(300));
     agent.signal("TERM");
-    assert_eq!(agent.end(PATIENCE).0, Some(0));
+    assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
 }
 
 /// Runs `--check` on a config file as the systemd unit would on a host named `host1`.
@@ -98,7 +98,7 @@ fn check_as_service(test: &str, text: &str) -> (Option<i32>, String) {
         });
     let mut check = command(&arguments.chain(["--check"]).collect::<Vec<_>>());
     check.envs(setting("Environment=").split_once('='));
-    let output = finished(PATIENCE, check);
+    let output = run_to_completion(TIMEOUT, check);
     let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
     (output.status.code(), text)
 }

@@ -10,23 +10,25 @@ use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::harness::{Agent, Killed, Lines, PATIENCE, command, directory, finished, within};
+use crate::harness::{
+    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, run_to_completion, wait_until,
+};
 
 /// Runs a client command against the socket `agent`. Returns its exit code, stdout and stderr.
-pub(crate) fn printed(agent: &Path, line: &str) -> (i32, String, String) {
+pub(crate) fn cli_output(agent: &Path, line: &str) -> (i32, String, String) {
     let arguments: Vec<&str> = line.split(' ').collect();
-    let mut asking = command(&arguments);
-    asking.env("FOCA_AGENT", agent);
-    let output = finished(PATIENCE, asking);
+    let mut client_run = command(&arguments);
+    client_run.env("FOCA_AGENT", agent);
+    let output = run_to_completion(TIMEOUT, client_run);
     let code = output.status.code().expect("not killed by a signal");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (code, text(output.stdout), text(output.stderr))
 }
 
 /// Runs a client command. Returns its exit code with stdout on success or stderr on failure, and
 /// asserts that the other stream is empty.
-pub(crate) fn said(agent: &Path, line: &str) -> (i32, String) {
-    let (code, stdout, stderr) = printed(agent, line);
+pub(crate) fn cli(agent: &Path, line: &str) -> (i32, String) {
+    let (code, stdout, stderr) = cli_output(agent, line);
     let (text, other) = match code {
         0 => (stdout, stderr),
         _ => (stderr, stdout),
@@ -37,16 +39,16 @@ pub(crate) fn said(agent: &Path, line: &str) -> (i32, String) {
 
 /// A factory for agents of one cluster. Their control sockets are in a temporary directory, because
 /// socket paths must be short.
-pub(crate) struct Site {
+pub(crate) struct TestCluster {
     cluster: &'static str,
     sockets: PathBuf,
     directory: PathBuf,
 }
 
-impl Site {
+impl TestCluster {
     pub(crate) fn new(cluster: &'static str) -> Self {
         let sockets = std::env::temp_dir().join(format!("foca-{cluster}-{}", std::process::id()));
-        fs::create_dir_all(&sockets).expect("a folder");
+        fs::create_dir_all(&sockets).expect("a directory");
         Self {
             cluster,
             sockets,
@@ -55,21 +57,21 @@ impl Site {
     }
 
     /// Starts an agent on a free port, and returns it with the path of its control socket.
-    pub(crate) fn start(&self, name: &str, more: &[&str]) -> (Agent, PathBuf) {
-        self.start_at(name, "127.0.0.1:0", more)
+    pub(crate) fn start(&self, name: &str, extra_args: &[&str]) -> (Agent, PathBuf) {
+        self.start_at(name, "127.0.0.1:0", extra_args)
     }
 
-    pub(crate) fn start_at(&self, name: &str, addr: &str, more: &[&str]) -> (Agent, PathBuf) {
+    pub(crate) fn start_at(&self, name: &str, addr: &str, extra_args: &[&str]) -> (Agent, PathBuf) {
         let mut run = command(&["run", addr, "--name", name]);
-        run.args(["--cluster", self.cluster]).args(more);
+        run.args(["--cluster", self.cluster]).args(extra_args);
         run.env("RUNTIME_DIRECTORY", &self.sockets);
-        let agent = Agent::of(run, self.directory.join(name));
+        let agent = Agent::spawn(run, self.directory.join(name));
         let socket = format!("agent-{}.sock", agent.addr.port());
         (agent, self.sockets.join(socket))
     }
 }
 
-impl Drop for Site {
+impl Drop for TestCluster {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.sockets);
     }
@@ -77,54 +79,58 @@ impl Drop for Site {
 
 #[test]
 fn client_commands_reach_a_running_agent() {
-    let site = Site::new("control");
-    let tags = site.directory.join("tags");
+    let cluster = TestCluster::new("control");
+    let tags = cluster.directory.join("tags");
     fs::write(&tags, "zone=a").expect("a file");
-    let tags = ["--tag", "role=db", "--tags", tags.to_str().expect("text")];
-    let (a, at_a) = site.start("db1", &tags);
-    let (mut b, at_b) = site.start("web1", &["--tag", "role=web", "-a", &a.addr.to_string()]);
-    assert_eq!(said(&at_a, "wait 2 --timeout 20s"), (0, String::new()));
+    let tags = ["--tag", "role=db", "--tags", tags.to_str().expect("UTF-8")];
+    let (a, a_socket) = cluster.start("db1", &tags);
+    let (mut b, b_socket) =
+        cluster.start("web1", &["--tag", "role=web", "-a", &a.addr.to_string()]);
+    assert_eq!(cli(&a_socket, "wait 2 --timeout 20s"), (0, String::new()));
     assert_eq!(
-        said(&at_b, "wait role=db --timeout 20s"),
+        cli(&b_socket, "wait role=db --timeout 20s"),
         (0, String::new())
     );
-    assert_eq!(said(&at_b, "wait --timeout 20s"), (0, String::new()));
+    assert_eq!(cli(&b_socket, "wait --timeout 20s"), (0, String::new()));
     assert_eq!(
-        said(&at_a, "wait 3 --timeout 0s"),
+        cli(&a_socket, "wait 3 --timeout 0s"),
         (12, "error: 2 of 3 members are alive\n".into())
     );
 
-    let mode = fs::metadata(&at_a).expect("a socket").permissions().mode();
+    let mode = fs::metadata(&a_socket)
+        .expect("a socket")
+        .permissions()
+        .mode();
     assert_eq!(mode & 0o777, 0o660);
-    let (_, listed) = said(&at_b, "members role=db");
+    let (_, listed) = cli(&b_socket, "members role=db");
     let columns: Vec<&str> = listed.split_whitespace().collect();
     let addr = a.addr.to_string();
     assert_eq!(columns[..3], ["db1", &addr, "alive"]);
     assert_eq!(columns[4..], ["role=db", "zone=a"]);
-    let (code, json) = said(&at_b, "members web1 --json");
+    let (code, json) = cli(&b_socket, "members web1 --json");
     let json: Value = serde_json::from_str(&json).expect("JSON");
     assert_eq!((code, json["members"][0]["me"].as_bool()), (0, Some(true)));
     assert_eq!(json["members"].as_array().map(Vec::len), Some(1));
     let unknown =
         "error: no member is called db9; `foca-agent members --all` also lists those that left\n";
     for line in ["members db9", "ping db9"] {
-        assert_eq!(said(&at_b, line), (11, unknown.to_owned()));
+        assert_eq!(cli(&b_socket, line), (11, unknown.to_owned()));
     }
-    let nobody = unknown.replace("is called db9", "has such tags");
-    assert_eq!(said(&at_b, "members role=bd"), (11, nobody));
+    let no_match = unknown.replace("is called db9", "has such tags");
+    assert_eq!(cli(&b_socket, "members role=bd"), (11, no_match));
     assert!(
-        said(&at_a, "info")
+        cli(&a_socket, "info")
             .1
             .starts_with(&format!("db1, {addr}, in cluster control, "))
     );
 
-    check_tag_overrides(&a, &at_a, &at_b);
+    check_tag_overrides(&a, &a_socket, &b_socket);
 
     b.kill();
     a.wait_for_line(&format!("member down {} (web1)", b.addr));
     let nothing = (0, String::new(), "nothing happened to web9\n".to_owned());
-    assert_eq!(printed(&at_a, "log web9"), nothing);
-    let (_, log) = said(&at_a, "log --since 1h web1");
+    assert_eq!(cli_output(&a_socket, "log web9"), nothing);
+    let (_, log) = cli(&a_socket, "log --since 1h web1");
     let events = log
         .lines()
         .filter_map(|line| line.split_whitespace().nth(2));
@@ -136,87 +142,93 @@ fn client_commands_reach_a_running_agent() {
         "{log}"
     );
     assert!(
-        said(&at_a, "members")
+        cli(&a_socket, "members")
             .1
             .contains(&format!("web1  {}  down", b.addr))
     );
-    assert_eq!(said(&at_b, "members").0, 10, "it is dead");
+    assert_eq!(cli(&b_socket, "members").0, 10, "it is dead");
     a.signal("TERM");
-    assert_eq!(a.end(PATIENCE).0, Some(0));
-    assert!(!at_a.exists());
+    assert_eq!(a.wait_for_exit(TIMEOUT).0, Some(0));
+    assert!(!a_socket.exists());
 }
 
-fn check_tag_overrides(a: &Agent, at_a: &Path, at_b: &Path) {
+fn check_tag_overrides(a: &Agent, a_socket: &Path, b_socket: &Path) {
     let all = "drain=kernel\nrole=db\n".to_owned();
-    assert_eq!(said(at_a, "tags drain=kernel zone="), (0, all.clone()));
+    assert_eq!(cli(a_socket, "tags drain=kernel zone="), (0, all.clone()));
     assert_eq!(
-        said(at_b, "wait 1 drain=kernel --timeout 20s"),
+        cli(b_socket, "wait 1 drain=kernel --timeout 20s"),
         (0, String::new())
     );
     a.signal("HUP");
     a.wait_for_line("SIGHUP: zone=a is overridden by a tag set at runtime");
-    assert_eq!(said(at_a, "tags"), (0, all), "overrides survive a reload");
-    assert_eq!(said(at_a, "tags drain= zone=b").1, "role=db\nzone=b\n");
-    assert_eq!(said(at_a, "tags name=db2").0, 1);
+    assert_eq!(
+        cli(a_socket, "tags"),
+        (0, all),
+        "overrides survive a reload"
+    );
+    assert_eq!(cli(a_socket, "tags drain= zone=b").1, "role=db\nzone=b\n");
+    assert_eq!(cli(a_socket, "tags name=db2").0, 1);
 }
 
 /// The client must read the whole response even if a pager blocks its stdout, because the agent
 /// would time out.
 #[test]
 fn log_reads_the_history_despite_a_blocked_pager() {
-    let site = Site::new("pager");
-    let path = site.sockets.join("agent.sock");
+    let cluster = TestCluster::new("pager");
+    let path = cluster.sockets.join("agent.sock");
     let listener = UnixListener::bind(&path).expect("a socket");
     let mut log = command(&["log"]);
     log.env("FOCA_AGENT", &path).stdout(Stdio::piped());
-    let mut pager = Killed(log.spawn().expect("it starts"));
+    let mut pager = KillOnDrop(log.spawn().expect("it starts"));
     listener.set_nonblocking(true).expect("a mode");
-    let (mut client, _) = within(PATIENCE, "it connects", || listener.accept().ok());
+    let (mut client, _) = wait_until(TIMEOUT, "it connects", || listener.accept().ok());
     client.set_nonblocking(false).expect("a mode");
-    client.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    let mut request = BufReader::new(&client).lines().map(|it| it.expect("text"));
+    client.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    let mut request = BufReader::new(&client)
+        .lines()
+        .map(|line| line.expect("UTF-8"));
     assert!(request.any(|line| line.is_empty()), "incomplete request");
-    client.set_write_timeout(Some(PATIENCE)).expect("a time");
+    client.set_write_timeout(Some(TIMEOUT)).expect("a timeout");
     let history = "data: {\"time\":0,\"event\":\"lost\",\"missing\":1}\n".repeat(30_000);
-    let answer = write!(client, "HTTP/1.0 200 OK\r\n\r\n{history}");
-    answer.expect("the client reads while its stdout is blocked");
+    let response = write!(client, "HTTP/1.0 200 OK\r\n\r\n{history}");
+    response.expect("the client reads while its stdout is blocked");
     drop(client);
     let shown = pager.0.stdout.take().expect("piped");
-    assert_eq!(Lines::of(shown).into_text().lines().count(), 30_000);
+    assert_eq!(Lines::new(shown).into_text().lines().count(), 30_000);
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn agents_on_the_same_port_get_separate_sockets() {
-    let site = Site::new("port");
-    let (a, at_a) = site.start("db1", &[]);
+    let cluster = TestCluster::new("port");
+    let (a, a_socket) = cluster.start("db1", &[]);
     let mut run = command(&["run", &format!("127.0.0.2:{}", a.addr.port())]);
     run.args(["--cluster", "port", "--name", "db1"]);
     run.args(["-a", &a.addr.to_string()]);
-    run.env("RUNTIME_DIRECTORY", &site.sockets);
-    let b = Agent::of(run, site.directory.join("b"));
-    let at_b = site.sockets.join(format!("agent-{}.sock", b.addr));
-    for (agent, socket) in [(&a, &at_a), (&b, &at_b)] {
-        let (code, info) = said(socket, "info");
+    run.env("RUNTIME_DIRECTORY", &cluster.sockets);
+    let b = Agent::spawn(run, cluster.directory.join("b"));
+    let b_socket = cluster.sockets.join(format!("agent-{}.sock", b.addr));
+    for (agent, socket) in [(&a, &a_socket), (&b, &b_socket)] {
+        let (code, info) = cli(socket, "info");
         assert_eq!(code, 0, "{info}");
         assert!(info.contains(&agent.addr.to_string()), "{info}");
     }
     // The agents also share a name, so the output identifies them by address.
-    assert_eq!(said(&at_a, "wait 2 db1 --timeout 20s").0, 0);
-    let (_, answers) = said(&at_a, "ping");
+    assert_eq!(cli(&a_socket, "wait 2 db1 --timeout 20s").0, 0);
+    let (_, responses) = cli(&a_socket, "ping");
     for agent in [&a, &b] {
         let named = format!("{} (db1): ", agent.addr);
-        assert!(answers.contains(&named), "{answers}");
+        assert!(responses.contains(&named), "{responses}");
     }
 }
 
 #[test]
 fn only_an_explicit_socket_failure_is_fatal() {
     let directory = directory("no-control");
-    let nowhere = directory.join("missing/folder");
+    let missing = directory.join("missing/folder");
     let mut run = command(&["run", "127.0.0.1:0"]);
-    run.env("RUNTIME_DIRECTORY", &nowhere);
-    let agent = Agent::of(run, directory.join("a"));
+    run.env("RUNTIME_DIRECTORY", &missing);
+    let agent = Agent::spawn(run, directory.join("a"));
     let has_warned = |agent: &Agent| {
         agent
             .log()
@@ -224,8 +236,8 @@ fn only_an_explicit_socket_failure_is_fatal() {
             .any(|line| line.contains("no control socket"))
     };
     assert!(has_warned(&agent), "{:?}", agent.log());
-    let named = nowhere.join("socket");
-    let output = finished(PATIENCE, {
+    let named = missing.join("socket");
+    let output = run_to_completion(TIMEOUT, {
         let mut run = command(&["run", "127.0.0.1:0", "--control"]);
         run.arg(&named);
         run
@@ -233,19 +245,19 @@ fn only_an_explicit_socket_failure_is_fatal() {
     assert_eq!(output.status.code(), Some(4));
     let mut check = command(&["run", "127.0.0.1:0", "--check", "--control"]);
     check.arg(&named);
-    assert_eq!(finished(PATIENCE, check).status.code(), Some(4));
+    assert_eq!(run_to_completion(TIMEOUT, check).status.code(), Some(4));
 }
 
 #[test]
 fn timeout_applies_to_a_stopped_agent() {
-    let site = Site::new("stopped");
-    let (agent, socket) = site.start("db1", &[]);
+    let cluster = TestCluster::new("stopped");
+    let (agent, socket) = cluster.start("db1", &[]);
     agent.signal("STOP");
     std::thread::scope(|scope| {
         for line in ["wait --timeout 1s", "query load --timeout 1s"] {
             let socket = &socket;
             scope.spawn(move || {
-                let (code, error) = said(socket, line);
+                let (code, error) = cli(socket, line);
                 assert!(
                     code == 10 && error.contains("timed out after"),
                     "{line}: {error}"
@@ -258,7 +270,7 @@ fn timeout_applies_to_a_stopped_agent() {
 /// Sends a request, and returns the open connection if the response has the given status.
 fn request(socket: &Path, route: &str, body: &str, status: &str) -> Option<UnixStream> {
     let mut stream = UnixStream::connect(socket).expect("it listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let length = body.len();
     write!(
         stream,
@@ -274,14 +286,14 @@ fn request(socket: &Path, route: &str, body: &str, status: &str) -> Option<UnixS
 
 #[test]
 fn slow_queries_lock_out_no_other_command() {
-    let site = Site::new("busy");
+    let cluster = TestCluster::new("busy");
     let handler = [
         "--plaintext",
         "send",
         "--handler",
         "query:slow=exec sleep 60",
     ];
-    let (agent, socket) = site.start("db1", &handler);
+    let (agent, socket) = cluster.start("db1", &handler);
     let query = |status| {
         request(
             &socket,
@@ -295,41 +307,42 @@ fn slow_queries_lock_out_no_other_command() {
     let _followers = [(); 16].map(|()| follow("200").expect("a slot of its own"));
     assert!(query("503").is_some() && follow("503").is_some());
     for line in ["ping", "log", "info", "info db1", "members"] {
-        let (code, _, error) = printed(&socket, line);
+        let (code, _, error) = cli_output(&socket, line);
         assert_eq!(code, 0, "{line}: {error}");
     }
     queries[0].shutdown(Shutdown::Both).expect("it is open");
-    queries[0] = within(PATIENCE, "a cancelled query frees its slot", || {
-        query("200")
-    });
+    queries[0] = wait_until(TIMEOUT, "a cancelled query frees its slot", || query("200"));
     // Unlike SIGKILL, this stops the handlers as well.
     agent.signal("TERM");
-    assert_eq!(agent.end(PATIENCE).0, Some(0));
+    assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
 }
 
 #[test]
 fn tags_and_down_members_survive_a_restart() {
-    let site = Site::new("state");
+    let cluster = TestCluster::new("state");
     let state = directory("state-file").join("state.json");
-    let with_state = ["--state", state.to_str().expect("text"), "--tag", "zone=a"];
+    let with_state = ["--state", state.to_str().expect("UTF-8"), "--tag", "zone=a"];
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let silent = silent.local_addr().expect("it is bound").to_string();
     fs::write(&state, format!("{{\"members\":[\"{silent}\"]}}")).expect("a file");
     // No peer responds, so the saved member stays in the state file.
-    let (a, _) = site.start("db1", &with_state);
+    let (a, _) = cluster.start("db1", &with_state);
     a.signal("TERM");
-    assert_eq!(a.end(PATIENCE).0, Some(0));
-    let (a, at_a) = site.start("db1", &with_state);
+    assert_eq!(a.wait_for_exit(TIMEOUT).0, Some(0));
+    let (a, a_socket) = cluster.start("db1", &with_state);
     a.wait_for_line("announcing to 1 member from the state file");
     let seed = a.addr.to_string();
-    let (b, at_b) = site.start("db2", &["-a", &seed]);
-    let (mut c, _) = site.start("db3", &["-a", &seed, "--tag", "role=db"]);
-    assert_eq!(said(&at_a, "wait 3 --timeout 20s").0, 0);
+    let (b, b_socket) = cluster.start("db2", &["-a", &seed]);
+    let (mut c, _) = cluster.start("db3", &["-a", &seed, "--tag", "role=db"]);
+    assert_eq!(cli(&a_socket, "wait 3 --timeout 20s").0, 0);
     // The name arrives together with the tags.
-    assert_eq!(said(&at_a, "wait 1 role=db --timeout 20s").0, 0);
-    assert_eq!(said(&at_a, "tags drain=kernel zone=").1, "drain=kernel\n");
+    assert_eq!(cli(&a_socket, "wait 1 role=db --timeout 20s").0, 0);
+    assert_eq!(
+        cli(&a_socket, "tags drain=kernel zone=").1,
+        "drain=kernel\n"
+    );
     c.kill();
-    let (_, about) = said(&at_a, "info db3");
+    let (_, about) = cli(&a_socket, "info db3");
     let is_alive = about.contains(", alive for ");
     assert!(!is_alive || !about.contains("down once"), "{about}");
     a.wait_for_line(&format!("member down {} (db3)", c.addr));
@@ -338,39 +351,39 @@ fn tags_and_down_members_survive_a_restart() {
         [columns[0].clone(), columns[1].clone(), columns[2].clone()]
     };
     b.wait_for_file(&[a.addr, b.addr]);
-    let db3 = columns(said(&at_a, "members role=db"));
+    let db3 = columns(cli(&a_socket, "members role=db"));
     assert_eq!(db3[2], "down");
     a.signal("TERM");
-    assert_eq!(a.end(PATIENCE).0, Some(0));
-    assert_eq!(printed(&at_b, "forget db3").0, 0);
+    assert_eq!(a.wait_for_exit(TIMEOUT).0, Some(0));
+    assert_eq!(cli_output(&b_socket, "forget db3").0, 0);
     let mode = fs::metadata(&state).expect("the file").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
 
     // Restart without seeds, on another port.
-    let (a, at_a) = site.start("db1", &with_state);
+    let (a, a_socket) = cluster.start("db1", &with_state);
     a.wait_for_line("announcing to 2 members from the state file");
     let lacks_others = |line: &String| line.contains("no seeds: ");
     assert!(!a.log().iter().any(lacks_others), "{:?}", a.log());
-    assert_eq!(columns(said(&at_a, "members role=db")), db3);
-    assert_eq!(said(&at_b, "wait db1 drain=kernel --timeout 20s").0, 0);
-    assert_eq!(said(&at_a, "tags").1, "drain=kernel\n");
+    assert_eq!(columns(cli(&a_socket, "members role=db")), db3);
+    assert_eq!(cli(&b_socket, "wait db1 drain=kernel --timeout 20s").0, 0);
+    assert_eq!(cli(&a_socket, "tags").1, "drain=kernel\n");
     // The peer forgot `db3` while `db1` was offline.
-    assert_eq!(said(&at_b, "forget db3").0, 11);
-    let (code, _, hint) = printed(&at_b, &format!("forget {}", c.addr));
+    assert_eq!(cli(&b_socket, "forget db3").0, 11);
+    let (code, _, hint) = cli_output(&b_socket, &format!("forget {}", c.addr));
     assert!(code == 0 && hint.contains("does not list"), "{hint}");
     let (gone, from) = (c.addr, b.addr);
     a.wait_for_line(&format!("forgot {gone} (db3) at the request of {from}"));
-    let never = ["member up", "member down"].map(|it| format!("{it} {}", c.addr));
+    let never = ["member up", "member down"].map(|line| format!("{line} {}", c.addr));
     assert!(!never.iter().any(|line| a.log().join("\n").contains(line)));
     a.signal("TERM");
-    assert_eq!(a.end(PATIENCE).0, Some(0));
+    assert_eq!(a.wait_for_exit(TIMEOUT).0, Some(0));
     drop(b);
 
     fs::write(&state, "{\"members\":[").expect("a file");
-    let (a, at_a) = site.start("db1", &with_state);
+    let (a, a_socket) = cluster.start("db1", &with_state);
     let damaged = |line: &String| line.contains("the state file") && line.contains(".damaged");
     assert!(a.log().iter().any(damaged), "{:?}", a.log());
-    assert_eq!(said(&at_a, "tags").1, "zone=a\n");
+    assert_eq!(cli(&a_socket, "tags").1, "zone=a\n");
     assert!(state.with_extension("json.damaged").exists());
 }
 
@@ -389,7 +402,7 @@ fn check_warns_without_a_socket_directory() {
         .env_remove("RUST_LOG")
         .env_remove("RUNTIME_DIRECTORY")
         .env_remove("XDG_RUNTIME_DIR");
-    let output = finished(PATIENCE, check);
+    let output = run_to_completion(TIMEOUT, check);
     let log = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{log}");
     assert!(log.contains("no control socket"), "{log}");

@@ -3,16 +3,16 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::harness::{Killed, Lines, PATIENCE, command, finished, signal, within};
+use crate::harness::{KillOnDrop, Lines, TIMEOUT, command, run_to_completion, signal, wait_until};
 
 #[test]
 fn demo_reports_all_measurements() {
-    let output = finished(
+    let output = run_to_completion(
         Duration::from_secs(40),
         command(&["demo", "--members", "3"]),
     );
-    let stdout = String::from_utf8(output.stdout).expect("text");
-    let stderr = String::from_utf8(output.stderr).expect("text");
+    let stdout = String::from_utf8(output.stdout).expect("UTF-8");
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(0), "{stdout}{stderr}");
     assert_eq!(stderr, "");
     assert!(
@@ -79,10 +79,10 @@ fn ctrl_c_stops_the_demo() {
         .stderr(Stdio::null())
         .spawn()
         .expect("the agent starts");
-    let mut child = Killed(child);
-    let lines = Lines::of(child.0.stdout.take().expect("piped"));
-    within(PATIENCE, "the demo starts", || {
-        (!lines.so_far().is_empty()).then_some(())
+    let mut child = KillOnDrop(child);
+    let lines = Lines::new(child.0.stdout.take().expect("piped"));
+    wait_until(TIMEOUT, "the demo starts", || {
+        (!lines.snapshot().is_empty()).then_some(())
     });
     signal(child.0.id(), "INT");
     let status = child.wait();
@@ -96,9 +96,9 @@ fn demo_exits_quietly_on_closed_stdout() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("the agent starts");
-    let mut child = Killed(child);
+    let mut child = KillOnDrop(child);
     drop(child.0.stdout.take());
-    let stderr = Lines::of(child.0.stderr.take().expect("piped"));
+    let stderr = Lines::new(child.0.stderr.take().expect("piped"));
     let status = child.wait();
     assert_eq!((status.code(), stderr.into_text().as_str()), (Some(0), ""));
 }

@@ -5,7 +5,7 @@ use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::harness::{Agent, Killed, Lines, PATIENCE, directory, within};
+use crate::harness::{Agent, KillOnDrop, Lines, TIMEOUT, directory, wait_until};
 use crate::namespace::{bind_mount, is_isolated, run};
 
 #[test]
@@ -18,10 +18,10 @@ fn seed_name_can_appear_late_and_change() {
     // At first the name has only an IPv6 address, which an IPv4 agent ignores.
     fs::write(&hosts, "::1 seed.test\n").expect("a file");
     bind_mount(&hosts, "/etc/hosts");
-    let more = ["--cluster", "late", "-a", "seed.test:8000"];
-    let b = Agent::start(&directory, "b", "127.0.0.2:8000", &more);
+    let extra_args = ["--cluster", "late", "-a", "seed.test:8000"];
+    let b = Agent::start(&directory, "b", "127.0.0.2:8000", &extra_args);
     b.wait_for_line("announcing to seed.test:8000");
-    within(PATIENCE, "the failed lookup is logged", || {
+    wait_until(TIMEOUT, "the failed lookup is logged", || {
         let log = b.log();
         let is_missed = |line: &String| line.contains("seed seed.test:8000 has no address");
         log.iter().any(is_missed).then_some(())
@@ -55,8 +55,8 @@ fn signal_stops_pid_1_during_a_lookup() {
     for (name, logged) in [("TERM", "SIGTERM"), ("INT", "SIGINT")] {
         // A name server that never responds.
         let server = UdpSocket::bind("127.0.0.1:53").expect("the port is free in this namespace");
-        let patience = server.set_read_timeout(Some(PATIENCE));
-        patience.expect("a nonzero timeout");
+        let result = server.set_read_timeout(Some(TIMEOUT));
+        result.expect("a nonzero timeout");
         let child = Command::new("unshare")
             .args([
                 "--pid",
@@ -68,20 +68,20 @@ fn signal_stops_pid_1_during_a_lookup() {
             .stderr(Stdio::piped())
             .spawn()
             .expect("the agent starts");
-        let mut child = Killed(child);
-        let log = Lines::of(child.0.stderr.take().expect("piped"));
-        server.recv(&mut [0; 512]).expect("a question");
+        let mut child = KillOnDrop(child);
+        let log = Lines::new(child.0.stderr.take().expect("piped"));
+        server.recv(&mut [0; 512]).expect("a DNS query");
         let pid = child.0.id();
         run(&format!(
             "kill -{name} $(cat /proc/{pid}/task/{pid}/children)"
         ));
-        let status = within(Duration::from_secs(4), "the process exits", || {
+        let status = wait_until(Duration::from_secs(4), "the process exits", || {
             child.0.try_wait().expect("a child")
         });
-        assert_eq!(status.code(), Some(0), "{:?}", log.so_far());
+        assert_eq!(status.code(), Some(0), "{:?}", log.snapshot());
         let line = format!("{logged}: leaving the cluster");
-        within(PATIENCE, "the signal is logged", || {
-            let log = log.so_far();
+        wait_until(TIMEOUT, "the signal is logged", || {
+            let log = log.snapshot();
             log.iter()
                 .any(|logged| logged.ends_with(&line))
                 .then_some(())

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::harness::{PATIENCE, command, directory, finished};
+use crate::harness::{TIMEOUT, command, directory, run_to_completion};
 
 /// Pages whose TOML blocks are all agent configuration.
 const PAGES: [&str; 2] = ["README.md", "../docs/OPERATING.md"];
@@ -34,7 +34,7 @@ fn toml_examples_pass_the_config_check() {
             // Most examples are fragments without `bind`.
             let mut check = command(&["run", "127.0.0.1:7946", "--check", "--config"]);
             check.arg(&config);
-            let output = finished(PATIENCE, check);
+            let output = run_to_completion(TIMEOUT, check);
             let stderr = String::from_utf8_lossy(&output.stderr);
             assert!(output.status.success(), "{page}:\n{example}\n{stderr}");
         }

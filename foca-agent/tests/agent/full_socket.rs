@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use foca_runtime_tokio::{Io as _, bind};
 use tokio::time::{sleep, timeout};
 
-use crate::harness::PATIENCE;
+use crate::harness::TIMEOUT;
 use crate::namespace::{is_isolated, run};
 
 /// No host has this address, so datagrams stay queued in the kernel until ARP times out.
@@ -32,7 +32,7 @@ fn full_socket_does_not_spin_after_an_icmp_error() {
         let sent = poll_fn(|cx| io.poll_send(cx, b"refused", closed)).await;
         assert!(sent.is_ok(), "{sent:?}");
         let refused = poll_fn(|cx| io.poll_refused(cx, &mut [0; 64]));
-        assert_eq!(timeout(PATIENCE, refused).await, Ok((7, closed)));
+        assert_eq!(timeout(TIMEOUT, refused).await, Ok((7, closed)));
         // Let the reactor process the error event.
         sleep(Duration::from_millis(10)).await;
 
@@ -42,7 +42,7 @@ fn full_socket_does_not_spin_after_an_icmp_error() {
             polls += 1;
             while let Poll::Ready(sent) = io.poll_send(cx, &[0; 1_000], ABSENT.into()) {
                 assert!(sent.is_ok(), "{sent:?}");
-                assert!(start.elapsed() < PATIENCE, "the socket never fills");
+                assert!(start.elapsed() < TIMEOUT, "the socket never fills");
             }
             Poll::<()>::Pending
         });
@@ -62,6 +62,6 @@ fn full_socket_does_not_spin_after_an_icmp_error() {
                 .is_err()
             {}
         };
-        assert_eq!(timeout(PATIENCE, sent).await, Ok(()));
+        assert_eq!(timeout(TIMEOUT, sent).await, Ok(()));
     });
 }

@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::control::{Site, printed, said};
-use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
+use crate::control::{TestCluster, cli, cli_output};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 
 /// A typical serf handler script.
 const SERF_HANDLER: &str = r#"
@@ -28,7 +28,7 @@ fn under_serf(directory: &Path, event: &str, input: &str) -> String {
     shell.env("SERF_TAG_ROLE", "lb");
     shell.env("SERF_TAG_DATA_CENTER", "east");
     shell.stdin(Stdio::from(fs::File::open(lines).expect("a file")));
-    assert!(finished(PATIENCE, shell).status.success());
+    assert!(run_to_completion(TIMEOUT, shell).status.success());
     fs::read_to_string(out).expect("it writes")
 }
 
@@ -39,7 +39,7 @@ fn wait_for(path: &Path, expected: &str) {
         last = fs::read_to_string(path).unwrap_or_default();
         (last == expected).then_some(())
     };
-    within(PATIENCE, &what, is_done);
+    wait_until(TIMEOUT, &what, is_done);
 }
 
 #[test]
@@ -59,22 +59,26 @@ fn serf_handlers_produce_the_same_output() {
         "data-center=east",
     ]);
     run.env("OUT", &out);
-    let lb = Agent::of(run, directory.join("a"));
+    let lb = Agent::spawn(run, directory.join("a"));
     let seed = lb.addr.to_string();
     let lb1 = "lb1\t127.0.0.1\tlb\tdata-center=east,role=lb\n";
     let mut expected = under_serf(&directory, "member-join", lb1);
     wait_for(&out, &expected);
 
-    let more = ["--cluster", "handlers", "-a", &seed, "--name", "web1"];
-    let more = [&more[..], &["--tag", "role=web", "--tag", "text=a\tb"]].concat();
-    let mut web = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", "handlers", "-a", &seed, "--name", "web1"];
+    let extra_args = [
+        &extra_args[..],
+        &["--tag", "role=web", "--tag", "text=a\tb"],
+    ]
+    .concat();
+    let mut web = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     let web1 = "web1\t127.0.0.1\tweb\trole=web,text=a\\tb\n";
     for event in ["member-join", "member-failed"] {
         expected += &under_serf(&directory, event, web1);
         wait_for(&out, &expected);
         web.kill();
     }
-    let web = Agent::start(&directory, "b", "127.0.0.1:0", &more[..6]);
+    let web = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args[..6]);
     let web1 = "web1\t127.0.0.1\t\t\n";
     expected += &under_serf(&directory, "member-join", web1);
     wait_for(&out, &expected);
@@ -107,11 +111,11 @@ run = "echo wrong >> $OUT"
     let mut run = command(&["run", "--name", "a", "--config"]);
     run.arg(&config).env("OUT", &out);
     run.env("FOCA_SECRET", "nobody else has to know it");
-    let agent = Agent::of(run, directory.join("members"));
+    let agent = Agent::spawn(run, directory.join("members"));
     wait_for(&out, "member-join\n");
     agent.wait_for_line("timed out after 3s: stuck");
     agent.signal("TERM");
-    assert_eq!(agent.end(PATIENCE).0, Some(0));
+    assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
     wait_for(&out, "member-join\nended\n");
 }
 
@@ -136,22 +140,22 @@ mv "$OUT.new" "$OUT"
     fs::write(&config, text).expect("a file");
     let mut run = command(&["run", "--profile", "local", "--config"]);
     run.arg(&config).env("OUT", &out);
-    let a = Agent::of(run, directory.join("a"));
+    let a = Agent::spawn(run, directory.join("a"));
     let seed = a.addr.to_string();
-    let more = ["--cluster", "members-handler", "-a", &seed];
+    let extra_args = ["--cluster", "members-handler", "-a", &seed];
     let web = |name: &str| {
-        let more = [&more[..], &["--tag", "role=web", "--name", name]].concat();
-        Agent::start(&directory, name, "127.0.0.1:0", &more)
+        let extra_args = [&extra_args[..], &["--tag", "role=web", "--name", name]].concat();
+        Agent::start(&directory, name, "127.0.0.1:0", &extra_args)
     };
     let _web1 = web("web1");
     let web2 = web("web2");
     let names = |names: &[&str]| {
-        within(PATIENCE, &format!("the list is {names:?}"), || {
-            let list: Value = serde_json::from_slice(&fs::read(&out).ok()?).expect("whole");
+        wait_until(TIMEOUT, &format!("the list is {names:?}"), || {
+            let list: Value = serde_json::from_slice(&fs::read(&out).ok()?).expect("complete JSON");
             let members = list["members"].as_array().expect("a list");
             let found: Vec<&str> = members
                 .iter()
-                .filter_map(|it| it["name"].as_str())
+                .filter_map(|item| item["name"].as_str())
                 .collect();
             (names.iter().all(|name| found.contains(name)) && found.len() == names.len())
                 .then_some(())
@@ -164,56 +168,56 @@ mv "$OUT.new" "$OUT"
     let socket = socket.join(format!("agent-{}.sock", web2.addr.port()));
     let mut drain = command(&["tags", "drain=kernel", "--agent"]);
     drain.arg(socket);
-    assert!(finished(PATIENCE, drain).status.success());
+    assert!(run_to_completion(TIMEOUT, drain).status.success());
     names(&["web1"]);
 }
 
 #[test]
 fn handlers_receive_events_and_respond_to_queries() {
-    let site = Site::new("heard");
+    let cluster = TestCluster::new("heard");
     let secret = directory("heard-secret").join("secret");
     fs::write(&secret, "a long enough passphrase").expect("a file");
-    let secret = ["--secret-file", secret.to_str().expect("text")];
+    let secret = ["--secret-file", secret.to_str().expect("UTF-8")];
     let out = directory("heard-out").join("out");
     let log =
         r#"user:deploy=echo "$SERF_EVENT $SERF_USER_EVENT $SERF_USER_LTIME $(cat)" >> "$OUT""#;
-    let log = log.replace("$OUT", out.to_str().expect("text"));
+    let log = log.replace("$OUT", out.to_str().expect("UTF-8"));
     let handlers = [
         "query=echo not me; exit 3",
         "query:load=echo \"$SERF_QUERY_NAME of $SERF_SELF_NAME: $(cat)\"",
         "query:long=yes | head -n 2000",
         &log,
     ];
-    let handlers = handlers.iter().flat_map(|it| ["--handler", *it]);
-    let more: Vec<&str> = secret.into_iter().chain(handlers).collect();
-    let (a, at_a) = site.start("db1", &more);
+    let handlers = handlers.iter().flat_map(|item| ["--handler", *item]);
+    let extra_args: Vec<&str> = secret.into_iter().chain(handlers).collect();
+    let (a, a_socket) = cluster.start("db1", &extra_args);
     let seed = a.addr.to_string();
-    let (_b, at_b) = site.start("web1", &[&secret[..], &["-a", &seed]].concat());
-    assert_eq!(said(&at_b, "wait 1 name=db1 --timeout 20s").0, 0);
-    let (code, answers, _) = printed(&at_b, "query load db1 --payload now");
-    assert_eq!((code, &*answers), (0, "db1: load of db1: now\n"));
-    let (code, answers, _) = printed(&at_b, "query other db1");
+    let (_b, b_socket) = cluster.start("web1", &[&secret[..], &["-a", &seed]].concat());
+    assert_eq!(cli(&b_socket, "wait 1 name=db1 --timeout 20s").0, 0);
+    let (code, responses, _) = cli_output(&b_socket, "query load db1 --payload now");
+    assert_eq!((code, &*responses), (0, "db1: load of db1: now\n"));
+    let (code, responses, _) = cli_output(&b_socket, "query other db1");
     let failed = "db1: not me\ndb1: failed with exit code 3\n";
-    assert_eq!((code, &*answers), (1, failed));
-    let (code, answers, _) = printed(&at_b, "query long db1");
+    assert_eq!((code, &*responses), (1, failed));
+    let (code, responses, _) = cli_output(&b_socket, "query long db1");
     assert_eq!(code, 1);
-    assert!(answers.contains("db1: y\ndb1: (response truncated to 1,024 bytes)\n"));
+    assert!(responses.contains("db1: y\ndb1: (response truncated to 1,024 bytes)\n"));
 
     for event in ["event other", "event deploy v2", "event deploy v3"] {
-        assert_eq!(said(&at_b, event).0, 0);
+        assert_eq!(cli(&b_socket, event).0, 0);
     }
-    within(PATIENCE, "both events are handled", || {
-        let heard = fs::read_to_string(&out).ok()?;
-        let lines: Vec<&str> = heard.lines().collect();
+    wait_until(TIMEOUT, "both events are handled", || {
+        let handled = fs::read_to_string(&out).ok()?;
+        let lines: Vec<&str> = handled.lines().collect();
         let is_right = |line: &&str| line.starts_with("user deploy ");
         let ends = |n: usize, end| lines.get(n).is_some_and(|line: &&str| line.ends_with(end));
         (lines.iter().all(is_right) && ends(0, " v2") && ends(1, " v3")).then_some(())
     });
-    let (_, shown) = said(&at_a, "info");
+    let (_, shown) = cli(&a_socket, "info");
     let failed = "handler query=echo not me; exit 3 failed last time, with exit code 3\n";
     assert!(shown.ends_with(failed), "{shown}");
-    let info = within(PATIENCE, "both runs are counted", || {
-        let info: Value = serde_json::from_str(&said(&at_a, "info --json").1).expect("JSON");
+    let info = wait_until(TIMEOUT, "both runs are counted", || {
+        let info: Value = serde_json::from_str(&cli(&a_socket, "info --json").1).expect("JSON");
         (info["handlers"][3]["runs"] == 2).then_some(info)
     });
     let shown = &info["handlers"];
@@ -223,9 +227,9 @@ fn handlers_receive_events_and_respond_to_queries() {
     );
     assert_eq!(shown[3]["failed"], 0);
 
-    let refused = ["run", "127.0.0.1:0", "--handler", "query:load=uptime"];
-    let refused = finished(PATIENCE, command(&refused));
-    assert_eq!(refused.status.code(), Some(8));
+    let rejected = ["run", "127.0.0.1:0", "--handler", "query:load=uptime"];
+    let rejected = run_to_completion(TIMEOUT, command(&rejected));
+    assert_eq!(rejected.status.code(), Some(8));
 }
 
 #[cfg(target_os = "linux")]
@@ -252,9 +256,9 @@ fn orphans_are_reaped_by_pid_1() {
         "member-join=exit 3",
     ])
     .env_remove("RUST_LOG");
-    let agent = Agent::of(run, directory("orphans").join("members"));
+    let agent = Agent::spawn(run, directory("orphans").join("members"));
     agent.wait_for_line("failed with exit code 3");
-    within(PATIENCE, "the handler times out", || {
+    wait_until(TIMEOUT, "the handler times out", || {
         let is_timeout = |line: &String| line.contains("timed out after 1s");
         agent.log().iter().any(is_timeout).then_some(())
     });
@@ -262,7 +266,7 @@ fn orphans_are_reaped_by_pid_1() {
         fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).expect("it runs")
     };
     let pid_1 = children(&agent.pid().to_string());
-    within(PATIENCE, "no zombie is left", || {
+    wait_until(TIMEOUT, "no zombie is left", || {
         children(pid_1.trim()).is_empty().then_some(())
     });
 }

@@ -11,7 +11,7 @@ use std::{env, fs, thread};
 use tokio::signal::unix::SignalKind;
 
 /// The default timeout for a condition in a test.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The interval at which conditions are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -66,7 +66,7 @@ pub(crate) fn check_tool(tool: &str, probe: &[&str], is_required: bool) -> bool 
     // `env` turns a missing program into an exit code.
     let mut command = Command::new("env");
     command.args(probe);
-    if finished(PATIENCE, command).status.success() {
+    if run_to_completion(TIMEOUT, command).status.success() {
         return true;
     }
     let thread = thread::current();
@@ -84,32 +84,36 @@ fn missing_tool_fails_where_it_is_required() {
 }
 
 /// Polls until the closure returns a value. Panics with the description `what` on timeout.
-pub(crate) fn within<T>(time_max: Duration, what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn wait_until<T>(
+    timeout: Duration,
+    what: &str,
+    mut poll: impl FnMut() -> Option<T>,
+) -> T {
     let start = Instant::now();
     loop {
         if let Some(found) = poll() {
             return found;
         }
         assert!(
-            start.elapsed() < time_max,
-            "timed out after {time_max:?} waiting for: {what}"
+            start.elapsed() < timeout,
+            "timed out after {timeout:?} waiting for: {what}"
         );
         thread::sleep(POLL_INTERVAL);
     }
 }
 
 /// Runs a command to completion and captures its output. Panics on timeout.
-pub(crate) fn finished(time_max: Duration, mut command: Command) -> Output {
+pub(crate) fn run_to_completion(timeout: Duration, mut command: Command) -> Output {
     let child = command
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .expect("the agent starts");
-    let mut running = Killed(child);
-    let stdout = Lines::of(running.0.stdout.take().expect("piped"));
-    let stderr = Lines::of(running.0.stderr.take().expect("piped"));
+    let mut running = KillOnDrop(child);
+    let stdout = Lines::new(running.0.stdout.take().expect("piped"));
+    let stderr = Lines::new(running.0.stderr.take().expect("piped"));
     let what = format!("{command:?} exits");
-    let status = within(time_max, &what, || running.0.try_wait().expect("a child"));
+    let status = wait_until(timeout, &what, || running.0.try_wait().expect("a child"));
     Output {
         status,
         stdout: stdout.into_text().into_bytes(),
@@ -143,12 +147,12 @@ pub(crate) struct Lines {
 }
 
 impl Lines {
-    pub(crate) fn of(source: impl Read + Send + 'static) -> Self {
+    pub(crate) fn new(source: impl Read + Send + 'static) -> Self {
         let read = Arc::new(Mutex::new(Vec::new()));
         let lines = Arc::clone(&read);
         let reader = thread::spawn(move || {
             for line in BufReader::new(source).lines() {
-                let line = line.expect("text");
+                let line = line.expect("UTF-8");
                 lines.lock().expect("no panic").push(line);
             }
         });
@@ -158,24 +162,24 @@ impl Lines {
         }
     }
 
-    pub(crate) fn so_far(&self) -> Vec<String> {
+    pub(crate) fn snapshot(&self) -> Vec<String> {
         self.read.lock().expect("no panic").clone()
     }
 
     pub(crate) fn into_text(mut self) -> String {
         let reader = self.reader.take().expect("the reader thread");
-        within(PATIENCE, "the output is closed", || {
+        wait_until(TIMEOUT, "the output is closed", || {
             reader.is_finished().then_some(())
         });
         reader.join().expect("no panic");
-        let lines = self.so_far();
+        let lines = self.snapshot();
         lines.iter().map(|line| format!("{line}\n")).collect()
     }
 }
 
 impl Drop for Lines {
     fn drop(&mut self) {
-        let lines = self.so_far().join("\n");
+        let lines = self.snapshot().join("\n");
         // Print the output to help diagnose the failure.
         if thread::panicking() {
             return eprintln!("{lines}");
@@ -185,19 +189,19 @@ impl Drop for Lines {
 }
 
 /// A child process that is killed on drop.
-pub(crate) struct Killed(pub(crate) Child);
+pub(crate) struct KillOnDrop(pub(crate) Child);
 
-impl Drop for Killed {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-impl Killed {
+impl KillOnDrop {
     /// Waits for the process to exit.
     pub(crate) fn wait(&mut self) -> ExitStatus {
-        within(PATIENCE, "the process exits", || {
+        wait_until(TIMEOUT, "the process exits", || {
             self.0.try_wait().expect("a child")
         })
     }
@@ -205,7 +209,7 @@ impl Killed {
 
 /// A running `foca-agent run` process, with its log and member file.
 pub(crate) struct Agent {
-    child: Killed,
+    child: KillOnDrop,
     log: Lines,
     file: PathBuf,
     /// The bound UDP address.
@@ -217,14 +221,19 @@ impl Agent {
     ///
     /// It uses the default profile, because `--profile local` causes false failure detections on a
     /// loaded machine.
-    pub(crate) fn start(directory: &Path, name: &str, bind_addr: &str, more: &[&str]) -> Self {
+    pub(crate) fn start(
+        directory: &Path,
+        name: &str,
+        bind_addr: &str,
+        extra_args: &[&str],
+    ) -> Self {
         let mut command = command(&["run", bind_addr]);
-        command.args(more);
-        Self::of(command, directory.join(name))
+        command.args(extra_args);
+        Self::spawn(command, directory.join(name))
     }
 
     /// Spawns `command` with `file` as its member file, and waits until it is listening.
-    pub(crate) fn of(mut command: Command, file: PathBuf) -> Self {
+    pub(crate) fn spawn(mut command: Command, file: PathBuf) -> Self {
         let child = command
             .arg("-f")
             .arg(&file)
@@ -232,10 +241,10 @@ impl Agent {
             .stdout(Stdio::null())
             .spawn()
             .expect("the agent starts");
-        let mut child = Killed(child);
-        let log = Lines::of(child.0.stderr.take().expect("piped"));
-        let addr = within(PATIENCE, "the agent logs its address", || {
-            let lines = log.so_far();
+        let mut child = KillOnDrop(child);
+        let log = Lines::new(child.0.stderr.take().expect("piped"));
+        let addr = wait_until(TIMEOUT, "the agent logs its address", || {
+            let lines = log.snapshot();
             let (_, rest) = lines
                 .iter()
                 .find_map(|line| line.split_once("listening on "))?;
@@ -250,13 +259,13 @@ impl Agent {
     }
 
     pub(crate) fn log(&self) -> Vec<String> {
-        self.log.so_far()
+        self.log.snapshot()
     }
 
     /// Waits for a log line that ends with `suffix`.
     pub(crate) fn wait_for_line(&self, suffix: &str) {
         let what = format!("{} logs {suffix:?}", self.addr);
-        within(PATIENCE, &what, || self.has_line(suffix).then_some(()));
+        wait_until(TIMEOUT, &what, || self.has_line(suffix).then_some(()));
     }
 
     /// Returns whether a log line ends with `suffix`.
@@ -274,7 +283,7 @@ impl Agent {
         members.sort();
         let expected: String = members.iter().map(|addr| format!("{addr}\n")).collect();
         let what = format!("the file of {} becomes {expected:?}", self.addr);
-        within(PATIENCE, &what, || (self.file() == expected).then_some(()));
+        wait_until(TIMEOUT, &what, || (self.file() == expected).then_some(()));
     }
 
     #[cfg(target_os = "linux")]
@@ -304,11 +313,9 @@ impl Agent {
     }
 
     /// Waits for the agent to exit, and returns its exit code and log.
-    pub(crate) fn end(mut self, time_max: Duration) -> (Option<i32>, String) {
+    pub(crate) fn wait_for_exit(mut self, timeout: Duration) -> (Option<i32>, String) {
         let what = format!("{} exits", self.addr);
-        let status = within(time_max, &what, || {
-            self.child.0.try_wait().expect("a child")
-        });
+        let status = wait_until(timeout, &what, || self.child.0.try_wait().expect("a child"));
         (status.code(), self.log.into_text())
     }
 }

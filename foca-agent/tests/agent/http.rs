@@ -6,30 +6,30 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::control::said;
-use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
+use crate::control::cli;
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 
 /// Sends a `GET` request to the agent, and returns the response including its headers.
 fn get(agent: &Agent, path: &str) -> String {
-    let addr = within(PATIENCE, "the agent logs its HTTP address", || {
+    let addr = wait_until(TIMEOUT, "the agent logs its HTTP address", || {
         let log = agent.log();
         let (_, rest) = log.iter().find_map(|line| line.split_once("http://"))?;
         rest.strip_suffix('/').map(str::to_owned)
     });
     let mut stream = TcpStream::connect(&addr).expect("it listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let request = format!("GET {path} HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("it reads");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("it answers");
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    response
 }
 
 #[test]
 fn http_lists_members_and_hides_handler_commands() {
     let directory = directory("web");
     let token = "member-failed=: Bearer t0ken";
-    let more = [
+    let extra_args = [
         "--cluster",
         "web",
         "--http",
@@ -37,14 +37,14 @@ fn http_lists_members_and_hides_handler_commands() {
         "--handler",
         token,
     ];
-    let a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     let seed = a.addr.to_string();
-    let more = ["--cluster", "web", "-a", &seed, "--tag", "name=db3"];
-    let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", "web", "-a", &seed, "--tag", "name=db3"];
+    let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     let wait = |state: &str| {
-        within(PATIENCE, state, || {
-            let answer = get(&a, &format!("/v1/members?tag=name=db3&state={state}"));
-            let members = answer.lines().find(|line| line.starts_with('{'))?;
+        wait_until(TIMEOUT, state, || {
+            let response = get(&a, &format!("/v1/members?tag=name=db3&state={state}"));
+            let members = response.lines().find(|line| line.starts_with('{'))?;
             let members: Value = serde_json::from_str(members).expect("JSON");
             members["members"].get(0).cloned()
         })
@@ -54,19 +54,19 @@ fn http_lists_members_and_hides_handler_commands() {
     assert_eq!(wait("down")["addr"], b.addr.to_string());
     let socket = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let socket = socket.join(format!("agent-{}.sock", a.addr.port()));
-    assert!(said(&socket, "info --json").1.contains("t0ken"));
+    assert!(cli(&socket, "info --json").1.contains("t0ken"));
     for path in ["/v1/info", "/metrics"] {
-        let everybody = get(&a, path);
-        let is_safe = everybody.contains("member-failed") && !everybody.contains("t0ken");
-        assert!(is_safe, "{everybody}");
+        let public = get(&a, path);
+        let is_safe = public.contains("member-failed") && !public.contains("t0ken");
+        assert!(is_safe, "{public}");
     }
     a.signal("TERM");
-    assert_eq!(a.end(PATIENCE).0, Some(0));
+    assert_eq!(a.wait_for_exit(TIMEOUT).0, Some(0));
 
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let addr = taken.local_addr().expect("it is bound").to_string();
-    let refused = finished(PATIENCE, command(&["run", "127.0.0.1:0", "--http", &addr]));
-    assert_eq!(refused.status.code(), Some(4));
+    let rejected = run_to_completion(TIMEOUT, command(&["run", "127.0.0.1:0", "--http", &addr]));
+    assert_eq!(rejected.status.code(), Some(4));
 }
 
 #[cfg(target_os = "linux")]
@@ -76,7 +76,7 @@ fn non_loopback_listener_causes_a_warning() {
         return;
     }
     let directory = directory("open-web");
-    let more = ["--http", "0.0.0.0:9001", "--http-host", "db1.internal"];
-    let a = Agent::start(&directory, "a", "127.0.0.1:8000", &more);
+    let extra_args = ["--http", "0.0.0.0:9001", "--http-host", "db1.internal"];
+    let a = Agent::start(&directory, "a", "127.0.0.1:8000", &extra_args);
     a.wait_for_line("every host that can reach 0.0.0.0:9001 can read the members of this cluster and their tags");
 }

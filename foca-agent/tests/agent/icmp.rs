@@ -15,7 +15,7 @@ use nix::sys::socket::{
     sockopt::ReuseAddr,
 };
 
-use crate::harness::{Agent, PATIENCE, command, directory};
+use crate::harness::{Agent, TIMEOUT, command, directory};
 use crate::namespace::is_isolated;
 
 /// How long the port stays closed.
@@ -35,8 +35,8 @@ impl Firewall {
             // A connected socket receives only from its peer.
             let socket = shared_socket(outer);
             socket.connect(from).expect("an address");
-            let patience = socket.set_read_timeout(Some(Duration::from_millis(5)));
-            patience.expect("a nonzero timeout");
+            let result = socket.set_read_timeout(Some(Duration::from_millis(5)));
+            result.expect("a nonzero timeout");
             let is_closed = Arc::clone(&is_closed);
             thread::spawn(move || {
                 let forward = UdpSocket::bind("127.0.0.1:0").expect("a free port");
@@ -72,11 +72,11 @@ fn start(directory: &Path, arguments: &[&str]) -> Agent {
     let mut command = command(&["run"]);
     command.args(arguments);
     command.env("RUST_LOG", "info,foca_runtime=trace");
-    Agent::of(command, directory.join(arguments[0]))
+    Agent::spawn(command, directory.join(arguments[0]))
 }
 
 /// Starts five agents and waits until their views converge.
-fn five(test: &str, ip: &str) -> (PathBuf, Vec<Agent>) {
+fn start_five_agents(test: &str, ip: &str) -> (PathBuf, Vec<Agent>) {
     let directory = directory(test);
     let start = |n| {
         start(
@@ -91,18 +91,18 @@ fn five(test: &str, ip: &str) -> (PathBuf, Vec<Agent>) {
 }
 
 /// Counts the ICMP errors that these agents have logged.
-fn refusals(agents: &[Agent]) -> usize {
+fn icmp_errors(agents: &[Agent]) -> usize {
     let logs = agents.iter().flat_map(Agent::log);
     logs.filter(|line| line.contains(" refused to=")).count()
 }
 
 /// Starts an agent that advertises the firewall's address instead of its own.
-fn gated(directory: &Path) -> Agent {
-    let more = ["-i", "127.0.0.1:8009", "-a", "127.0.0.1:8000"];
-    start(directory, &[&["127.0.0.1:8008"], &more[..]].concat())
+fn start_behind_firewall(directory: &Path) -> Agent {
+    let extra_args = ["-i", "127.0.0.1:8009", "-a", "127.0.0.1:8000"];
+    start(directory, &[&["127.0.0.1:8008"], &extra_args[..]].concat())
 }
 
-fn gate(allowed: &[Agent]) -> Firewall {
+fn firewall(allowed: &[Agent]) -> Firewall {
     let allowed: Vec<SocketAddr> = allowed.iter().map(|agent| agent.addr).collect();
     let port = |port| SocketAddr::from(([127, 0, 0, 1], port));
     Firewall::open(port(8009), port(8008), &allowed)
@@ -126,7 +126,7 @@ fn retry_if_overloaded(attempt: impl Fn() -> bool) {
     let start = Instant::now();
     while !attempt() {
         assert!(
-            start.elapsed() < 2 * PATIENCE,
+            start.elapsed() < 2 * TIMEOUT,
             "the machine stayed overloaded"
         );
     }
@@ -146,19 +146,19 @@ fn one_second_of_icmp_errors_is_not_a_failure() {
         return;
     }
     retry_if_overloaded(|| {
-        let (directory, agents) = five("second", "127.0.0.1");
-        let open = gate(&agents);
-        let _gated = gated(&directory);
+        let (directory, agents) = start_five_agents("second", "127.0.0.1");
+        let open = firewall(&agents);
+        let _firewalled = start_behind_firewall(&directory);
         wait_until_joined(&agents);
         let closed = Instant::now();
         drop(open);
         thread::sleep(SECOND);
-        let _open = gate(&agents);
+        let _open = firewall(&agents);
         if outage_overran(closed) {
             return false;
         }
         thread::sleep(SETTLE_TIME);
-        assert!(refusals(&agents) > 0);
+        assert!(icmp_errors(&agents) > 0);
         assert_never_down(&agents);
         true
     });
@@ -169,14 +169,14 @@ fn member_firewalled_from_some_peers_stays_up() {
     if !is_isolated("icmp::member_firewalled_from_some_peers_stays_up") {
         return;
     }
-    let (directory, agents) = five("some", "127.0.0.1");
+    let (directory, agents) = start_five_agents("some", "127.0.0.1");
     let (allowed, refused) = agents.split_at(3);
-    let _open = gate(allowed);
-    let _gated = gated(&directory);
+    let _open = firewall(allowed);
+    let _firewalled = start_behind_firewall(&directory);
     wait_until_joined(&agents);
     thread::sleep(3 * SETTLE_TIME);
-    assert_eq!(refusals(allowed), 0);
-    assert!(refusals(refused) > 0);
+    assert_eq!(icmp_errors(allowed), 0);
+    assert!(icmp_errors(refused) > 0);
     assert_never_down(&agents);
 }
 
@@ -186,13 +186,13 @@ fn agents_receive_icmp_errors_after_a_crash() {
         return;
     }
     for ip in ["127.0.0.1", "[::1]"] {
-        let (_, mut agents) = five("refusal", ip);
+        let (_, mut agents) = start_five_agents("refusal", ip);
         let mut dead = agents.pop().expect("one of five");
-        let before = refusals(&agents);
+        let before = icmp_errors(&agents);
         dead.kill();
         let down = format!("member down {}", dead.addr);
         agents.iter().for_each(|agent| agent.wait_for_line(&down));
-        assert!(refusals(&agents) > before, "{ip}");
+        assert!(icmp_errors(&agents) > before, "{ip}");
     }
 }
 
@@ -200,7 +200,7 @@ fn agents_receive_icmp_errors_after_a_crash() {
 async fn in_virtual_time(what: &str, condition: impl Fn() -> bool) -> Duration {
     let start = tokio::time::Instant::now();
     while !condition() {
-        assert!(start.elapsed() < PATIENCE, "timed out: {what}");
+        assert!(start.elapsed() < TIMEOUT, "timed out: {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     start.elapsed()
@@ -258,7 +258,7 @@ fn restart_within_a_second_is_not_a_failure() {
         return;
     }
     retry_if_overloaded(|| {
-        let (directory, mut agents) = five("back", "127.0.0.1");
+        let (directory, mut agents) = start_five_agents("back", "127.0.0.1");
         let mut dead = agents.pop().expect("one of five");
         let killed = Instant::now();
         dead.kill();

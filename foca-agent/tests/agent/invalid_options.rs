@@ -3,13 +3,13 @@
 use std::fs;
 use std::net::UdpSocket;
 
-use crate::harness::{PATIENCE, command, directory, finished};
+use crate::harness::{TIMEOUT, command, directory, run_to_completion};
 
 /// Asserts that `foca-agent run` with these arguments exits with `code` and prints only the error
 /// `line`.
-fn refused(arguments: &[&str], code: i32, line: &str) {
-    let output = finished(PATIENCE, command(&[&["run"], arguments].concat()));
-    let stderr = String::from_utf8(output.stderr).expect("text");
+fn assert_rejected(arguments: &[&str], code: i32, line: &str) {
+    let output = run_to_completion(TIMEOUT, command(&[&["run"], arguments].concat()));
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(code), "{arguments:?}: {stderr}");
     assert_eq!(stderr, format!("error: {line}\n"), "{arguments:?}");
     assert!(output.stdout.is_empty(), "{arguments:?}");
@@ -17,44 +17,44 @@ fn refused(arguments: &[&str], code: i32, line: &str) {
 
 #[test]
 fn invalid_addresses_are_rejected() {
-    refused(
+    assert_rejected(
         &["localhost:8000"],
         3,
         "bad address \"localhost:8000\" for BIND_ADDR: \
          expected IP:PORT, such as 127.0.0.1:8000 or [::1]:8000",
     );
-    refused(
+    assert_rejected(
         &["127.0.0.1:0", "-i", "here"],
         3,
         "bad address \"here\" for -i/--identity: \
          expected IP:PORT, such as 127.0.0.1:8000 or [::1]:8000",
     );
-    refused(
+    assert_rejected(
         &["127.0.0.1:0", "-a", "localhost"],
         3,
         "bad address \"localhost\" for -a/--announce: \
          expected HOST:PORT, such as seed.example.org:8000 or [::1]:8000",
     );
-    for more in [&[][..], &["--check"]] {
-        refused(
-            &[&["127.0.0.1:0", "--http", "localhost:7999"], more].concat(),
+    for extra_args in [&[][..], &["--check"]] {
+        assert_rejected(
+            &[&["127.0.0.1:0", "--http", "localhost:7999"], extra_args].concat(),
             3,
             "bad address \"localhost:7999\" for --http: \
              expected IP:PORT, such as 127.0.0.1:8000 or [::1]:8000",
         );
     }
-    refused(
+    assert_rejected(
         &["[::1]:80100"],
         3,
         "bad address \"[::1]:80100\" for BIND_ADDR: the port must be a number up to 65535",
     );
-    refused(
+    assert_rejected(
         &["127.0.0.1:0", "-a", "0177.0.0.01:8000"],
         3,
         "bad address \"0177.0.0.01:8000\" for -a/--announce: \
          numbers with a leading 0 are octal for the system; if they are decimal, write 177.0.0.1:8000",
     );
-    refused(
+    assert_rejected(
         &["127.0.0.1:0", "-a", "224.0.0.1:8000"],
         3,
         "bad address \"224.0.0.1:8000\" for -a/--announce: \
@@ -66,7 +66,7 @@ fn invalid_addresses_are_rejected() {
 fn port_in_use_is_rejected() {
     let taken = UdpSocket::bind("127.0.0.1:0").expect("a port");
     let addr = taken.local_addr().expect("bound").to_string();
-    refused(
+    assert_rejected(
         &[&addr],
         4,
         &format!("cannot bind to {addr}: the port is already in use"),
@@ -77,8 +77,8 @@ fn port_in_use_is_rejected() {
 fn non_local_address_is_rejected() {
     // This range is reserved for documentation, so no host has the address.
     let arguments = ["run", "192.0.2.1:8000"];
-    let output = finished(PATIENCE, command(&arguments));
-    let stderr = String::from_utf8(output.stderr).expect("text");
+    let output = run_to_completion(TIMEOUT, command(&arguments));
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(4), "{stderr}");
     assert!(
         stderr.starts_with("error: cannot bind to 192.0.2.1:8000: "),
@@ -89,22 +89,22 @@ fn non_local_address_is_rejected() {
 
 #[test]
 fn unusable_seeds_are_rejected() {
-    refused(
+    assert_rejected(
         &["127.0.0.1:0", "-a", "127.0.0.1:1", "-a", "no host:8000"],
         5,
         "cannot announce to no host:8000: no host can have the name \"no host\"",
     );
-    let output = finished(
-        PATIENCE,
+    let output = run_to_completion(
+        TIMEOUT,
         command(&["run", "127.0.0.1:0", "-a", "[::1]:8000"]),
     );
-    let stderr = String::from_utf8(output.stderr).expect("text");
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(5), "{stderr}");
     assert!(
         stderr.ends_with("and that is no IPv4 address\n"),
         "{stderr}"
     );
-    refused(
+    assert_rejected(
         &["127.0.0.1:0", "-a", "0:8000"],
         3,
         "bad address \"0:8000\" for -a/--announce: nobody can be reached at that address",
@@ -117,7 +117,7 @@ fn unreachable_identity_is_rejected() {
         .and_then(|socket| socket.local_addr())
         .expect("a port that was free a moment ago")
         .port();
-    refused(
+    assert_rejected(
         &[&format!("0.0.0.0:{port}")],
         6,
         &format!(
@@ -125,7 +125,7 @@ fn unreachable_identity_is_rejected() {
              host: set -i/--identity to the address at which they reach this agent"
         ),
     );
-    refused(
+    assert_rejected(
         &[&format!("127.0.0.1:{port}"), "-i", "[2001:db8::1]:8000"],
         6,
         &format!(
@@ -139,20 +139,20 @@ fn unreachable_identity_is_rejected() {
 fn unwritable_file_is_rejected() {
     let directory = directory("unwritable");
     let missing = directory.join("missing/members");
-    refused(
-        &["127.0.0.1:0", "-f", missing.to_str().expect("text")],
+    assert_rejected(
+        &["127.0.0.1:0", "-f", missing.to_str().expect("UTF-8")],
         7,
         &format!(
             "cannot write the member file {missing:?}: No such file or directory (os error 2)"
         ),
     );
-    refused(
-        &["127.0.0.1:0", "--state", missing.to_str().expect("text")],
+    assert_rejected(
+        &["127.0.0.1:0", "--state", missing.to_str().expect("UTF-8")],
         7,
         &format!("cannot write the state file {missing:?}: No such file or directory (os error 2)"),
     );
-    refused(
-        &["127.0.0.1:0", "-f", directory.to_str().expect("text")],
+    assert_rejected(
+        &["127.0.0.1:0", "-f", directory.to_str().expect("UTF-8")],
         7,
         &format!("cannot write the member file {directory:?}: not a regular file"),
     );
@@ -163,7 +163,7 @@ fn file_with_two_purposes_is_rejected_and_kept() {
     let directory = directory("two-purposes");
     let (file, link) = (directory.join("file"), directory.join("link"));
     std::os::unix::fs::symlink(&file, &link).expect("a link");
-    let [file_path, link_path] = [&file, &link].map(|path| path.to_str().expect("text"));
+    let [file_path, link_path] = [&file, &link].map(|path| path.to_str().expect("UTF-8"));
     let (tags, secret, config) = ("zone=a\n", "a long enough passphrase\n", "cluster = 'c'\n");
     for (read, text, written) in [
         ("--tags", tags, "--state"),
@@ -176,10 +176,10 @@ fn file_with_two_purposes_is_rejected_and_kept() {
     ] {
         fs::write(&file, text).expect("a file");
         let options = [read, file_path, written, link_path];
-        for more in [&["--check"][..], &[]] {
-            let arguments = [&["run", "127.0.0.1:0"], &options[..], more].concat();
-            let output = finished(PATIENCE, command(&arguments));
-            let error = String::from_utf8(output.stderr).expect("text");
+        for extra_args in [&["--check"][..], &[]] {
+            let arguments = [&["run", "127.0.0.1:0"], &options[..], extra_args].concat();
+            let output = run_to_completion(TIMEOUT, command(&arguments));
+            let error = String::from_utf8(output.stderr).expect("UTF-8");
             assert_eq!(output.status.code(), Some(7), "{arguments:?}: {error}");
             assert!(error.contains("needs a file of its own"), "{error}");
         }
@@ -187,6 +187,6 @@ fn file_with_two_purposes_is_rejected_and_kept() {
     }
     fs::remove_file(&file).expect("it was there");
     let run = ["run", "127.0.0.1:0", "--state", file_path, "-f", link_path];
-    let output = finished(PATIENCE, command(&run));
+    let output = run_to_completion(TIMEOUT, command(&run));
     assert_eq!(output.status.code(), Some(7), "the file does not exist yet");
 }

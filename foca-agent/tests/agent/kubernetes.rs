@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::harness::{PATIENCE, command, directory, finished, has_tool};
+use crate::harness::{TIMEOUT, command, directory, has_tool, run_to_completion};
 
 const TO_JSON: &str =
     "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)";
@@ -17,7 +17,7 @@ fn manifest_is_valid() {
     if !has_tool("PyYAML", &["python3", "-c", "import yaml"]) {
         return;
     }
-    let parsed = finished(PATIENCE, python);
+    let parsed = run_to_completion(TIMEOUT, python);
     let objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");
     assert_eq!(objects[0]["spec"]["publishNotReadyAddresses"], true);
     let container = &objects[1]["spec"]["template"]["spec"]["containers"][0];
@@ -31,14 +31,14 @@ fn manifest_is_valid() {
     let arguments = texts.map(|text| {
         let text = text
             .as_str()
-            .expect("text")
+            .expect("UTF-8")
             .replace("$(POD_IP)", "10.0.0.5");
         let text = text.replace("$(POD_NAME)", "foca-0");
-        text.replace("/etc/foca/secret.txt", secret.to_str().expect("text"))
+        text.replace("/etc/foca/secret.txt", secret.to_str().expect("UTF-8"))
     });
     let mut check = command(&["run", "--check"]);
     check.args(arguments);
-    let output = finished(PATIENCE, check);
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    let output = run_to_completion(TIMEOUT, check);
+    let report = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{report}");
 }

@@ -2,7 +2,9 @@
 
 use std::fs::{self, File};
 
-use crate::harness::{Agent, Killed, PATIENCE, command, directory, finished, within};
+use crate::harness::{
+    Agent, KillOnDrop, TIMEOUT, command, directory, run_to_completion, wait_until,
+};
 
 #[test]
 fn file_is_written_when_its_directory_returns() {
@@ -11,7 +13,7 @@ fn file_is_written_when_its_directory_returns() {
     fs::create_dir(&inner).expect("a directory");
     let a = Agent::start(&inner, "a", "127.0.0.1:0", &["--cluster", "file"]);
     // Retry, because the agent may be creating a file in the directory.
-    within(PATIENCE, "the directory is removed", || {
+    wait_until(TIMEOUT, "the directory is removed", || {
         fs::remove_dir_all(&inner).ok()
     });
 
@@ -23,7 +25,7 @@ fn file_is_written_when_its_directory_returns() {
         &["--cluster", "file", "-a", &seed],
     );
     b.wait_for_file(&[a.addr, b.addr]);
-    within(PATIENCE, "the problem is logged", || {
+    wait_until(TIMEOUT, "the problem is logged", || {
         let log = a.log();
         log.iter()
             .any(|line| line.contains("ERROR") && line.contains("out of date"))
@@ -36,7 +38,7 @@ fn file_is_written_when_its_directory_returns() {
     let problems = a.log().iter().filter(|line| line.contains("ERROR")).count();
     assert_eq!(problems, 1, "{:?}", a.log());
     let names: Vec<_> = fs::read_dir(&inner)
-        .expect("it is there")
+        .expect("the path exists")
         .map(|entry| entry.expect("readable").file_name())
         .collect();
     assert_eq!(names, ["a"]);
@@ -48,11 +50,11 @@ fn removed_or_emptied_file_is_restored() {
     let path = directory.join("a");
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &["--cluster", "removed"]);
     let list = format!("{}\n", a.addr);
-    fs::remove_file(&path).expect("it is there");
-    within(PATIENCE, "it is back", || {
+    fs::remove_file(&path).expect("the path exists");
+    wait_until(TIMEOUT, "it is back", || {
         fs::read_to_string(&path).ok().filter(|file| *file == list)
     });
-    File::create(&path).expect("it is ours");
+    File::create(&path).expect("a writable file");
     a.wait_for_file(&[a.addr]);
 }
 
@@ -61,15 +63,15 @@ fn removed_or_emptied_file_is_restored() {
 fn idle_agent_has_one_thread() {
     let directory = directory("threads");
     let json = directory.join("json");
-    let json_path = json.to_str().expect("text");
+    let json_path = json.to_str().expect("UTF-8");
     // The control socket and its history are enabled by default, so they are covered too.
-    let more = ["--cluster", "threads", "--members-json", json_path];
-    let a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
-    fs::remove_file(&json).expect("it is there");
-    within(PATIENCE, "the writer thread restores the file", || {
+    let extra_args = ["--cluster", "threads", "--members-json", json_path];
+    let a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
+    fs::remove_file(&json).expect("the path exists");
+    wait_until(TIMEOUT, "the writer thread restores the file", || {
         json.exists().then_some(())
     });
-    within(PATIENCE, "only the member's thread is left", || {
+    wait_until(TIMEOUT, "only the member's thread is left", || {
         (a.threads() == 1).then_some(())
     });
 }
@@ -83,25 +85,25 @@ fn stdout_is_rejected_as_member_file() {
         let output = File::options()
             .append(true)
             .open(&path)
-            .expect("it is ours");
+            .expect("a writable file");
         let mut command = command(&["run", "127.0.0.1:0", "-f", name]);
         let child = command
             .stdout(output)
             .stderr(std::process::Stdio::piped())
             .spawn()
             .expect("the agent starts");
-        let mut child = Killed(child);
-        let status = within(PATIENCE, "the process exits", || {
+        let mut child = KillOnDrop(child);
+        let status = wait_until(TIMEOUT, "the process exits", || {
             child.0.try_wait().expect("a child")
         });
         assert_eq!(status.code(), Some(7), "{name}");
     }
-    assert_eq!(fs::read_to_string(&path).expect("it is there"), "");
-    let output = finished(
-        PATIENCE,
+    assert_eq!(fs::read_to_string(&path).expect("the path exists"), "");
+    let output = run_to_completion(
+        TIMEOUT,
         command(&["run", "127.0.0.1:0", "-f", "/dev/stdout"]),
     );
-    let stderr = String::from_utf8(output.stderr).expect("text");
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(
         stderr,
         "error: cannot write the member file \"/dev/stdout\": not a regular file\n"
@@ -123,14 +125,17 @@ fn mounted_file_is_written_in_place() {
         "what was there before is longer than a list of two\n".repeat(9),
     )
     .expect("a file");
-    bind_mount(&outside, inside.to_str().expect("text"));
+    bind_mount(&outside, inside.to_str().expect("UTF-8"));
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &["--cluster", "mounted"]);
-    let more = ["--cluster", "mounted", "-a", &a.addr.to_string()];
-    let b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", "mounted", "-a", &a.addr.to_string()];
+    let b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     for agent in [&a, &b] {
         agent.wait_for_file(&[a.addr, b.addr]);
     }
-    assert_eq!(fs::read_to_string(&outside).expect("it is there"), a.file());
-    let names = fs::read_dir(&directory).expect("it is there").count();
+    assert_eq!(
+        fs::read_to_string(&outside).expect("the path exists"),
+        a.file()
+    );
+    let names = fs::read_dir(&directory).expect("the path exists").count();
     assert_eq!(names, 3, "nothing is left beside the files");
 }

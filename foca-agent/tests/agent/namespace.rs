@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::{PATIENCE, check_tool, finished};
+use crate::harness::{TIMEOUT, check_tool, run_to_completion};
 
 /// Timeout of a whole test inside a namespace.
 const TEST_TIMEOUT: Duration = Duration::from_secs(180);
@@ -51,7 +51,7 @@ pub(crate) fn is_isolated(name: &str) -> bool {
         .arg(test)
         .args(["--exact", name, "--nocapture"])
         .env(INSIDE, "1");
-    let output = finished(TEST_TIMEOUT, unshare);
+    let output = run_to_completion(TEST_TIMEOUT, unshare);
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
     assert!(output.status.success(), "{stdout}\n{stderr}");
@@ -66,7 +66,7 @@ pub(crate) fn is_isolated(name: &str) -> bool {
 pub(crate) fn run(line: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-c", line]);
-    let output = finished(PATIENCE, shell);
+    let output = run_to_completion(TIMEOUT, shell);
     assert!(output.status.success(), "{line}: {output:?}");
 }
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 use crate::harness::{Agent, directory};
 use crate::namespace::{is_isolated, run};
 
-const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Starts two joined agents on separate IP addresses, so that each route can be removed.
 fn pair(test: &str) -> (Agent, Agent) {
     let directory = directory(test);
     let a = Agent::start(&directory, "a", "127.0.0.1:8000", &["--cluster", test]);
-    let more = ["--cluster", test, "-a", "127.0.0.1:8000"];
-    let b = Agent::start(&directory, "b", "127.0.0.2:8000", &more);
+    let extra_args = ["--cluster", test, "-a", "127.0.0.1:8000"];
+    let b = Agent::start(&directory, "b", "127.0.0.2:8000", &extra_args);
     for agent in [&a, &b] {
         agent.wait_for_file(&[a.addr, b.addr]);
     }
@@ -47,7 +47,7 @@ fn isolated_agent_reports_an_unsent_leave_notice() {
     // Make every send fail.
     run("ip route add prohibit 127.0.0.1 table local; ip route add prohibit 127.0.0.2 table local");
     a.signal("TERM");
-    let (code, log) = a.end(LEAVE_PATIENCE);
+    let (code, log) = a.wait_for_exit(LEAVE_TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
     assert!(log.contains("no leave notice was sent"), "{log}");
     assert!(!log.contains("left the cluster"), "{log}");

@@ -5,21 +5,21 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 use crate::namespace::{bind_mount, is_isolated};
 
 /// Generates the secret files `one` and `two`, and returns their contents.
 fn secrets(directory: &Path) -> [String; 2] {
     ["one", "two"].map(|name| {
         let path = directory.join(name);
-        let path = path.to_str().expect("text");
-        let made = finished(PATIENCE, command(&["secret", path]));
+        let path = path.to_str().expect("UTF-8");
+        let made = run_to_completion(TIMEOUT, command(&["secret", path]));
         assert!(made.status.success());
         let mode = fs::metadata(path).expect("the file").permissions().mode();
         assert_eq!(mode & 0o077, 0, "only the owner has access");
-        let again = finished(PATIENCE, command(&["secret", path]));
+        let again = run_to_completion(TIMEOUT, command(&["secret", path]));
         assert_eq!(again.status.code(), Some(8));
-        let problem = String::from_utf8(again.stderr).expect("text");
+        let problem = String::from_utf8(again.stderr).expect("UTF-8");
         assert!(
             problem.contains("a secret is never overwritten"),
             "{problem}"
@@ -33,8 +33,8 @@ fn secrets(directory: &Path) -> [String; 2] {
 fn keys(file: &str, members: &[&Agent]) -> (Vec<String>, bool) {
     let mut command = command(&["keys", "--secret-file", file, "--cluster", "sealed"]);
     command.args(members.iter().map(|agent| agent.addr.to_string()));
-    let output = finished(PATIENCE, command);
-    let lines = String::from_utf8(output.stdout).expect("text");
+    let output = run_to_completion(TIMEOUT, command);
+    let lines = String::from_utf8(output.stdout).expect("UTF-8");
     (
         lines.lines().map(str::to_owned).collect(),
         output.status.success(),
@@ -52,7 +52,7 @@ fn key(agent: &Agent) -> String {
         let (_, rest) = line.split_once("sealed with key ")?;
         Some(rest[..8].to_owned())
     };
-    within(PATIENCE, "the key ID is logged", ids)
+    wait_until(TIMEOUT, "the key ID is logged", ids)
 }
 
 #[test]
@@ -60,13 +60,13 @@ fn secret_is_rotated_while_agents_run() {
     let directory = directory("rotation");
     let [one, two] = secrets(&directory);
     let file = directory.join("secret");
-    let path = file.to_str().expect("text");
+    let path = file.to_str().expect("UTF-8");
     fs::write(&file, &one).expect("a file");
-    let more = ["--cluster", "sealed", "--secret-file", path];
-    let mut a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", "sealed", "--secret-file", path];
+    let mut a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     let seed = a.addr.to_string();
-    let more = [&more[..], &["-a", &seed]].concat();
-    let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = [&extra_args[..], &["-a", &seed]].concat();
+    let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     let all = [a.addr, b.addr];
     a.wait_for_file(&all);
     b.wait_for_file(&all);
@@ -74,7 +74,7 @@ fn secret_is_rotated_while_agents_run() {
 
     fs::write(&file, format!("{one}{two}")).expect("a file");
     a.signal("HUP");
-    within(PATIENCE, "it accepts both", || {
+    wait_until(TIMEOUT, "it accepts both", || {
         a.log()
             .iter()
             .any(|line| line.contains(" as well, from"))
@@ -82,12 +82,12 @@ fn secret_is_rotated_while_agents_run() {
     });
     let (lines, is_complete) = keys(path, &[&a, &b]);
     assert!(!is_complete);
-    let (of_a, of_b) = (&lines[0], &lines[1]);
-    assert!(of_a.contains(&format!("accepts {old} ")), "{of_a}");
-    assert_eq!(of_b, &format!("{}  accepts {old}, sends {old}", b.addr));
+    let (line_a, line_b) = (&lines[0], &lines[1]);
+    assert!(line_a.contains(&format!("accepts {old} ")), "{line_a}");
+    assert_eq!(line_b, &format!("{}  accepts {old}, sends {old}", b.addr));
 
     b.signal("HUP");
-    within(PATIENCE, "both agents have both keys", || {
+    wait_until(TIMEOUT, "both agents have both keys", || {
         keys(path, &[&a, &b]).1.then_some(())
     });
     for secrets in [format!("{two}{one}"), two] {
@@ -95,7 +95,7 @@ fn secret_is_rotated_while_agents_run() {
         for agent in [&a, &b] {
             let lines = agent.log().len();
             agent.signal("HUP");
-            within(PATIENCE, "it reads its secret again", || {
+            wait_until(TIMEOUT, "it reads its secret again", || {
                 let log = agent.log();
                 log[lines..]
                     .iter()
@@ -109,7 +109,7 @@ fn secret_is_rotated_while_agents_run() {
 
     fs::write(&file, "too short").expect("a file");
     a.signal("HUP");
-    within(PATIENCE, "it keeps its secret", || {
+    wait_until(TIMEOUT, "it keeps its secret", || {
         let log = a.log();
         log.iter()
             .any(|line| line.contains("keeping the current secret"))
@@ -135,11 +135,16 @@ fn keys_queries_every_address_of_a_name() {
     let [one, two] = secrets(&directory);
     let both = directory.join("both");
     fs::write(&both, format!("{one}{two}")).expect("a file");
-    let path = |name: &str| directory.join(name).to_str().expect("text").to_owned();
-    let start = |name: &str, bind_addr: &str, secret: &str, more: &[&str]| {
+    let path = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
+    let start = |name: &str, bind_addr: &str, secret: &str, extra_args: &[&str]| {
         let secret = path(secret);
         let options = ["--cluster", "sealed", "--secret-file", &secret];
-        Agent::start(&directory, name, bind_addr, &[&options, more].concat())
+        Agent::start(
+            &directory,
+            name,
+            bind_addr,
+            &[&options, extra_args].concat(),
+        )
     };
     let _lacks_one = start("a", "127.0.0.2:8000", "one", &[]);
     // This agent responds from 127.0.0.1, the source address that the kernel picks.
@@ -152,7 +157,7 @@ fn keys_queries_every_address_of_a_name() {
     fs::write(&hosts, text).expect("a file");
     bind_mount(&hosts, "/etc/hosts");
 
-    let asked = |member: &str| {
+    let query_keys = |member: &str| {
         let arguments = [
             "keys",
             "--cluster",
@@ -160,11 +165,11 @@ fn keys_queries_every_address_of_a_name() {
             "--secret-file",
             &path("both"),
         ];
-        let output = finished(PATIENCE, command(&[&arguments[..], &[member]].concat()));
-        let lines = String::from_utf8(output.stdout).expect("text");
+        let output = run_to_completion(TIMEOUT, command(&[&arguments[..], &[member]].concat()));
+        let lines = String::from_utf8(output.stdout).expect("UTF-8");
         // Count the keys, because their IDs differ between runs.
         let lines = lines.lines().map(|line| {
-            let (member, keys) = line.split_once("  accepts ").expect("an answer");
+            let (member, keys) = line.split_once("  accepts ").expect("a response");
             let accepted = keys
                 .split(',')
                 .next()
@@ -178,9 +183,9 @@ fn keys_queries_every_address_of_a_name() {
         ("all.test:8000 at 127.0.0.4:8000", 2),
     ];
     let all = all.map(|(member, keys)| (member.to_owned(), keys));
-    assert_eq!(asked("all.test:8000"), (all.to_vec(), Some(1)));
+    assert_eq!(query_keys("all.test:8000"), (all.to_vec(), Some(1)));
     for member in ["c.test:8000", "127.0.0.3:8001"] {
-        assert_eq!(asked(member), (vec![(member.to_owned(), 2)], Some(0)));
+        assert_eq!(query_keys(member), (vec![(member.to_owned(), 2)], Some(0)));
     }
 }
 
@@ -189,19 +194,19 @@ fn encryption_is_rolled_out_in_a_running_cluster() {
     let directory = directory("plaintext");
     secrets(&directory);
     let path = directory.join("one");
-    let path = path.to_str().expect("text");
+    let path = path.to_str().expect("UTF-8");
     let plain = Agent::start(&directory, "a", "127.0.0.1:0", &["--cluster", "sealed"]);
     let seed = plain.addr.to_string();
     let with = |name: &str, allowed: &str, seed: &str| {
-        let more = ["--cluster", "sealed", "-a", seed, "--secret-file", path];
-        let more = [&more[..], &["--plaintext", allowed]].concat();
-        Agent::start(&directory, name, "127.0.0.1:0", &more)
+        let extra_args = ["--cluster", "sealed", "-a", seed, "--secret-file", path];
+        let extra_args = [&extra_args[..], &["--plaintext", allowed]].concat();
+        Agent::start(&directory, name, "127.0.0.1:0", &extra_args)
     };
     let sends = with("b", "send", &seed);
     let all = [plain.addr, sends.addr];
     plain.wait_for_file(&all);
     let (lines, is_ready) = keys(path, &[&sends]);
-    let (_, rest) = lines[0].split_once("accepts ").expect("an answer");
+    let (_, rest) = lines[0].split_once("accepts ").expect("a response");
     let key = &rest[..8];
     assert_eq!(
         lines[0],
@@ -230,7 +235,7 @@ fn encryption_is_rolled_out_in_a_running_cluster() {
 fn both_sides_log_a_secret_mismatch() {
     let directory = directory("wrong-secret");
     secrets(&directory);
-    let path = |name: &str| directory.join(name).to_str().expect("text").to_owned();
+    let path = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
     let (one, two) = (path("one"), path("two"));
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &["--secret-file", &one]);
     let seed = a.addr.to_string();
@@ -240,19 +245,15 @@ fn both_sides_log_a_secret_mismatch() {
         "127.0.0.1:0",
         &["--secret-file", &two, "-a", &seed],
     );
-    within(
-        PATIENCE,
-        "the receiver names the key and the remedy",
-        || {
-            let key = format!(", under key {}", key(&b));
-            let says = "all members need the same secret and cluster name";
-            a.log()
-                .iter()
-                .any(|line| line.contains(says) && line.contains(&key))
-                .then_some(())
-        },
-    );
-    within(PATIENCE, "the sender names the remedy", || {
+    wait_until(TIMEOUT, "the receiver names the key and the remedy", || {
+        let key = format!(", under key {}", key(&b));
+        let says = "all members need the same secret and cluster name";
+        a.log()
+            .iter()
+            .any(|line| line.contains(says) && line.contains(&key))
+            .then_some(())
+    });
+    wait_until(TIMEOUT, "the sender names the remedy", || {
         let log = b.log();
         log.iter()
             .any(|line| line.contains("another secret or cluster name"))
@@ -282,8 +283,8 @@ fn unusable_secret_prevents_startup() {
         if let Some(text) = variable {
             command.env("FOCA_SECRET", text);
         }
-        let output = finished(PATIENCE, command);
-        let error = String::from_utf8(output.stderr).expect("text");
+        let output = run_to_completion(TIMEOUT, command);
+        let error = String::from_utf8(output.stderr).expect("UTF-8");
         assert_eq!(output.status.code(), Some(8), "{error}");
         assert!(
             error.starts_with("error: ") && error.contains(problem),
@@ -297,7 +298,7 @@ fn passphrase_with_accents_causes_a_warning() {
     let directory = directory("accent");
     let file = directory.join("secret");
     fs::write(&file, "caf\u{e9} au lait, s'il vous pla\u{ee}t").expect("a file");
-    let path = file.to_str().expect("text");
+    let path = file.to_str().expect("UTF-8");
     let agent = Agent::start(&directory, "a", "127.0.0.1:0", &["--secret-file", path]);
     let log = agent.log();
     let warning = "a passphrase has characters that another system may write with other bytes";
@@ -307,16 +308,16 @@ fn passphrase_with_accents_causes_a_warning() {
 #[test]
 fn unreadable_credential_prevents_startup() {
     let directory = directory("unreadable");
-    let leads_nowhere = directory.join("foca-secret");
-    std::os::unix::fs::symlink(directory.join("missing"), &leads_nowhere).expect("a link");
+    let dangling = directory.join("foca-secret");
+    std::os::unix::fs::symlink(directory.join("missing"), &dangling).expect("a link");
     // With a file in place of the directory, the lookup fails with an error other than "not found".
-    let no_folder = directory.join("file");
-    fs::write(&no_folder, "").expect("a file");
-    for credentials in [directory, no_folder] {
+    let not_a_directory = directory.join("file");
+    fs::write(&not_a_directory, "").expect("a file");
+    for credentials in [directory, not_a_directory] {
         let mut command = command(&["run", "127.0.0.1:0"]);
         command.env("CREDENTIALS_DIRECTORY", &credentials);
-        let output = finished(PATIENCE, command);
-        let error = String::from_utf8(output.stderr).expect("text");
+        let output = run_to_completion(TIMEOUT, command);
+        let error = String::from_utf8(output.stderr).expect("UTF-8");
         assert_eq!(output.status.code(), Some(8), "{error}");
         let expected = "error: cannot use the credential foca-secret: ";
         assert!(error.starts_with(expected), "{error}");
@@ -330,8 +331,8 @@ fn out_of_memory_in_key_derivation_is_an_error() {
     command
         .args(["-c", line, env!("CARGO_BIN_EXE_foca-agent")])
         .env("FOCA_SECRET", "correct horse battery staple");
-    let output = finished(PATIENCE, command);
-    let error = String::from_utf8(output.stderr).expect("text");
+    let output = run_to_completion(TIMEOUT, command);
+    let error = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(8), "{error}");
     assert!(error.contains("a passphrase takes 19 MiB"), "{error}");
 }
@@ -342,7 +343,7 @@ fn secret_comes_from_the_environment_and_from_systemd() {
     let [one, _] = secrets(&directory);
     let file = directory.join("foca-secret");
     fs::write(&file, &one).expect("a file");
-    let path = file.to_str().expect("text");
+    let path = file.to_str().expect("UTF-8");
     let agent = Agent::start(&directory, "a", "127.0.0.1:0", &["--secret-file", path]);
     agent.wait_for_file(&[agent.addr]);
     // Unlike a file created by `foca-agent secret`, this one is world-readable.
@@ -354,11 +355,14 @@ fn secret_comes_from_the_environment_and_from_systemd() {
     );
     for (variable, value) in [
         ("FOCA_SECRET", one.as_str()),
-        ("CREDENTIALS_DIRECTORY", directory.to_str().expect("text")),
+        ("CREDENTIALS_DIRECTORY", directory.to_str().expect("UTF-8")),
     ] {
         let mut command = command(&["keys", &agent.addr.to_string()]);
         command.env(variable, value);
-        assert!(finished(PATIENCE, command).status.success(), "{variable}");
+        assert!(
+            run_to_completion(TIMEOUT, command).status.success(),
+            "{variable}"
+        );
     }
     // Close stdout early, as in `foca-agent keys | head`.
     let (reader, writer) = std::io::pipe().expect("a pipe");
@@ -368,20 +372,20 @@ fn secret_comes_from_the_environment_and_from_systemd() {
         .env("FOCA_SECRET", &one)
         .stdout(writer)
         .stderr(std::process::Stdio::piped());
-    let mut unread = crate::harness::Killed(command.spawn().expect("it starts"));
-    let stderr = crate::harness::Lines::of(unread.0.stderr.take().expect("piped"));
+    let mut unread = crate::harness::KillOnDrop(command.spawn().expect("it starts"));
+    let stderr = crate::harness::Lines::new(unread.0.stderr.take().expect("piped"));
     assert_eq!((unread.wait().code(), &*stderr.into_text()), (Some(0), ""));
 }
 
 #[test]
 fn directory_is_rejected_as_secret_file() {
     let directory = directory("folder");
-    let path = directory.to_str().expect("text");
-    let output = finished(
-        PATIENCE,
+    let path = directory.to_str().expect("UTF-8");
+    let output = run_to_completion(
+        TIMEOUT,
         command(&["run", "127.0.0.1:0", "--secret-file", path]),
     );
-    let log = String::from_utf8(output.stderr).expect("text");
+    let log = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(8), "{log}");
     assert!(log.contains("directory") && !log.contains("chmod"), "{log}");
 }
@@ -390,15 +394,15 @@ fn directory_is_rejected_as_secret_file() {
 fn title_above_a_key_starts_with_a_warning() {
     let directory = directory("secret-title");
     let file = directory.join("secret");
-    let path = file.to_str().expect("text");
+    let path = file.to_str().expect("UTF-8");
     fs::write(&file, format!("production key 2026\n{}\n", "5a".repeat(32))).expect("a file");
     let agent = Agent::start(&directory, "a", "127.0.0.1:0", &["--secret-file", path]);
-    let stderr = |arguments: [&str; 2], more: &[&str]| {
+    let stderr = |arguments: [&str; 2], extra_args: &[&str]| {
         let mut command = command(&arguments);
-        command.args(["--secret-file", path]).args(more);
-        let output = finished(PATIENCE, command);
+        command.args(["--secret-file", path]).args(extra_args);
+        let output = run_to_completion(TIMEOUT, command);
         assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stderr).expect("text")
+        String::from_utf8(output.stderr).expect("UTF-8")
     };
     let warning = format!("line 1 of the secret file {file:?} is a passphrase beside");
     for log in [

@@ -19,7 +19,7 @@ fn seed_is_joined_through_any_address_of_its_host() {
                 .args(["-i", &format!("{ip}:{own_port}")])
                 .args(["-a", &format!("{seed}:{port}")])
                 .envs(secret.map(|secret| ("FOCA_SECRET", secret)));
-            Agent::of(command, directory.join(own_port.to_string()))
+            Agent::spawn(command, directory.join(own_port.to_string()))
         };
         // The seed has the same seed list as the first joiner, which includes an alias of itself.
         let agents = [

@@ -9,20 +9,20 @@ use std::{fs, thread};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::control::{Site, said};
-use crate::harness::{Agent, Killed, Lines, PATIENCE, command, directory, within};
+use crate::control::{TestCluster, cli};
+use crate::harness::{Agent, KillOnDrop, Lines, TIMEOUT, command, directory, wait_until};
 
 /// The graceful leave timeout, plus a margin for a loaded machine.
-const LEAVE_PATIENCE: Duration = Duration::from_secs(6);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Starts two agents with the `wan` profile, so that a graceful leave takes a while.
 fn slow_pair(test: &str) -> (Agent, Agent) {
     let directory = directory(test);
-    let more = ["--cluster", test, "--profile", "wan"];
-    let a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", test, "--profile", "wan"];
+    let a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     let seed = a.addr.to_string();
-    let more = [more.as_slice(), &["-a", &seed]].concat();
-    let b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = [extra_args.as_slice(), &["-a", &seed]].concat();
+    let b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     for agent in [&a, &b] {
         agent.wait_for_file(&[a.addr, b.addr]);
     }
@@ -35,34 +35,34 @@ fn ctrl_c_leaves_within_the_time_limit() {
     let start = Instant::now();
     b.signal("INT");
     let b_addr = b.addr;
-    let (code, log) = b.end(LEAVE_PATIENCE);
+    let (code, log) = b.wait_for_exit(LEAVE_TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
     assert!(log.contains("SIGINT: leaving the cluster"), "{log}");
-    assert!(start.elapsed() < LEAVE_PATIENCE);
+    assert!(start.elapsed() < LEAVE_TIMEOUT);
     a.wait_for_line(&format!("member left {b_addr}"));
     a.wait_for_line("no other member is active");
 
     // The last member has no peer to notify.
     a.wait_for_file(&[a.addr]);
     a.signal("TERM");
-    let (code, log) = a.end(LEAVE_PATIENCE);
+    let (code, log) = a.wait_for_exit(LEAVE_TIMEOUT);
     assert_eq!(code, Some(0), "{log}");
 }
 
 #[test]
 fn sigterm_flushes_events_or_warns() {
-    let site = Site::new("flush");
-    let (stayer, at_stayer) = site.start("stayer", &[]);
+    let cluster = TestCluster::new("flush");
+    let (stayer, stayer_socket) = cluster.start("stayer", &[]);
     let seed = ["-a", &stayer.addr.to_string()];
     for (name, is_reachable) in [("first", true), ("second", false)] {
-        let (leaver, at_leaver) = site.start(name, &seed);
-        assert_eq!(said(&at_leaver, "wait 2 --timeout 20s").0, 0);
+        let (leaver, leaver_socket) = cluster.start(name, &seed);
+        assert_eq!(cli(&leaver_socket, "wait 2 --timeout 20s").0, 0);
         if !is_reachable {
             stayer.signal("STOP");
         }
-        assert_eq!(said(&at_leaver, "event deploy v2").0, 0);
+        assert_eq!(cli(&leaver_socket, "event deploy v2").0, 0);
         leaver.signal("TERM");
-        let (code, log) = leaver.end(LEAVE_PATIENCE);
+        let (code, log) = leaver.wait_for_exit(LEAVE_TIMEOUT);
         assert_eq!(code, Some(0), "{log}");
         assert_eq!(
             log.contains("could not flush 1 event"),
@@ -70,8 +70,8 @@ fn sigterm_flushes_events_or_warns() {
             "{log}"
         );
         if is_reachable {
-            within(PATIENCE, "the event arrives", || {
-                let (_, history) = said(&at_stayer, "log --since 1h");
+            wait_until(TIMEOUT, "the event arrives", || {
+                let (_, history) = cli(&stayer_socket, "log --since 1h");
                 history.contains("deploy v2").then_some(())
             });
         }
@@ -84,7 +84,7 @@ fn second_signal_exits_immediately() {
     b.signal("TERM");
     b.wait_for_line("SIGTERM: leaving the cluster");
     b.signal("INT");
-    let (code, log) = b.end(PATIENCE);
+    let (code, log) = b.wait_for_exit(TIMEOUT);
     assert_eq!(code, Some(130), "{log}");
     assert!(log.ends_with("error: interrupted by SIGINT\n"), "{log}");
 }
@@ -114,27 +114,27 @@ fn check_survives_closed_log(test: &str, level: &str) {
     .stderr(Stdio::piped())
     .spawn()
     .expect("the agent starts");
-    let mut child = Killed(child);
+    let mut child = KillOnDrop(child);
     let log = BufReader::new(child.0.stderr.take().expect("piped"));
     let reader = thread::spawn(move || {
-        let mut lines = log.lines().map(|line| line.expect("text"));
+        let mut lines = log.lines().map(|line| line.expect("UTF-8"));
         lines.find(|line| line.contains("listening on "))
     });
-    within(PATIENCE, "it starts", || reader.is_finished().then_some(()));
+    wait_until(TIMEOUT, "it starts", || reader.is_finished().then_some(()));
     let first = reader.join().expect("no panic").expect("a line");
     let (_, rest) = first.split_once("listening on ").expect("where it listens");
     let seed = rest.split(',').next().expect("an address").to_owned();
 
     // The log pipe is now closed, so every further log write fails.
-    let more = ["--cluster", test, "-a", &seed];
-    let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", test, "-a", &seed];
+    let mut b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     b.wait_for_line(&format!("member up {seed}"));
     b.signal("TERM");
-    within(PATIENCE, "the peer exits", || {
+    wait_until(TIMEOUT, "the peer exits", || {
         (!b.is_running()).then_some(())
     });
     crate::harness::signal(child.0.id(), "TERM");
-    let status = within(LEAVE_PATIENCE, "it leaves", || {
+    let status = wait_until(LEAVE_TIMEOUT, "it leaves", || {
         child.0.try_wait().expect("a child")
     });
     assert_eq!(status.code(), Some(0));
@@ -156,23 +156,23 @@ fn unknown_log_level_falls_back_to_info() {
             .stderr(Stdio::piped())
             .spawn()
             .expect("the agent starts");
-        let mut child = Killed(child);
-        let log = Lines::of(child.0.stderr.take().expect("piped"));
-        within(PATIENCE, "it runs", || {
+        let mut child = KillOnDrop(child);
+        let log = Lines::new(child.0.stderr.take().expect("piped"));
+        wait_until(TIMEOUT, "it runs", || {
             let is_start = |line: &String| line.contains("INFO listening on");
-            log.so_far().iter().any(is_start).then_some(())
+            log.snapshot().iter().any(is_start).then_some(())
         });
-        let complaints: Vec<String> = log.so_far();
-        let complaints: Vec<&String> = complaints
+        let warnings: Vec<String> = log.snapshot();
+        let warnings: Vec<&String> = warnings
             .iter()
-            .filter(|it| it.contains("RUST_LOG"))
+            .filter(|line| line.contains("RUST_LOG"))
             .collect();
-        let [complaint] = complaints[..] else {
-            panic!("{complaints:?}");
+        let [warning] = warnings[..] else {
+            panic!("{warnings:?}");
         };
         assert!(
-            complaint.contains(level) && complaint.contains(problem),
-            "{complaint}"
+            warning.contains(level) && warning.contains(problem),
+            "{warning}"
         );
     }
 }
@@ -189,21 +189,21 @@ fn nohup_ignores_sighup() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("a shell");
-    let mut child = Killed(child);
-    let log = Lines::of(child.0.stderr.take().expect("piped"));
+    let mut child = KillOnDrop(child);
+    let log = Lines::new(child.0.stderr.take().expect("piped"));
     let has_line = |text: &'static str| {
-        within(PATIENCE, text, || {
-            log.so_far()
+        wait_until(TIMEOUT, text, || {
+            log.snapshot()
                 .iter()
                 .any(|line| line.contains(text))
                 .then_some(())
         });
     };
-    has_line("nobody to announce to");
+    has_line("no seeds: ");
     crate::harness::signal(child.0.id(), "HUP");
     crate::harness::signal(child.0.id(), "TERM");
     has_line("SIGTERM: leaving the cluster");
-    assert!(!log.so_far().iter().any(|line| line.contains("SIGHUP")));
+    assert!(!log.snapshot().iter().any(|line| line.contains("SIGHUP")));
 }
 
 /// Kills the process named in a PID file on drop, for processes that are not our children.
@@ -226,9 +226,9 @@ fn closed_terminal_stops_the_agent() {
     let directory = directory("terminal");
     let secret = directory.join("secret");
     fs::write(&secret, "correct horse battery staple").expect("a file");
-    let secret = secret.to_str().expect("text");
-    let more = ["--cluster", "terminal", "--secret-file", secret];
-    let other = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let secret = secret.to_str().expect("UTF-8");
+    let extra_args = ["--cluster", "terminal", "--secret-file", secret];
+    let other = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     let pid_file = PidFile(directory.join("pid"));
     let line = format!(
         "echo $$ > '{}'; exec '{}' run 127.0.0.1:0 --profile local --cluster terminal \
@@ -245,8 +245,8 @@ fn closed_terminal_stops_the_agent() {
         .stdout(Stdio::null())
         .spawn()
         .expect("`script` of util-linux");
-    let terminal = Killed(terminal);
-    let addr = within(PATIENCE, "it joins", || {
+    let terminal = KillOnDrop(terminal);
+    let addr = wait_until(TIMEOUT, "it joins", || {
         let log = other.log();
         let line = log.iter().find_map(|line| line.split_once("member up "));
         line.map(|(_, addr)| addr.to_owned())
@@ -262,14 +262,14 @@ fn sighup_reloads_a_credential() {
     fs::write(&secret, "correct horse battery staple").expect("a file");
     let mut command = command(&["run", "127.0.0.1:0", "--cluster", "reload"]);
     command.env("CREDENTIALS_DIRECTORY", &directory);
-    let mut agent = Agent::of(command, directory.join("members"));
+    let mut agent = Agent::spawn(command, directory.join("members"));
     agent.wait_for_line("from the credential foca-secret");
     agent.signal("HUP");
     agent.wait_for_line("as before: systemd usually renews credentials only at a restart");
     fs::write(&secret, "another horse, another staple").expect("a file");
     let is_reload = |line: &&String| line.contains("SIGHUP: sealed with key ");
     agent.signal("HUP");
-    within(PATIENCE, "it reads the new one", || {
+    wait_until(TIMEOUT, "it reads the new one", || {
         let log = agent.log();
         let last = log.iter().rfind(is_reload)?;
         last.ends_with("from the credential foca-secret")
@@ -279,6 +279,6 @@ fn sighup_reloads_a_credential() {
 
     let mut open = Agent::start(&directory, "open", "127.0.0.1:0", &["--cluster", "open"]);
     open.signal("HUP");
-    open.wait_for_line("SIGHUP: there is no secret to read again");
+    open.wait_for_line("SIGHUP: no secret to reload");
     assert!(open.is_running());
 }

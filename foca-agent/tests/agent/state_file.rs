@@ -4,38 +4,38 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::control::{Site, said};
-use crate::harness::{PATIENCE, command, directory, finished};
+use crate::control::{TestCluster, cli};
+use crate::harness::{TIMEOUT, command, directory, run_to_completion};
 
 #[test]
 fn tags_are_acknowledged_only_once_they_are_saved() {
-    let site = Site::new("durable");
+    let cluster = TestCluster::new("durable");
     let disk = directory("durable-disk");
     let path = disk.join("state");
-    let (mut agent, socket) = site.start("db1", &["--state", path.to_str().expect("UTF-8")]);
+    let (mut agent, socket) = cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
     let saved = || fs::read_to_string(&path).expect("the state file");
     for reason in ["bios", "kernel"] {
-        assert_eq!(said(&socket, &format!("tags drain={reason}")).0, 0);
+        assert_eq!(cli(&socket, &format!("tags drain={reason}")).0, 0);
         assert!(saved().contains(reason), "{}", saved());
     }
 
     fs::rename(&disk, directory("durable-unplugged")).expect("a rename");
-    let (code, error) = said(&socket, "tags drain=disk");
+    let (code, error) = cli(&socket, "tags drain=disk");
     assert!(
         code == 1 && error.contains("a restart may lose them"),
         "{error}"
     );
-    assert_eq!(said(&socket, "tags"), (0, "drain=disk\n".to_owned()));
+    assert_eq!(cli(&socket, "tags"), (0, "drain=disk\n".to_owned()));
 
     fs::create_dir(&disk).expect("a directory");
-    assert_eq!(said(&socket, "tags drain=disk").0, 0);
+    assert_eq!(cli(&socket, "tags drain=disk").0, 0);
     agent.kill();
     assert!(saved().contains(r#""drain":"disk""#), "{}", saved());
 }
 
 #[test]
 fn copied_file_keeps_its_tags_but_not_its_peers() {
-    let site = Site::new("copied");
+    let cluster = TestCluster::new("copied");
     let path = directory("copied-state").join("state");
     let peer = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let state = json!({
@@ -44,11 +44,11 @@ fn copied_file_keeps_its_tags_but_not_its_peers() {
         "owner": {"cluster": "copied", "name": "image"},
     });
     fs::write(&path, format!("\u{feff}{state}")).expect("a file");
-    let (agent, socket) = site.start("db1", &["--state", path.to_str().expect("UTF-8")]);
+    let (agent, socket) = cluster.start("db1", &["--state", path.to_str().expect("UTF-8")]);
     agent.wait_for_line("its peers are not contacted, and its tags are kept");
-    assert_eq!(said(&socket, "tags").1, "drain=kernel\n");
+    assert_eq!(cli(&socket, "tags").1, "drain=kernel\n");
     agent.signal("TERM");
-    assert_eq!(agent.end(PATIENCE).0, Some(0));
+    assert_eq!(agent.wait_for_exit(TIMEOUT).0, Some(0));
 
     peer.set_nonblocking(true).expect("a socket");
     assert!(peer.recv(&mut [0; 64]).is_err(), "the peer was contacted");
@@ -64,7 +64,7 @@ fn check_reports_what_run_would_and_changes_nothing() {
     let run = |arguments: &[&str]| {
         let mut run = command(&["run", "127.0.0.1:0", "--control", "none"]);
         run.args(arguments).current_dir(&directory);
-        let output = finished(PATIENCE, run);
+        let output = run_to_completion(TIMEOUT, run);
         (
             output.status.code(),
             String::from_utf8(output.stderr).expect("UTF-8"),

@@ -7,13 +7,13 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::Command;
 use std::time::Instant;
 
-use crate::harness::{Agent, PATIENCE, command, directory, finished, has_tool};
+use crate::harness::{Agent, TIMEOUT, command, directory, has_tool, run_to_completion};
 
 /// Waits for a notification that starts with `prefix`, and returns it.
-fn told(socket: &UnixDatagram, prefix: &str) -> String {
-    socket.set_read_timeout(Some(PATIENCE)).expect("a time");
+fn wait_for_notification(socket: &UnixDatagram, prefix: &str) -> String {
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let mut others = Vec::new();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         // Watchdog messages keep the read timeout from ever expiring.
         assert!(Instant::now() < deadline, "no {prefix}, only {others:?}");
@@ -36,33 +36,45 @@ fn told(socket: &UnixDatagram, prefix: &str) -> String {
 fn systemd_is_notified_of_each_state() {
     let directory = directory("systemd");
     let path = directory.join("notify");
-    let at_path = UnixDatagram::bind(&path).expect("a socket");
+    let path_socket = UnixDatagram::bind(&path).expect("a socket");
     let name = format!("foca-agent-test-{}", std::process::id());
     let abstract_addr = SocketAddr::from_abstract_name(&name).expect("short");
-    let at_name = UnixDatagram::bind_addr(&abstract_addr).expect("a socket");
-    let start = |name: &str, socket: &str, more: &[&str]| {
+    let name_socket = UnixDatagram::bind_addr(&abstract_addr).expect("a socket");
+    let start = |name: &str, socket: &str, extra_args: &[&str]| {
         let mut run = command(&["run", "127.0.0.1:0", "--profile", "local", "--name", name]);
-        run.args(["--cluster", "systemd"]).args(more);
+        run.args(["--cluster", "systemd"]).args(extra_args);
         run.env("NOTIFY_SOCKET", socket);
         run.env("WATCHDOG_USEC", "300000");
-        Agent::of(run, directory.join(name))
+        Agent::spawn(run, directory.join(name))
     };
-    let a = start("a", path.to_str().expect("text"), &[]);
-    assert_eq!(told(&at_path, "READY=1"), "READY=1\nSTATUS=1 member");
-    told(&at_path, "WATCHDOG=1");
+    let a = start("a", path.to_str().expect("UTF-8"), &[]);
+    assert_eq!(
+        wait_for_notification(&path_socket, "READY=1"),
+        "READY=1\nSTATUS=1 member"
+    );
+    wait_for_notification(&path_socket, "WATCHDOG=1");
 
     let mut b = start("b", &format!("@{name}"), &["-a", &a.addr.to_string()]);
-    assert_eq!(told(&at_name, "READY=1"), "READY=1\nSTATUS=2 members");
-    told(&at_path, "STATUS=2 members");
+    assert_eq!(
+        wait_for_notification(&name_socket, "READY=1"),
+        "READY=1\nSTATUS=2 members"
+    );
+    wait_for_notification(&path_socket, "STATUS=2 members");
     b.kill();
-    told(&at_path, "STATUS=1 member, 1 down: b");
+    wait_for_notification(&path_socket, "STATUS=1 member, 1 down: b");
 
     a.signal("HUP");
-    let reloading = told(&at_path, "RELOADING=1\nMONOTONIC_USEC=");
-    assert!(reloading.rsplit('=').next().and_then(|it| it.parse().ok()) > Some(1_u64));
-    assert_eq!(told(&at_path, "READY=1"), "READY=1");
+    let reloading = wait_for_notification(&path_socket, "RELOADING=1\nMONOTONIC_USEC=");
+    assert!(
+        reloading
+            .rsplit('=')
+            .next()
+            .and_then(|digits| digits.parse().ok())
+            > Some(1_u64)
+    );
+    assert_eq!(wait_for_notification(&path_socket, "READY=1"), "READY=1");
     a.signal("TERM");
-    told(&at_path, "STOPPING=1");
+    wait_for_notification(&path_socket, "STOPPING=1");
 }
 
 #[test]
@@ -78,10 +90,10 @@ fn unit_file_is_valid() {
     fs::write(&path, unit).expect("a file");
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]).arg(&path);
-    let output = finished(PATIENCE, verify);
-    let said = String::from_utf8_lossy(&output.stderr);
+    let output = run_to_completion(TIMEOUT, verify);
+    let report = String::from_utf8_lossy(&output.stderr);
     assert!(
-        output.status.success() && !said.contains("foca-agent.service"),
-        "{said}"
+        output.status.success() && !report.contains("foca-agent.service"),
+        "{report}"
     );
 }

@@ -5,12 +5,13 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 
 /// Waits until the members in a `--members-json` file satisfy `wanted`, and returns them.
 fn members(path: &Path, what: &str, wanted: impl Fn(&[Value]) -> bool) -> Vec<Value> {
-    within(PATIENCE, what, || {
-        let file: Value = serde_json::from_str(&fs::read_to_string(path).ok()?).expect("whole");
+    wait_until(TIMEOUT, what, || {
+        let file: Value =
+            serde_json::from_str(&fs::read_to_string(path).ok()?).expect("complete JSON");
         let members = file["members"].as_array().expect("a list").clone();
         wanted(&members).then_some(members)
     })
@@ -20,12 +21,12 @@ fn members(path: &Path, what: &str, wanted: impl Fn(&[Value]) -> bool) -> Vec<Va
 fn tags_propagate_and_reload() {
     let directory = directory("tags");
     let (tags, json) = (directory.join("tags.txt"), directory.join("members.json"));
-    let [tags_path, json_path] = [&tags, &json].map(|path| path.to_str().expect("text"));
+    let [tags_path, json_path] = [&tags, &json].map(|path| path.to_str().expect("UTF-8"));
     fs::write(&tags, "# ours\r\nzone=a\r\nrack=7\r\n").expect("a file");
-    let more = ["--cluster", "tags", "--members-json", json_path];
-    let a = Agent::start(&directory, "a", "127.0.0.1:0", &more);
+    let extra_args = ["--cluster", "tags", "--members-json", json_path];
+    let a = Agent::start(&directory, "a", "127.0.0.1:0", &extra_args);
     let seed = a.addr.to_string();
-    let more = [
+    let extra_args = [
         "--cluster",
         "tags",
         "-a",
@@ -37,18 +38,21 @@ fn tags_propagate_and_reload() {
         "--name",
         "b-1",
     ];
-    let b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     b.wait_for_line("tags rack=8 zone=a");
 
     let shown = |zone: &'static str| {
         move |members: &[Value]| {
             let mut members = members.iter();
-            members.any(|it| it["tags"]["zone"] == zone && it["tags"]["rack"] == "8")
+            members.any(|member| member["tags"]["zone"] == zone && member["tags"]["rack"] == "8")
         }
     };
     let listed = members(&json, "the tags arrive", shown("a"));
     assert_eq!(listed.len(), 2);
-    let own = listed.iter().find(|it| it["me"] == true).expect("itself");
+    let own = listed
+        .iter()
+        .find(|member| member["me"] == true)
+        .expect("itself");
     assert_eq!(own["addr"], seed);
     assert_eq!(
         (&own["state"], own["tags"].to_string()),
@@ -83,7 +87,7 @@ fn tags_propagate_and_reload() {
 fn invalid_tags_prevent_startup() {
     let directory = directory("no-tags");
     let file = directory.join("tags");
-    let path = file.to_str().expect("text");
+    let path = file.to_str().expect("UTF-8");
     fs::write(&file, "zone=a\nzone=b\n").expect("a file");
     let missing = directory.join("missing");
     let cases: [(&[&str], i32, &str); 5] = [
@@ -95,7 +99,7 @@ fn invalid_tags_prevent_startup() {
         ),
         (&["--tags", path], 9, "line 2: zone is there twice"),
         (
-            &["--tags", missing.to_str().expect("text")],
+            &["--tags", missing.to_str().expect("UTF-8")],
             9,
             "No such file",
         ),
@@ -103,8 +107,8 @@ fn invalid_tags_prevent_startup() {
     ];
     for (options, code, problem) in cases {
         let arguments = [&["run", "127.0.0.1:0"], options].concat();
-        let output = finished(PATIENCE, command(&arguments));
-        let error = String::from_utf8(output.stderr).expect("text");
+        let output = run_to_completion(TIMEOUT, command(&arguments));
+        let error = String::from_utf8(output.stderr).expect("UTF-8");
         assert_eq!(output.status.code(), Some(code), "{options:?}: {error}");
         assert!(error.contains(problem), "{options:?}: {error}");
     }

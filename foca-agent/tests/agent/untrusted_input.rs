@@ -4,8 +4,8 @@ use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::Duration;
 
-use crate::control::{Site, said};
-use crate::harness::{Agent, PATIENCE, command, directory, finished, within};
+use crate::control::{TestCluster, cli};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 
 const DATAGRAMS: usize = 20_000;
 
@@ -18,7 +18,7 @@ fn garbage_is_rejected_without_flooding_the_log() {
 fn garbage_is_rejected_with_encryption() {
     let file = directory("hostile-secret").join("secret");
     std::fs::write(&file, "correct horse battery staple").expect("a file");
-    let path = file.to_str().expect("text");
+    let path = file.to_str().expect("UTF-8");
     survive_garbage("hostile-sealed", &["--secret-file", path]);
 }
 
@@ -27,19 +27,19 @@ fn survive_garbage(test: &str, options: &[&str]) {
     let options = [&["--cluster", test], options].concat();
     let a = Agent::start(&directory, "a", "127.0.0.1:0", &options);
     let seed = a.addr.to_string();
-    let more = [&options[..], &["-a", &seed]].concat();
-    let b = Agent::start(&directory, "b", "127.0.0.1:0", &more);
+    let extra_args = [&options[..], &["-a", &seed]].concat();
+    let b = Agent::start(&directory, "b", "127.0.0.1:0", &extra_args);
     for agent in [&a, &b] {
         agent.wait_for_file(&[a.addr, b.addr]);
     }
 
     send_garbage(a.addr);
     // The cluster still works: a new member joins, and all views converge.
-    let c = Agent::start(&directory, "c", "127.0.0.1:0", &more);
+    let c = Agent::start(&directory, "c", "127.0.0.1:0", &extra_args);
     for agent in [&a, &b, &c] {
         agent.wait_for_file(&[a.addr, b.addr, c.addr]);
     }
-    within(PATIENCE, "a reason is logged", || {
+    wait_until(TIMEOUT, "a reason is logged", || {
         let log = a.log();
         log.iter()
             .any(|line| line.contains("rejected") && line.contains(" was "))
@@ -85,28 +85,28 @@ fn send_garbage(to: SocketAddr) {
 #[test]
 fn untrusted_text_is_sanitised_for_terminals_and_exact_in_json() {
     const TEXT: &str = "a\u{202e}b\u{200b}";
-    let site = Site::new("untrusted");
+    let cluster = TestCluster::new("untrusted");
     let tag = format!("note={TEXT}");
     let handler = format!("query:echo=printf '{TEXT}\\r\\n'");
     let options = ["--tag", &tag, "--plaintext", "send", "--handler", &handler];
-    let (_agent, socket) = site.start("db", &options);
-    assert_eq!(said(&socket, &format!("event deploy {TEXT}")).0, 0);
+    let (_agent, socket) = cluster.start("db", &options);
+    assert_eq!(cli(&socket, &format!("event deploy {TEXT}")).0, 0);
     for line in ["members db", "info db", "tags", "log", "query echo"] {
-        let text = within(PATIENCE, line, || {
-            Some(said(&socket, line).1).filter(|text| text.contains("a\u{fffd}b\u{fffd}\n"))
+        let text = wait_until(TIMEOUT, line, || {
+            Some(cli(&socket, line).1).filter(|text| text.contains("a\u{fffd}b\u{fffd}\n"))
         });
         assert!(!text.contains(['\u{202e}', '\u{200b}']), "{line}: {text:?}");
-        let (_, json) = said(&socket, &format!("{line} --json"));
+        let (_, json) = cli(&socket, &format!("{line} --json"));
         assert!(json.contains(r"a\u202eb\u200b"), "{line}: {json:?}");
     }
-    let (_, json) = said(&socket, "query echo --json");
+    let (_, json) = cli(&socket, "query echo --json");
     assert!(json.contains(r#"\u200b\r\n""#), "{json}");
 }
 
 #[test]
 fn name_tag_is_checked_like_the_name_option() {
     let check = command(&["run", "127.0.0.1:0", "--check", "--tag", "name=a b"]);
-    let output = finished(PATIENCE, check);
+    let output = run_to_completion(TIMEOUT, check);
     let error = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{error}");
     assert!(error.contains("a name cannot contain spaces"), "{error}");

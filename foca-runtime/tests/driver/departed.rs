@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use foca_runtime::{Change, State, Updates, View, Why};
+use foca_runtime::{Change, State, Updates, View, GoneReason};
 
 use crate::sim::{Member, Net};
 
@@ -45,7 +45,7 @@ fn departed_members_are_retained_with_metadata() {
     assert_eq!((view.len(), gone(&view)), (1, vec![(State::Down, Some(1))]));
     assert!(view.gone().all(|member| member.since() >= start));
     let changed = changes(&mut listener);
-    assert!(matches!(changed[..], [.., Change::Gone(_, Why::Down)]));
+    assert!(matches!(changed[..], [.., Change::Gone(_, GoneReason::Down)]));
 
     // The member is alone, so only the end of the retention period can wake the listener.
     let mut next = listener.clone();

@@ -3,14 +3,14 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use foca_runtime::{ANSWER_BYTES_MAX, AskError};
+use foca_runtime::{ANSWER_BYTES_MAX, QueryError};
 
 use crate::sim::{Member, Net};
 use crate::termination::now_or_never;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-type Response = Result<Vec<u8>, AskError>;
+type Response = Result<Vec<u8>, QueryError>;
 
 /// Queries the second member, whose handler responds to `ping` and fails `fail`.
 fn send_query(net: &Net, (first, second): (&mut Member, &mut Member), name: &str) -> Response {
@@ -27,7 +27,7 @@ fn send_query(net: &Net, (first, second): (&mut Member, &mut Member), name: &str
             match query.name.as_str() {
                 "ping" => assert_eq!(query.answer("pong"), Ok(())),
                 "fail" => query.fail(0, [b'x'; 2_000]),
-                "long" => assert_eq!(query.answer([0; 2_000]), Err(AskError::TooLong)),
+                "long" => assert_eq!(query.answer([0; 2_000]), Err(QueryError::TooLong)),
                 _ => {}
             }
         }
@@ -43,15 +43,15 @@ fn application_responds_to_queries() {
     let (mut first, mut second) = net.pair();
     let mut send_query = |name| send_query(&net, (&mut first, &mut second), name);
     assert_eq!(send_query("ping"), Ok(b"pong".to_vec()));
-    assert_eq!(send_query("other"), Err(AskError::Unanswered));
+    assert_eq!(send_query("other"), Err(QueryError::Unanswered));
     let failed = |code, text: &[u8]| {
         let text = text.to_vec();
-        Err(AskError::Failed { code, text })
+        Err(QueryError::Failed { code, text })
     };
     assert_eq!(send_query("fail"), failed(1, &[b'x'; ANSWER_BYTES_MAX]));
-    let too_long = AskError::TooLong.to_string();
+    let too_long = QueryError::TooLong.to_string();
     assert_eq!(send_query("long"), failed(1, too_long.as_bytes()));
-    assert_eq!(send_query(&"x".repeat(65)), Err(AskError::TooLong));
+    assert_eq!(send_query(&"x".repeat(65)), Err(QueryError::TooLong));
 }
 
 #[test]
@@ -65,16 +65,16 @@ fn queries_without_a_listener_fail_immediately() {
     let start = net.now();
     let pending = || node.ask(&other, "ping", b"", 5 * SECOND);
     let response = net.wait(&mut [&mut first, &mut second], SECOND, pending());
-    assert_eq!(response, Err(AskError::TakesNoPart));
+    assert_eq!(response, Err(QueryError::TakesNoPart));
     // The peer now supports queries, but its only listener has been dropped.
     drop(second.handle.questions());
     net.run(&mut [&mut first, &mut second], SECOND);
     let response = net.wait(&mut [&mut first, &mut second], SECOND, pending());
-    assert_eq!(response, Err(AskError::Unanswered));
+    assert_eq!(response, Err(QueryError::Unanswered));
     let me = node.identity();
     let own = node.ask(&me, "ping", b"", 5 * SECOND);
     let response = net.wait(&mut [&mut first, &mut second], SECOND, own);
-    assert_eq!(response, Err(AskError::Unanswered));
+    assert_eq!(response, Err(QueryError::Unanswered));
     let waited = net.now().duration_since(start);
     assert!(waited < SECOND + SECOND / 10, "{waited:?}");
 }
@@ -97,7 +97,7 @@ fn queries_fail_when_either_node_stops() {
         3 * SECOND,
         node.ask(&other, "late", b"", SECOND),
     );
-    assert_eq!(late, Err(AskError::NoAnswer));
+    assert_eq!(late, Err(QueryError::NoAnswer));
     net.run(&mut [&mut first, &mut second], SECOND);
     assert!(now_or_never(queries.next()).is_none());
     second.handle.stop();
@@ -105,7 +105,7 @@ fn queries_fail_when_either_node_stops() {
     assert!(matches!(now_or_never(queries.next()), Some(None)));
     assert_eq!(query.answer("late"), Ok(()));
     let response = net.wait(&mut [&mut first], 30 * SECOND, pending);
-    assert_eq!(response, Err(AskError::Down));
+    assert_eq!(response, Err(QueryError::Down));
 
     let silent = node.silent();
     assert_eq!(silent.len(), 1);
@@ -117,7 +117,7 @@ fn queries_fail_when_either_node_stops() {
     assert!(now_or_never(own.as_mut()).is_none());
     node.stop();
     net.run(&mut [&mut first], SECOND);
-    assert_eq!(now_or_never(own), Some(Err(AskError::Stopped)));
+    assert_eq!(now_or_never(own), Some(Err(QueryError::Stopped)));
     let late = node.ask(&me, "ping", b"", SECOND);
-    assert_eq!(now_or_never(late), Some(Err(AskError::Stopped)));
+    assert_eq!(now_or_never(late), Some(Err(QueryError::Stopped)));
 }

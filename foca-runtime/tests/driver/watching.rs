@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Change, NodeId, Update, Why};
+use foca_runtime::{Change, NodeId, Update, GoneReason};
 
 use crate::sim::Net;
 use crate::termination::now_or_never;
@@ -48,7 +48,7 @@ fn quick_restart_is_gone_then_up() {
     net.wait(&mut [&mut first, &mut second], 30 * SECOND, restarted)
         .expect("node is running");
     let changes = listener.try_next().expect("an update").changes;
-    let [Change::Gone(gone, Why::Replaced), Change::Up(up)] = changes.as_slice() else {
+    let [Change::Gone(gone, GoneReason::Replaced), Change::Up(up)] = changes.as_slice() else {
         panic!("{changes:?}");
     };
     assert_eq!((gone.id, up.id), (old, new));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Change, MemberView, Why};
+use foca_runtime::{Change, MemberView, GoneReason};
 
 use super::api;
 use super::cluster::{Cluster, ProcessState};
@@ -151,8 +151,8 @@ impl Workload {
         }
     }
 
-    fn check_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: Why) {
-        if why == Why::Down {
+    fn check_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: GoneReason) {
+        if why == GoneReason::Down {
             let failed = host_of(&member.id.socket_addr());
             cluster.declared_down.push((host, failed));
         }
@@ -161,8 +161,8 @@ impl Workload {
             return;
         };
         let invariant = match (cluster.process_states[number], why) {
-            (ProcessState::Running, Why::Replaced | Why::Down) => Invariant::Handover,
-            (ProcessState::Leaving, Why::Down) => Invariant::Leave,
+            (ProcessState::Running, GoneReason::Replaced | GoneReason::Down) => Invariant::Handover,
+            (ProcessState::Leaving, GoneReason::Down) => Invariant::Leave,
             _ => return,
         };
         cluster.violate(
