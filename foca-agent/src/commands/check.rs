@@ -1,6 +1,11 @@
-//! `run --check`, which reports startup errors and warnings without binding or changing anything.
+//! `run --check`, which reports startup errors and warnings without taking the agent's ports or
+//! changing any file.
+
+use std::io::ErrorKind;
+use std::net::{SocketAddr, UdpSocket};
 
 use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
+use tracing::warn;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
@@ -19,8 +24,11 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
     let advertised = addresses.check()?;
+    warn_if_not_local(addresses.bind_addr());
     if let Some(text) = &options.http {
-        http::warn_if_public(address::parse("--http", text).map_err(locate)?);
+        let addr = address::parse("--http", text).map_err(locate)?;
+        warn_if_not_local(addr);
+        http::warn_if_public(addr);
     }
     #[cfg(unix)]
     crate::control::Control::check(options)?;
@@ -75,4 +83,30 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
         );
     }
     put(&text)
+}
+
+/// Only warns, because a configuration may be checked on another host than the one that uses it.
+fn warn_if_not_local(addr: SocketAddr) {
+    if !is_local(addr) {
+        warn!("cannot bind to {addr}: this host has no such address");
+    }
+}
+
+/// Probes with an ephemeral port, which cannot collide with a running agent.
+fn is_local(mut addr: SocketAddr) -> bool {
+    addr.set_port(0);
+    !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_addresses_of_this_host_are_local() {
+        let in_use = UdpSocket::bind("127.0.0.1:0").unwrap();
+        assert!(is_local(in_use.local_addr().unwrap()));
+        // Reserved for documentation.
+        assert!(!is_local("203.0.113.1:7946".parse().unwrap()));
+    }
 }
