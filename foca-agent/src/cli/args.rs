@@ -96,11 +96,17 @@ fn invalid_file(problem: String) -> clap::Error {
 
 /// Returns the clap command with `BIND_ADDR` optional, because the config file may supply it.
 pub(crate) fn lenient() -> Command {
-    let optional = |run: Command| run.mut_arg(BIND_ADDR, |argument| argument.required(false));
-    Arguments::command().mut_subcommand(RUN, optional)
+    // The deferred subcommand has no arguments to modify yet, so it is replaced.
+    Arguments::command().mut_subcommand(RUN, |deferred| {
+        AgentOptions::augment_args(Command::new(RUN))
+            .about(deferred.get_about().cloned().unwrap_or_default())
+            .mut_arg(BIND_ADDR, |argument| argument.required(false))
+    })
 }
 
+// Deferred, because the arguments of unused subcommands would stay in the agent's resident heap.
 #[derive(Debug, Subcommand)]
+#[command(defer = true)]
 pub(crate) enum Action {
     /// Run the agent.
     Run(Box<AgentOptions>),

@@ -81,12 +81,16 @@ fn execute(action: Action) -> Result<(), Failure> {
     }
 }
 
+/// The agent has few sockets, and tokio's default buffer of 1,024 events would take 12 kB.
+const IO_EVENTS_PER_TICK: usize = 64;
+
 fn block_on(
     mut builder: Builder,
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
     let runtime: Runtime = builder
         .enable_all()
+        .max_io_events_per_tick(IO_EVENTS_PER_TICK)
         .thread_keep_alive(BLOCKING_THREAD_KEEP_ALIVE)
         .build()
         .map_err(|error| Failure::Running(format!("cannot start the async runtime: {error}")))?;
