@@ -1,12 +1,12 @@
 //! Benchmarks of hash ring construction and owner lookup.
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
-use foca_ring::{Place, Ring};
+use foca_ring::{Ring, RingNode};
 
 fn ring(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("ring");
     for members in [10_u32, 100, 1_000, 10_000] {
-        let place = |n| Place::new(format!("cache-{n}")).zone(format!("{}", n % 3));
+        let place = |n| RingNode::new(format!("cache-{n}")).zone(format!("{}", n % 3));
         let places: Vec<_> = (0..members).map(|n| (place(n), n)).collect();
         group.bench_function(BenchmarkId::new("new", members), |bencher| {
             bencher.iter_with_setup(|| places.clone(), Ring::new);

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use foca_runtime_tokio::{Change, Handle, NodeId, GoneReason};
+use foca_runtime_tokio::{Change, GoneReason, Handle, NodeId};
 use pyo3::prelude::*;
 
 use crate::lifecycle::Lifecycle;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use foca_runtime_tokio::{
-    self as runtime, QueryError, EventError, Handle, NamedEvent, NodeId, UserEvents,
+    self as runtime, EventError, Handle, NamedEvent, NodeId, QueryError, UserEvents,
 };
 use pyo3::exceptions::{PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
@@ -71,7 +71,7 @@ pub(crate) struct Queries(Pollable<Option<Vec<runtime::Question>>>, Arc<Lifecycl
 
 impl Queries {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
-        let mut questions = node.questions();
+        let mut questions = node.queries();
         let next = Pollable::new(lifecycle, move |cx| {
             pin!(questions.next())
                 .poll(cx)
@@ -139,7 +139,7 @@ impl Query {
     /// Send the response, of at most 1,024 bytes.
     #[pyo3(signature = (response = Text::Bytes(Vec::new())))]
     fn respond(&self, response: Text) -> PyResult<()> {
-        self.take()?.answer(response.bytes()).map_err(raised)
+        self.take()?.respond(response.bytes()).map_err(raised)
     }
 
     /// Deprecated alias of `respond`.
@@ -198,7 +198,7 @@ impl PendingQuery {
     ) -> PyResult<Self> {
         let id = id.ok_or_else(|| raised(QueryError::Down))?;
         let node = node.clone();
-        let mut answer = Box::pin(async move { node.ask(&id, &name, &payload, within).await });
+        let mut answer = Box::pin(async move { node.query(&id, &name, &payload, within).await });
         Pollable::new(lifecycle, move |cx| answer.as_mut().poll(cx)).map(Self)
     }
 }

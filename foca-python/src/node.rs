@@ -12,9 +12,9 @@ use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
 
+use foca_runtime_tokio::io::enable_icmp_errors;
 use foca_runtime_tokio::{
-    Handle, MetaError, NodeConfig, NodeId, PostcardCodec, Reading, Status, TokioIo, View,
-    hear_refusals, spawn,
+    Handle, MetaError, NodeConfig, NodeId, PostcardCodec, Reading, Status, TokioIo, View, spawn,
 };
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -85,14 +85,14 @@ impl Node {
         let advertise = advertise.map(|text| arguments::addr("advertise", text));
         let config = arguments::profile(profile)?;
         let socket = arguments::bind(py, arguments::addr("addr", addr)?)?;
-        hear_refusals(&socket);
+        enable_icmp_errors(&socket);
         let bound = socket.local_addr()?;
         let addr = arguments::advertised(bound, advertise.transpose()?)?;
         let mut node = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
             .config(config)
             .join_through(arguments::seeds(&seeds, bound)?)
-            .patience(seconds("join_timeout", waits.0)?)
-            .keep_gone(seconds("retain_departed", waits.1)?)
+            .join_timeout(seconds("join_timeout", waits.0)?)
+            .retain_departed(seconds("retain_departed", waits.1)?)
             .random_seed(random_seed)
             // The binding reads views instead of membership events.
             .events_max(1);
@@ -157,13 +157,14 @@ impl Node {
     fn not_ready(&self) -> PyResult<Option<String>> {
         self.lifecycle.check_process()?;
         let failure = self.lifecycle.failure.get().cloned().flatten();
-        Ok(failure.or_else(|| self.handle.not_ready()))
+        let readiness = self.handle.readiness();
+        Ok(failure.or_else(|| (!readiness.is_ready()).then(|| readiness.to_string())))
     }
 
     #[getter]
-    fn unreachable_seeds(&self) -> PyResult<Option<String>> {
+    fn unreachable_seeds(&self) -> PyResult<Vec<String>> {
         self.lifecycle.check_process()?;
-        Ok(self.handle.unanswered())
+        Ok(self.handle.unreachable_seeds())
     }
 
     /// Returns the hash ring of the members with these tags.

@@ -47,7 +47,7 @@ def test_unreachable_seeds_outlast_the_join_timeout() -> None:
         seed = f"127.0.0.1:{silent.getsockname()[1]}"
         node = blocking.join(ANY, seeds=[seed], profile="local", join_timeout=0.1)
         node.ready(timeout=20)
-        assert node.unreachable_seeds == seed
+        assert node.unreachable_seeds == [seed]
     with node, blocking.join(seed, seeds=[node.addr], profile="local"):
         node.wait_for_members(2, timeout=20)
-        assert node.unreachable_seeds is None
+        assert node.unreachable_seeds == []

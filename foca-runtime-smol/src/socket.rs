@@ -8,7 +8,8 @@ use std::task::{Context, Poll};
 use std::time::{self, Duration};
 
 use async_io::{Async, Timer};
-use foca_runtime::{Clock, Instant, Io, despite_reports, poll_nonblocking, take_refusal};
+use foca_runtime::io::{recv_icmp_error, retry_on_icmp_error};
+use foca_runtime::{Clock, Instant, Io, poll_nonblocking};
 
 /// A UDP socket, timer and clock backed by async-io. The clock starts when the value is created.
 pub struct SmolIo {
@@ -59,7 +60,7 @@ impl Io for SmolIo {
         buf: &mut [u8],
     ) -> Poll<io::Result<(usize, SocketAddr)>> {
         poll_nonblocking(
-            || despite_reports(|| self.socket.get_ref().recv_from(buf)),
+            || retry_on_icmp_error(|| self.socket.get_ref().recv_from(buf)),
             || self.socket.poll_readable(cx),
         )
     }
@@ -76,7 +77,10 @@ impl Io for SmolIo {
         to: SocketAddr,
     ) -> Poll<io::Result<()>> {
         let send = || self.socket.get_ref().send_to(datagram, to).map(|_| ());
-        poll_nonblocking(|| despite_reports(send), || self.socket.poll_writable(cx))
+        poll_nonblocking(
+            || retry_on_icmp_error(send),
+            || self.socket.poll_writable(cx),
+        )
     }
 
     /// Registers no waker, because an ICMP error wakes the task that is pending in `poll_recv`.
@@ -85,7 +89,7 @@ impl Io for SmolIo {
         _: &mut Context<'_>,
         quoted: &mut [u8],
     ) -> Poll<(usize, SocketAddr)> {
-        take_refusal(self.socket.get_ref(), quoted).map_or(Poll::Pending, Poll::Ready)
+        recv_icmp_error(self.socket.get_ref(), quoted).map_or(Poll::Pending, Poll::Ready)
     }
 
     fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {

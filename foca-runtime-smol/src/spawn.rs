@@ -4,7 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::thread::{self, JoinHandle};
 
-use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, hear_refusals, start};
+use foca_runtime::io::enable_icmp_errors;
+use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, start};
 
 use crate::SmolIo;
 
@@ -18,7 +19,7 @@ use crate::SmolIo;
 /// Fails if the address cannot be bound.
 pub fn bind(addr: SocketAddr) -> io::Result<SmolIo> {
     let socket = bind_udp(addr)?;
-    hear_refusals(&socket);
+    enable_icmp_errors(&socket);
     SmolIo::new(socket)
 }
 

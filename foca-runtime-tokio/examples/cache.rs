@@ -49,8 +49,8 @@ fn join(settings: Settings, shard: &Shard) -> io::Result<Handle> {
         .seeds(settings.seeds)
         .name(settings.name)
         .tags([("zone", settings.zone)])
-        .keep_gone(Duration::from_secs(30))
-        .patience(Duration::from_secs(3))
+        .retain_departed(Duration::from_secs(30))
+        .join_timeout(Duration::from_secs(3))
         .meta(shard);
     let (node, _task) = spawn(io, config)?;
     Ok(node)

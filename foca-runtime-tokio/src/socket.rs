@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_runtime::{Clock, Instant, Io, despite_reports, poll_nonblocking, take_refusal};
+use foca_runtime::io::{recv_icmp_error, retry_on_icmp_error};
+use foca_runtime::{Clock, Instant, Io, poll_nonblocking};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 use tokio::runtime;
@@ -98,7 +99,7 @@ impl Io for TokioIo {
         cx: &mut Context<'_>,
         buf: &mut [u8],
     ) -> Poll<io::Result<(usize, SocketAddr)>> {
-        let mut receive = || despite_reports(|| self.socket.recv_from(buf));
+        let mut receive = || retry_on_icmp_error(|| self.socket.recv_from(buf));
         match receive() {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => poll_nonblocking(
                 || self.reactor.try_io(Interest::READABLE, &mut receive),
@@ -121,7 +122,7 @@ impl Io for TokioIo {
     ) -> Poll<io::Result<()>> {
         let send = || self.socket.send_to(datagram, to).map(|_| ());
         let result = poll_nonblocking(
-            || despite_reports(send),
+            || retry_on_icmp_error(send),
             || {
                 if let Some(writable) = &self.writable {
                     ready!(writable.poll_send_ready(cx))?;
@@ -146,7 +147,7 @@ impl Io for TokioIo {
         loop {
             let icmp_errors = match &mut self.icmp_errors {
                 Some(icmp_errors) => icmp_errors,
-                None => match take_refusal(&self.socket, quoted) {
+                None => match recv_icmp_error(&self.socket, quoted) {
                     Some(error) => return Poll::Ready(error),
                     None => self
                         .icmp_errors

@@ -3,7 +3,8 @@
 use std::io;
 use std::net::SocketAddr;
 
-use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, hear_refusals, start};
+use foca_runtime::io::enable_icmp_errors;
+use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, start};
 use tokio::task::JoinHandle;
 
 use crate::TokioIo;
@@ -23,7 +24,7 @@ use crate::socket::current_runtime;
 /// Panics if the runtime was built without I/O or time enabled.
 pub fn bind(addr: SocketAddr) -> io::Result<TokioIo> {
     let socket = bind_udp(addr)?;
-    hear_refusals(&socket);
+    enable_icmp_errors(&socket);
     TokioIo::new(socket)
 }
 

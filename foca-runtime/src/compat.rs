@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::join::progress::list_seeds;
 use crate::{
-    Handle, Identity, NodeConfig, NodeId, Peer, PostcardCodec, ProbeFailures, Queries, Query,
-    QueryError, io, limits, metadata,
+    Handle, Identity, NodeConfig, Peer, ProbeFailures, Queries, Query, QueryError, io, limits,
+    metadata,
 };
 
 #[doc(hidden)]
@@ -64,11 +64,11 @@ pub use crate::QueryError as AskError;
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.1", note = "use `Query`")]
-pub type Question<I = NodeId, C = PostcardCodec, B = NoBroadcasts> = Query<I, C, B>;
+pub use crate::Query as Question;
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.1", note = "use `Queries`")]
-pub type Questions<I = NodeId, C = PostcardCodec, B = NoBroadcasts> = Queries<I, C, B>;
+pub use crate::Queries as Questions;
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.1", note = "use `ProbeFailures`")]
@@ -272,6 +272,7 @@ mod tests {
     use super::*;
     use crate::Readiness;
     use crate::driver::shared::Shared;
+    use crate::{NodeId, PostcardCodec};
 
     #[expect(unused_imports, reason = "the old paths only have to resolve")]
     mod old_paths {

@@ -56,9 +56,13 @@ impl Cluster {
     fn join(&mut self, seed: u16, timeout: Duration) {
         let joiner = self.start(seed, true);
         let started = self.network.now();
-        let not_ready =
-            |driver: &mut DriverMachine, now| driver.command(now, |handle| handle.not_ready());
-        while let Some(reason) = self.network.with(&joiner, not_ready).flatten() {
+        let readiness =
+            |driver: &mut DriverMachine, now| driver.command(now, |handle| handle.readiness());
+        while let Some(reason) = self
+            .network
+            .with(&joiner, readiness)
+            .filter(|readiness| !readiness.is_ready())
+        {
             let elapsed = self.network.now().duration_since(started);
             assert!(elapsed < timeout, "{joiner}: {reason}");
             self.network.run_for(SECOND / 100);

@@ -101,7 +101,10 @@ fn describe(entry: &Entry) -> String {
     }
     if let Some(name) = &entry.name {
         let payload = payload(entry);
-        let user_event = match (forgotten(name, &payload), parse_forget_members(name, &payload)) {
+        let user_event = match (
+            forgotten(name, &payload),
+            parse_forget_members(name, &payload),
+        ) {
             (Some(member), _) => format!("forgot {}", member.socket_addr()),
             (_, Some(members)) => {
                 let labels = members

@@ -9,7 +9,9 @@ use crate::client::format::tags;
 use crate::client::output::{print_json, print_text, warn};
 use crate::client::schema::{Member, MemberList};
 use crate::client::selector::Selector;
-use crate::util::names::{LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, nobody, unknown_current_member};
+use crate::util::names::{
+    LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, nobody, unknown_current_member,
+};
 use crate::util::time::{age, now};
 
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {

@@ -77,8 +77,9 @@ pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>,
     let EventRequest { name, payload } = parse_body(body)?;
     check_name(&name)?;
     if name.starts_with(RESERVED_PREFIX) {
-        let message =
-            format!("{name} is reserved: names that start with `{RESERVED_PREFIX}` are internal to the agent");
+        let message = format!(
+            "{name} is reserved: names that start with `{RESERVED_PREFIX}` are internal to the agent"
+        );
         return Err(bad_request("bad_name", message));
     }
     broadcast(handle, &NamedEvent::new(name, payload))?;

@@ -18,7 +18,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use foca_http::{StatusService, Limits, serve};
+use foca_http::{Limits, StatusService, serve};
 use tracing::{info, warn};
 
 use crate::Failure;
@@ -51,10 +51,7 @@ impl Control {
     ///
     /// Failing to bind an explicit `--control` path is an error. Failing to bind the default path
     /// only logs a warning and returns `None`.
-    pub(crate) fn bind(
-        options: &AgentOptions,
-        bound: SocketAddr,
-    ) -> Result<Option<Self>, Failure> {
+    pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Option<Self>, Failure> {
         Ok(match &options.control {
             Some(path) if path.as_os_str() == DISABLED => None,
             Some(path) => Some(Self {
@@ -98,7 +95,7 @@ impl Control {
         let mut limits = Limits::default();
         limits.connections_max = CONNECTIONS_MAX;
         limits.body_bytes_max = BODY_BYTES_MAX;
-        let rejections = service.refused();
+        let rejections = service.rejections();
         let routes = Routes {
             service,
             tags: context.tags,

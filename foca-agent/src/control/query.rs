@@ -8,10 +8,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use foca_http::{Body, Filter, Problem};
+use foca_runtime_tokio::limits::{QUERY_BYTES_MAX, QUERY_TIME_MAX};
 use foca_runtime_tokio::text::{escape_json, replace_controls};
-use foca_runtime_tokio::{
-    QueryError, Handle, MemberView, NodeId, QUESTION_BYTES_MAX, QUESTION_TIME_MAX, State, View,
-};
+use foca_runtime_tokio::{Handle, MemberView, NodeId, QueryError, State, View};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
 use http_body::Frame;
@@ -21,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::control::filter_check::check_filters;
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
-use crate::util::names::{NO_FILTER_MATCH, matches_member, unknown_current_member, truncated};
+use crate::util::names::{NO_FILTER_MATCH, matches_member, truncated, unknown_current_member};
 
 /// Concurrent requests per query. Keeps the total of all queries below the runtime's limit on
 /// outgoing queries.
@@ -58,8 +57,8 @@ impl Default for QueryRequest {
 pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
     let query: QueryRequest = parse_body(body)?;
     check_name(&query.name)?;
-    if query.name.len() + query.payload.len() > QUESTION_BYTES_MAX {
-        let message = format!("name and payload together exceed {QUESTION_BYTES_MAX} bytes");
+    if query.name.len() + query.payload.len() > QUERY_BYTES_MAX {
+        let message = format!("name and payload together exceed {QUERY_BYTES_MAX} bytes");
         return Err(Problem::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             "too_long",
@@ -67,8 +66,8 @@ pub(crate) fn query(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Prob
         ));
     }
     let time_limit = Duration::from_secs(query.timeout);
-    if time_limit.is_zero() || time_limit > QUESTION_TIME_MAX {
-        let message = format!("the timeout must be at least 1s and at most {QUESTION_TIME_MAX:?}");
+    if time_limit.is_zero() || time_limit > QUERY_TIME_MAX {
+        let message = format!("the timeout must be at least 1s and at most {QUERY_TIME_MAX:?}");
         return Err(bad_request("bad_timeout", message));
     }
     let Targets { members, warnings } = query.select_targets(&handle.view())?;
@@ -117,8 +116,11 @@ impl QueryRequest {
         if let Some(finding) = findings.iter().find(|finding| finding.is_error()) {
             return Err(bad_request("bad_filter", finding.to_string()));
         }
-        let is_unknown =
-            |selector: &&String| !members.iter().any(|member| matches_member(selector, member));
+        let is_unknown = |selector: &&String| {
+            !members
+                .iter()
+                .any(|member| matches_member(selector, member))
+        };
         if let Some(selector) = self.member.iter().find(is_unknown) {
             return Err(unknown_member(unknown_current_member(selector)));
         }
@@ -261,7 +263,7 @@ async fn query_member(
     let time_limit = Duration::from_secs(query.timeout);
     let payload = query.payload.as_bytes();
     let result = handle
-        .ask(&member.id, &query.name, payload, time_limit)
+        .query(&member.id, &query.name, payload, time_limit)
         .await;
     let reply = Reply {
         seconds: start.elapsed().as_secs_f64(),

@@ -1,7 +1,7 @@
 //! Request parsing and error responses shared by the control routes.
 
 use foca_http::Problem;
-use foca_runtime_tokio::QUESTION_NAME_BYTES_MAX;
+use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
 use http::StatusCode;
 use serde::Deserialize;
 
@@ -23,7 +23,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), Problem> {
         return Ok(());
     }
     let message = format!(
-        "invalid name {name:?}: use up to {QUESTION_NAME_BYTES_MAX} letters, \
+        "invalid name {name:?}: use up to {QUERY_NAME_BYTES_MAX} letters, \
          digits, `.`, `:`, `_` and `-`"
     );
     Err(bad_request("bad_name", message))

@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use foca_http::{StatusService, Body, Problem, json};
+use foca_http::{Body, Problem, StatusService, json};
 use foca_runtime_tokio::Handle;
 use http::{Method, Request, Response, StatusCode};
 use tokio::time::timeout;

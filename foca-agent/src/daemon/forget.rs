@@ -139,7 +139,7 @@ mod tests {
         use std::time::{Duration, SystemTime};
 
         let handle =
-            crate::daemon::node::started(|config| config.keep_gone(Duration::from_secs(60)));
+            crate::daemon::node::started(|config| config.retain_departed(Duration::from_secs(60)));
         for n in 0..foca_runtime_tokio::GONE_MAX as u16 {
             let id = NodeId::starting_now(([127, 0, 0, 1], n).into());
             assert!(handle.remember(

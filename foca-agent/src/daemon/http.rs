@@ -4,7 +4,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
-use foca_http::{StatusService, Limits, serve};
+use foca_http::{Limits, StatusService, serve};
 use tokio::runtime::Builder;
 use tracing::{info, warn};
 
@@ -45,8 +45,8 @@ impl HttpServer {
     pub(crate) fn serve(self, service: &StatusService) -> Result<(), Failure> {
         info!("serving HTTP at http://{}/", self.addr);
         warn_if_public(self.addr);
-        let rejections = service.refused();
-        let service = service.served_at(self.addr, self.names);
+        let rejections = service.rejections();
+        let service = service.with_host_check(self.addr, self.names);
         let runtime = Builder::new_current_thread().enable_all().build();
         let started = runtime.and_then(|runtime| {
             let listener = {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_runtime_tokio::{AnyEvent, Handle, NamedEvent, NodeId, Question, Questions, UserEvents};
+use foca_runtime_tokio::{AnyEvent, Handle, NamedEvent, NodeId, Queries, Query, UserEvents};
 use tokio::time::Instant;
 
 use crate::daemon::forget::forget;
@@ -17,7 +17,7 @@ const STATUS_TTL: Duration = Duration::from_millis(200);
 /// The only consumer of the node's queries and named events.
 pub(crate) struct Dispatcher {
     handle: Handle,
-    queries: Questions,
+    queries: Queries,
     events: UserEvents<NodeId, AnyEvent>,
     /// The cached status response and its expiry.
     status: Option<(Instant, Vec<u8>)>,
@@ -28,7 +28,7 @@ impl Dispatcher {
     pub(crate) fn new(handle: &Handle) -> Self {
         Self {
             handle: handle.clone(),
-            queries: handle.questions(),
+            queries: handle.queries(),
             events: handle.user_events(),
             status: None,
         }
@@ -40,7 +40,7 @@ impl Dispatcher {
     /// Dropping a query notifies its sender that there is no handler.
     pub(crate) async fn run(
         mut self,
-        mut on_query: impl FnMut(Question),
+        mut on_query: impl FnMut(Query),
         mut on_event: impl FnMut(NodeId, u32, NamedEvent),
     ) {
         loop {
@@ -61,7 +61,7 @@ impl Dispatcher {
         }
     }
 
-    fn handle_query(&mut self, query: Question) {
+    fn handle_query(&mut self, query: Query) {
         if query.name != STATUS {
             return;
         }
@@ -70,7 +70,7 @@ impl Dispatcher {
         let (expiry, status) =
             status.unwrap_or_else(|| (now + STATUS_TTL, Status::capture(&self.handle).into_json()));
         // If the response is too large, the runtime notifies the sender.
-        let _ = query.answer(&status);
+        let _ = query.respond(&status);
         self.status = Some((expiry, status));
     }
 }
@@ -89,16 +89,16 @@ mod tests {
         let handle = alone();
         let me = handle.identity();
         let (sender, mut events) = unbounded_channel();
-        let on_query = |query: Question| {
+        let on_query = |query: Query| {
             if query.name == "load" {
-                query.answer("0.7").expect("within the size limit");
+                query.respond("0.7").expect("within the size limit");
             }
         };
         let on_event = move |from, _, event| sender.send((from, event)).expect("a reader");
         tokio::spawn(Dispatcher::new(&handle).run(on_query, on_event));
 
         let timeout = Duration::from_secs(20);
-        let ask = |name| handle.ask(&me, name, b"", timeout);
+        let ask = |name| handle.query(&me, name, b"", timeout);
         assert_eq!(ask("load").await, Ok(b"0.7".to_vec()));
         for name in ["other", "_other"] {
             assert_eq!(ask(name).await, Err(QueryError::Unanswered), "{name}");

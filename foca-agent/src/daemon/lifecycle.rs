@@ -47,7 +47,7 @@ pub(crate) async fn run_until_signal(
         event_log.log_update(&update);
     }
     while let Some(event) = handle.try_event() {
-        if event != Event::Left || handle.told_goodbye() > 0 {
+        if event != Event::Left || handle.leave_recipients() > 0 {
             event_log.log(&event);
         }
     }
@@ -104,7 +104,7 @@ async fn leave(handle: &Handle, signal: &str, signals: &mut Signals) -> Result<(
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     }
     let peers = handle.members_count();
-    match handle.told_goodbye() {
+    match handle.leave_recipients() {
         _ if peers == 0 => info!("no peers to notify"),
         0 => warn!("no leave notice was sent: sending failed for all {peers} members"),
         notified => info!("sent a leave notice to {notified} of {peers} members, who gossip it"),

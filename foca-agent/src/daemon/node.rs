@@ -3,9 +3,8 @@
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 
-use foca_runtime_tokio::{
-    Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, hear_refusals, spawn,
-};
+use foca_runtime_tokio::io::enable_icmp_errors;
+use foca_runtime_tokio::{Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, spawn};
 use tokio::task::JoinHandle;
 
 use crate::Failure;
@@ -66,7 +65,7 @@ type TestConfig = NodeConfig<NodeId, PostcardCodec>;
 /// Binds a UDP socket with ICMP error reporting, and returns it with its local address.
 pub(crate) fn bind_to(addr: SocketAddr) -> Result<(TokioIo, SocketAddr), Failure> {
     let bound = UdpSocket::bind(addr).and_then(|socket| {
-        hear_refusals(&socket);
+        enable_icmp_errors(&socket);
         let socket = TokioIo::new(socket)?;
         let addr = socket.local_addr()?;
         Ok((socket, addr))

@@ -5,7 +5,7 @@ use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 
 use crate::Failure;
-use crate::cli::args::{Action, Arguments, AgentOptions};
+use crate::cli::args::{Action, AgentOptions, Arguments};
 use crate::cli::config_file::clap_error_line;
 use crate::daemon::context::Context;
 use crate::daemon::signals::Hangups;

@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use foca_runtime_tokio::{ANSWER_BYTES_MAX, Handle};
+use foca_runtime_tokio::Handle;
+use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use serde::{Deserialize, Serialize};
 
 /// Name of the built-in query that every agent responds to with its [`Status`].
@@ -32,7 +33,7 @@ pub(crate) struct Silent(pub(crate) SocketAddr, pub(crate) u64, pub(crate) u64);
 impl Status {
     pub(crate) fn capture(handle: &Handle) -> Self {
         let view = handle.view();
-        let failures = handle.silent();
+        let failures = handle.probe_failures();
         let silent = failures.iter().map(|member| {
             let ago = member.last.elapsed().unwrap_or_default();
             Silent(member.id.socket_addr(), member.times, ago.as_secs())
@@ -51,7 +52,7 @@ impl Status {
         loop {
             // Serializing numbers and strings cannot fail.
             let text = serde_json::to_vec(&self).unwrap_or_default();
-            if text.len() <= ANSWER_BYTES_MAX || self.silent.pop().is_none() {
+            if text.len() <= RESPONSE_BYTES_MAX || self.silent.pop().is_none() {
                 return text;
             }
         }
@@ -98,7 +99,7 @@ mod tests {
                 ..Status::default()
             };
             let text = status.into_json();
-            assert!(text.len() <= ANSWER_BYTES_MAX);
+            assert!(text.len() <= RESPONSE_BYTES_MAX);
             let status: Status = serde_json::from_slice(&text).expect("valid");
             status.silent.len()
         };

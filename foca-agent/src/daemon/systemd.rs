@@ -111,7 +111,11 @@ impl Notifier {
     async fn report_status(&self, handle: &Handle) {
         let mut updates = handle.watch();
         while let Some(update) = updates.next().await {
-            let text = handle.not_ready().unwrap_or_else(|| status(&update.view));
+            let readiness = handle.readiness();
+            let text = match readiness.is_ready() {
+                true => status(&update.view),
+                false => readiness.to_string(),
+            };
             self.send(&format!("STATUS={text}"));
             sleep(STATUS_INTERVAL).await;
         }
@@ -133,14 +137,14 @@ impl Notifier {
 
     /// Reports that a reload has started. [`reloaded`](Self::reloaded) reports its end.
     pub(crate) fn reloading(&self, handle: &Handle) {
-        if self.0.is_some() && handle.not_ready().is_none() {
+        if self.0.is_some() && handle.readiness().is_ready() {
             let now = socket::monotonic().as_micros();
             self.send(&format!("RELOADING=1\nMONOTONIC_USEC={now}"));
         }
     }
 
     pub(crate) fn reloaded(&self, handle: &Handle) {
-        if self.0.is_some() && handle.not_ready().is_none() {
+        if self.0.is_some() && handle.readiness().is_ready() {
             self.send("READY=1");
         }
     }

@@ -10,6 +10,7 @@ use tracing::warn;
 
 use crate::handlers::runner::Runner;
 use crate::handlers::spec::{Handler, MEMBERS};
+use crate::util::names::few;
 
 /// How long the member list must be unchanged before the command runs.
 const DEBOUNCE: Duration = Duration::from_secs(1);
@@ -32,12 +33,14 @@ pub(crate) async fn run(runner: &Runner) {
         return;
     }
     // A node that reaches no seed becomes ready as the first member, and would report only itself.
-    if let Some(seeds) = runner.handle.unanswered() {
+    let seeds = runner.handle.unreachable_seeds();
+    if !seeds.is_empty() {
+        let seeds = few(seeds, ", ");
         warn!(
             "handler {} is waiting for a response from {seeds}",
             runner.handler
         );
-        while runner.handle.unanswered().is_some() {
+        while !runner.handle.unreachable_seeds().is_empty() {
             sleep(DEBOUNCE).await;
         }
         let agreed = async {
@@ -137,8 +140,8 @@ mod tests {
             config
                 .cluster("list")
                 .seeds([unresponsive_addr])
-                .patience(Duration::ZERO)
-                .keep_gone(Duration::from_secs(60))
+                .join_timeout(Duration::ZERO)
+                .retain_departed(Duration::from_secs(60))
         });
         let out = env::temp_dir().join(format!("foca-agent-list-{}", process::id()));
         let handler = parse_handler(&format!("members=cat >> {out:?}")).expect("valid");

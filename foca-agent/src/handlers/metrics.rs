@@ -1,9 +1,9 @@
 //! Per-handler run counters for `/v1/info` and `/metrics`.
 
-use std::fmt::Write as _;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 use serde::Serialize;
 
 use crate::handlers::process::Outcome;
@@ -91,21 +91,23 @@ impl Counters {
 pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>) -> String {
     let mut series = Vec::new();
     for (number, (handler, counters)) in (1..).zip(all) {
-        // Event names contain no characters that need escaping.
         let on = handler.on.join(",");
         for (outcome, totals) in Outcome::ALL.into_iter().zip(counters.lock().runs) {
-            let result = outcome.label();
-            let labels = format!("{{handler=\"{number}\",on=\"{on}\",result=\"{result}\"}}");
+            let labels = [
+                ("handler", format!("{number}")),
+                ("on", on.clone()),
+                ("result", outcome.label().to_owned()),
+            ];
             series.push((labels, totals));
         }
     }
 
-    let mut text = String::new();
+    let mut writer = PrometheusWriter::new();
     let mut write_counter = |name: &str, help: &str, value: fn(&Totals) -> f64| {
-        // Writing to a `String` cannot fail.
-        let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} counter");
+        writer.describe(name, MetricKind::Counter, help);
         for (labels, totals) in &series {
-            let _ = writeln!(text, "{name}{labels} {}", value(totals));
+            let labels = labels.each_ref().map(|(key, value)| (*key, value.as_str()));
+            writer.sample(name, &labels, value(totals));
         }
     };
     if !series.is_empty() {
@@ -121,5 +123,5 @@ pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>
         );
     }
 
-    text
+    writer.finish()
 }

@@ -109,7 +109,7 @@ impl Handlers {
                         .map(|(runner, _)| (&runner.handler, &runner.counters)),
                 )
             };
-            service.also(info, metrics)
+            service.with_extension(info, metrics)
         })
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use std::{env, io};
 
 use foca_http::Body;
-use foca_runtime_tokio::ANSWER_BYTES_MAX;
+use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use http_body::Body as _;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -232,7 +232,7 @@ async fn read_head(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut stream) = stream else {
         return;
     };
-    let max = ANSWER_BYTES_MAX as u64 + 1;
+    let max = RESPONSE_BYTES_MAX as u64 + 1;
     let _ = (&mut stream).take(max).read_to_end(kept).await;
     let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
 }
@@ -323,7 +323,10 @@ mod tests {
         let ready = spawn_blocking(move || reader.read_exact(&mut [0]));
         let run = run(command, Body::from(String::new()), TEN_SECONDS);
         let and_then = async {
-            with_timeout(ready).await.expect("no panic").expect("a line");
+            with_timeout(ready)
+                .await
+                .expect("no panic")
+                .expect("a line");
             pause();
             then.await
         };

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use foca_http::Filter;
-use foca_runtime_tokio::{MemberView, QUESTION_NAME_BYTES_MAX, View};
+use foca_runtime_tokio::limits::QUERY_NAME_BYTES_MAX;
+use foca_runtime_tokio::{MemberView, View};
 use serde::Deserialize;
 use tracing::warn;
 
@@ -193,7 +194,7 @@ impl Handler {
 /// syntax are rejected.
 pub(crate) fn is_valid_name(name: &str) -> bool {
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-:".contains(char);
-    (1..=QUESTION_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
+    (1..=QUERY_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
 }
 
 /// Returns whether `name` is a valid event or query name that is not reserved for the agent.

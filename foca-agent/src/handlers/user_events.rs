@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use foca_http::Body;
-use foca_runtime_tokio::{ANSWER_BYTES_MAX, NamedEvent, NodeId, Question};
+use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
+use foca_runtime_tokio::{NamedEvent, NodeId, Query};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -63,10 +64,7 @@ pub(crate) async fn run(runner: &Runner, mut events: mpsc::Receiver<QueuedEvent>
 /// subscribes to all queries.
 ///
 /// If there is none, the query is dropped, which tells the sender that it is unhandled.
-pub(crate) fn dispatch_query(
-    handlers: &[(Arc<Runner>, mpsc::Sender<QueuedEvent>)],
-    query: Question,
-) {
+pub(crate) fn dispatch_query(handlers: &[(Arc<Runner>, mpsc::Sender<QueuedEvent>)], query: Query) {
     if !is_user_name(&query.name) {
         return;
     }
@@ -86,7 +84,7 @@ pub(crate) fn dispatch_query(
     }
 }
 
-async fn respond(runner: &Runner, mut query: Question) {
+async fn respond(runner: &Runner, mut query: Query) {
     let payload = payload(std::mem::take(&mut query.payload));
     let variables = [
         ("SERF_EVENT", QUERY),
@@ -98,15 +96,15 @@ async fn respond(runner: &Runner, mut query: Question) {
     let mut text = output.stdout;
     if output.outcome == Outcome::TimedOut {
         query.fail(1, "handler timed out");
-    } else if text.len() > ANSWER_BYTES_MAX {
+    } else if text.len() > RESPONSE_BYTES_MAX {
         // Respond with a failure, so that the sender cannot mistake this for the full output.
-        text.truncate(ANSWER_BYTES_MAX - TRUNCATION_NOTICE.len());
+        text.truncate(RESPONSE_BYTES_MAX - TRUNCATION_NOTICE.len());
         text.pop_if(|last| *last == b'\n');
         text.extend(TRUNCATION_NOTICE.as_bytes());
         query.fail(1, text);
     } else if output.outcome == Outcome::Succeeded {
         // This cannot fail, because the length was checked above.
-        let _ = query.answer(text);
+        let _ = query.respond(text);
     } else {
         query.fail(output.code.try_into().unwrap_or(u8::MAX), text);
     }
@@ -163,18 +161,21 @@ mod tests {
         let handler = parse_handler(&command).expect("valid");
         let (queue, _events) = mpsc::channel(1);
         let handlers = [(Arc::new(Runner::new(handler, &handle, None)), queue)];
-        let mut queries = handle.questions();
+        let mut queries = handle.queries();
         let tasks = [(); 9].map(|()| {
             let handle = handle.clone();
             tokio::spawn(async move {
                 let time_limit = Duration::from_secs(20);
                 handle
-                    .ask(&handle.identity(), "load", b"", time_limit)
+                    .query(&handle.identity(), "load", b"", time_limit)
                     .await
             })
         });
         for _ in &tasks {
-            dispatch_query(&handlers, with_timeout(queries.next()).await.expect("it runs"));
+            dispatch_query(
+                &handlers,
+                with_timeout(queries.next()).await.expect("it runs"),
+            );
         }
         let count = || fs::read(&started).map_or(0, |lines| lines.len());
         with_timeout(async {

@@ -8,7 +8,7 @@ use foca_runtime_tokio::{
 use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
-use crate::cli::args::{Allowed, AgentOptions};
+use crate::cli::args::{AgentOptions, Allowed};
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::{Failure, RunOptions};

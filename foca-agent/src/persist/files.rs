@@ -62,7 +62,11 @@ impl Files {
     }
 
     /// Spawns the tasks that keep the files up to date, and gives `tags` the state file's writer.
-    pub(crate) fn spawn_writers(mut self, handle: &Handle, tags: &mut LocalTags) -> Vec<WriterTask> {
+    pub(crate) fn spawn_writers(
+        mut self,
+        handle: &Handle,
+        tags: &mut LocalTags,
+    ) -> Vec<WriterTask> {
         let members = self.members.map(|file| {
             let handle = handle.clone();
             Writer::new(Kind::Members, file, INTERVAL, move || list(&handle.view()))

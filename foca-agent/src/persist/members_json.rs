@@ -39,7 +39,9 @@ mod tests {
         set.expect("within the size limit");
         let mut updates = handle.watch();
         while handle.view().me().is_none_or(|me| me.tags().is_empty()) {
-            with_timeout(updates.next()).await.expect("the node is running");
+            with_timeout(updates.next())
+                .await
+                .expect("the node is running");
         }
         let text = contents(&handle);
         assert!(text.contains("\"zone\":\"a\u{fffd}[2J\u{fffd}\""), "{text}");

@@ -143,7 +143,7 @@ fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
     let mut aside = path.as_os_str().to_owned();
     aside.push(".damaged");
     match on_damage {
-        OnDamage::Report => format!("a start renames it to {aside:?}"),
+        OnDamage::Report => format!("a start copies it to {aside:?}"),
         OnDamage::SetAside => match back_up(path, aside.as_ref()) {
             Ok(()) => format!("now {aside:?}"),
             Err(error) => error.to_string(),

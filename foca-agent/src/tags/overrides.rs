@@ -105,13 +105,15 @@ mod tests {
             tags.set_overrides(zone(overrides))
                 .expect("within the size limit");
             assert_eq!(tags.layers().overrides, zone(overrides));
-            tags.set_overrides(zone("a")).expect("within the size limit");
+            tags.set_overrides(zone("a"))
+                .expect("within the size limit");
             assert_eq!(tags.set_configured(zone("c")), Ok(zone("c")));
             tags.set_configured(zone("a"))
                 .expect("within the size limit");
         }
         // An override is cleared only by setting that tag explicitly.
-        tags.set_overrides(zone("b")).expect("within the size limit");
+        tags.set_overrides(zone("b"))
+            .expect("within the size limit");
         tags.set_configured(zone("b"))
             .expect("within the size limit");
         tags.set_overrides(Tags::new())

@@ -61,7 +61,8 @@ pub(crate) fn unknown_current_member(word: &str) -> String {
 
 /// Hint appended to errors of commands that exclude members that have left.
 #[cfg(unix)]
-pub(crate) const LEFT_MEMBERS_HINT: &str = "; `foca-agent members --all` also lists those that left";
+pub(crate) const LEFT_MEMBERS_HINT: &str =
+    "; `foca-agent members --all` also lists those that left";
 
 /// Error message for filters that match no member.
 #[cfg(unix)]

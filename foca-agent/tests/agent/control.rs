@@ -97,11 +97,8 @@ fn client_commands_reach_a_running_agent() {
         (12, "error: 2 of 3 members are alive\n".into())
     );
 
-    let mode = fs::metadata(&a_socket)
-        .expect("a socket")
-        .permissions()
-        .mode();
-    assert_eq!(mode & 0o777, 0o660);
+    let socket = fs::metadata(&a_socket).expect("a socket");
+    assert_eq!(socket.permissions().mode() & 0o777, 0o660);
     let (_, listed) = cli(&b_socket, "members role=db");
     let columns: Vec<&str> = listed.split_whitespace().collect();
     let addr = a.addr.to_string();

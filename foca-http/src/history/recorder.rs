@@ -9,8 +9,8 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime};
 
 use foca_runtime::{
-    AnyEvent, Broadcasts, ChangeKind, Codec, DriverStats, Handle, MemberView, Peer, Received,
-    RosterChange, Silent, State, Updates, UserEvents,
+    AnyEvent, Broadcasts, ChangeKind, Codec, DriverStats, Handle, MemberView, Peer, ProbeFailures,
+    Received, RosterChange, State, Updates, UserEvents,
 };
 
 use crate::history::user_event::UserEventRecord;
@@ -88,7 +88,7 @@ struct Recorder<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     refutations: u64,
     driver: DriverStats,
     /// The node's probe failures at the previous poll.
-    probe_failures: Vec<Silent<I>>,
+    probe_failures: Vec<ProbeFailures<I>>,
     /// Time at which event streams get the next keep-alive.
     next_heartbeat: Instant,
 }
@@ -153,7 +153,7 @@ where
 
     /// Records new probe failures, coalescing consecutive failures of one member.
     fn record_probe_failures(&mut self, entries: &mut Vec<Entry>) {
-        let before = std::mem::replace(&mut self.probe_failures, self.node.silent());
+        let before = std::mem::replace(&mut self.probe_failures, self.node.probe_failures());
         let latest = before.first().map(|failure| failure.last);
         let view = self.node.view();
         for current in self

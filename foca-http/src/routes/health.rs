@@ -26,10 +26,13 @@ pub(crate) fn readyz<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
     let failure = wait_for_lock(node)
         .err()
         .or_else(|| not_live(node))
-        .or_else(|| node.not_ready())
         .or_else(|| {
-            let seeds = is_strict.then(|| node.unanswered())??;
-            Some(format!("no answer yet from {seeds}"))
+            let readiness = node.readiness();
+            (!readiness.is_ready()).then(|| readiness.to_string())
+        })
+        .or_else(|| {
+            let seeds = is_strict.then(|| node.unreachable_seeds())?;
+            (!seeds.is_empty()).then(|| format!("no answer yet from {}", seeds.join(", ")))
         });
     Ok(respond(failure))
 }

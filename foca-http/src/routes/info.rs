@@ -49,7 +49,7 @@ impl Info {
     {
         let view = node.view();
         let stats = node.stats();
-        let not_ready = node.not_ready();
+        let readiness = node.readiness();
         let mut members = Counts::default();
         for member in view.roster() {
             *match member.state {
@@ -66,8 +66,9 @@ impl Info {
             version: env!("CARGO_PKG_VERSION"),
             started: history.started(),
             now: unix_seconds(SystemTime::now()),
-            ready: not_ready.is_none(),
-            not_ready,
+            ready: readiness.is_ready(),
+            not_ready: (!readiness.is_ready()).then(|| readiness.to_string()),
+            #[expect(deprecated, reason = "this released field is that method's string")]
             unanswered: node.unanswered(),
             agreed: node.agreed().map(unix_seconds),
             view: format!("{:012x}", view.fingerprint()),

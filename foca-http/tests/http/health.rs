@@ -27,7 +27,7 @@ fn member(runtime: &Runtime, socket: UdpSocket, seed: Option<SocketAddr>) -> Han
     let id = NodeId::starting_now(socket.local_addr().expect("local address"));
     let config = NodeConfig::new(id, PostcardCodec)
         .config(Config::local())
-        .patience(Duration::from_millis(100))
+        .join_timeout(Duration::from_millis(100))
         .seeds(seed);
     let io = TokioIo::new(socket).expect("a runtime");
     spawn(io, config).expect("a valid configuration").0

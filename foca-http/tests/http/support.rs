@@ -150,7 +150,7 @@ fn member(
         .config(Config::local())
         .seeds(seed)
         .tags(tags.iter().copied())
-        .keep_gone(Duration::from_secs(60));
+        .retain_departed(Duration::from_secs(60));
     spawn(io, config).expect("valid").0
 }
 

@@ -148,8 +148,8 @@ class RunningNode:
         return self._native.not_ready
 
     @property
-    def unreachable_seeds(self) -> str | None:
-        """The seeds as one string until any peer responds. ``None`` afterwards or without seeds.
+    def unreachable_seeds(self) -> list[str]:
+        """The seeds, until any peer responds. Empty afterwards, and without seeds.
 
         A node that is ready despite this is the first member, or is isolated. A readiness check for
         rolling updates should fail while ``node.not_ready or node.unreachable_seeds``.

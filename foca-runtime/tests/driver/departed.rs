@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use foca_runtime::{Change, State, Updates, View, GoneReason};
+use foca_runtime::{Change, GoneReason, State, Updates, View};
 
 use crate::sim::{Member, Net};
 
@@ -12,7 +12,7 @@ const RETENTION: Duration = Duration::from_secs(100);
 
 /// Starts two members and waits for their metadata. The first retains departed members.
 fn pair(net: &Net, keep_gone: Duration) -> (Member, Member) {
-    let mut first = net.member_with(0, |config| config.keep_gone(keep_gone).meta(&0_u8));
+    let mut first = net.member_with(0, |config| config.retain_departed(keep_gone).meta(&0_u8));
     let mut second = net.member_with(1, |config| config.seeds([Net::addr(0)]).meta(&1_u8));
     let handle = first.handle.clone();
     let known = handle.wait_until(|view| view.with_meta::<u8>().count() == 2);
@@ -45,7 +45,10 @@ fn departed_members_are_retained_with_metadata() {
     assert_eq!((view.len(), gone(&view)), (1, vec![(State::Down, Some(1))]));
     assert!(view.gone().all(|member| member.since() >= start));
     let changed = changes(&mut listener);
-    assert!(matches!(changed[..], [.., Change::Gone(_, GoneReason::Down)]));
+    assert!(matches!(
+        changed[..],
+        [.., Change::Gone(_, GoneReason::Down)]
+    ));
 
     // The member is alone, so only the end of the retention period can wake the listener.
     let mut next = listener.clone();
@@ -90,7 +93,10 @@ fn names_are_stable_during_a_restart() {
     let net = Net::new();
     let join = |n, generation, name| {
         net.start(n, generation, |config| {
-            config.seeds([Net::addr(0)]).keep_gone(RETENTION).name(name)
+            config
+                .seeds([Net::addr(0)])
+                .retain_departed(RETENTION)
+                .name(name)
         })
     };
     let mut first = join(0, 1, "a");
@@ -142,7 +148,10 @@ fn departed_member_is_replaced_by_name() {
         let net = Net::new();
         let named = |n, generation, name: &str| {
             net.start(n, generation, |config| {
-                config.seeds([Net::addr(0)]).keep_gone(RETENTION).name(name)
+                config
+                    .seeds([Net::addr(0)])
+                    .retain_departed(RETENTION)
+                    .name(name)
             })
         };
         let mut first = named(0, 1, "a");
@@ -167,10 +176,13 @@ fn departed_member_is_not_replaced_after_a_name_conflict() {
     let net = Net::new();
     let named = |n, generation| {
         net.start(n, generation, |config| {
-            config.seeds([Net::addr(0)]).keep_gone(RETENTION).name("b")
+            config
+                .seeds([Net::addr(0)])
+                .retain_departed(RETENTION)
+                .name("b")
         })
     };
-    let mut first = net.member_with(0, |config| config.keep_gone(RETENTION).name("a"));
+    let mut first = net.member_with(0, |config| config.retain_departed(RETENTION).name("a"));
     let mut second = named(1, 2);
     let mut third = named(2, 3);
     let handle = first.handle.clone();
@@ -226,7 +238,7 @@ fn departed_members_are_not_retained_by_default() {
 #[test]
 fn unobserved_departure_appears_in_the_next_view() {
     let net = Net::new();
-    let mut first = net.member_with(0, |config| config.keep_gone(RETENTION));
+    let mut first = net.member_with(0, |config| config.retain_departed(RETENTION));
     let mut listener = first.handle.watch();
     assert!(listener.try_next().is_some());
     let mut second = net.member(1);

@@ -299,7 +299,7 @@ fn minority_has_no_leader_with_a_quorum() {
     let mut workers = Workers::start(3);
     let elections = [0, 1, 2].map(|n| workers.members[n].handle.election(is_worker).quorum(2));
     assert!(elections[0].leadership().is_some());
-    let mut queries = workers.members[1].handle.questions();
+    let mut queries = workers.members[1].handle.queries();
     workers.set_isolated(0, true);
     workers.run(5 * SECOND);
     assert_eq!(elections[0].leader(), None);

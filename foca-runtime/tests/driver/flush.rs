@@ -17,7 +17,7 @@ fn start(net: &Net, n: u16) -> Member {
             .config(Config::lan())
             .seeds([Net::addr(0)])
             .name(format!("member-{n}"))
-            .keep_gone(60 * SECOND)
+            .retain_departed(60 * SECOND)
     })
 }
 

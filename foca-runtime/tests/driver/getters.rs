@@ -14,7 +14,7 @@ fn traffic(keep_gone: Duration, mut inspect: impl FnMut(&Member)) -> u64 {
     let start = |n, generation| {
         net.start(n, generation, |config| {
             let config = config.config(Config::lan()).seeds([Net::addr(0)]);
-            config.keep_gone(keep_gone)
+            config.retain_departed(keep_gone)
         })
     };
     let mut members: Vec<Member> = (0..6).map(|n| start(n, u64::from(n) + 1)).collect();
@@ -40,7 +40,7 @@ fn getters_do_not_change_traffic() {
         let handle = &member.handle;
         let ring = handle.view().ring(|_| true);
         assert!(!ring.owners("user:42", 2).is_empty());
-        drop((handle.leading(|_| true), handle.not_ready()));
+        drop((handle.leading(|_| true), handle.readiness()));
         assert!(handle.prometheus().contains("foca_members"));
     });
     assert_eq!(inspected, traffic(Duration::ZERO, |_| {}));

@@ -133,8 +133,8 @@ fn dead_saved_members_do_not_delay_joining() {
             run(&net, &mut [&mut member], 1);
         });
         assert_eq!(log, Vec::<String>::new(), "no peer has responded");
-        assert!(member.handle.unanswered().is_some(), "{saved:?}");
-        assert!(member.handle.not_ready().is_some(), "{saved:?}");
+        assert!(!member.handle.unreachable_seeds().is_empty(), "{saved:?}");
+        assert!(!member.handle.readiness().is_ready(), "{saved:?}");
         let mut seed = net.start(0, 2, |config| config);
         let handle = member.handle.clone();
         let id = seed.handle.identity();
@@ -155,7 +155,7 @@ fn rejoining_node_waits_for_a_new_response() {
     let mut member = net.member_with(0, |config| config.seeds(seeds));
     let mut other = net.member_with(1, |config| config);
     run(&net, &mut [&mut member, &mut other], 4);
-    assert_eq!(member.handle.unanswered(), None);
+    assert_eq!(member.handle.unreachable_seeds(), [""; 0]);
     member.handle.leave();
     run(&net, &mut [&mut member, &mut other], 4);
     drop(other);
@@ -165,5 +165,5 @@ fn rejoining_node_waits_for_a_new_response() {
         .set_identity(next)
         .expect("a later generation");
     run(&net, &mut [&mut member], 2);
-    assert!(member.handle.unanswered().is_some());
+    assert!(!member.handle.unreachable_seeds().is_empty());
 }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Member as Record, NodeId};
 
+use foca_runtime::Readiness;
+
 use crate::log::Log;
 use crate::sim::{Member, Net};
 
@@ -95,7 +97,7 @@ fn newcomers_with_a_dead_seed_are_ready_at_the_join_timeout() {
         "only other newcomers have answered; waiting for {}",
         Net::addr(DEAD)
     );
-    assert_eq!(members[0].handle.not_ready(), Some(expected));
+    assert_eq!(members[0].handle.readiness().to_string(), expected);
     assert_eq!(
         wait_ready(&net, &mut members, 0),
         (JOIN_TIMEOUT - SECOND, 2)
@@ -110,7 +112,7 @@ fn newcomers_whose_seeds_all_answer_do_not_wait() {
     let mut members = [0, 1, 2].map(|n| start(&net, n, &[0, 1, 2]));
     run(&net, &mut members, SECOND / 2);
     for member in &members {
-        assert_eq!(member.handle.not_ready(), None);
+        assert_eq!(member.handle.readiness(), Readiness::Ready);
     }
 }
 
@@ -180,7 +182,7 @@ fn newcomers_wait_for_the_members_of_a_seed_that_answers_slowly() {
     run(&net, &mut members, SECOND / 4);
     for newcomer in &members[6..] {
         assert_eq!(newcomer.handle.members_count(), 4);
-        assert!(newcomer.handle.not_ready().is_some());
+        assert!(!newcomer.handle.readiness().is_ready());
     }
     net.release(0);
     for index in newcomers {

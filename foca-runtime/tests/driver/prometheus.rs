@@ -41,7 +41,7 @@ fn prometheus_has_counters_and_members() {
         net.member_with(n, |config| {
             let config = config.config(Config::lan()).seeds([Net::addr(0)]);
             let config = config.cluster("a \"b\"").name(name);
-            config.keep_gone(3_600 * SECOND)
+            config.retain_departed(3_600 * SECOND)
         })
     };
     let mut first = join(0, "a");

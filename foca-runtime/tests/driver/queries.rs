@@ -3,7 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use foca_runtime::{ANSWER_BYTES_MAX, QueryError};
+use foca_runtime::QueryError;
+use foca_runtime::limits::RESPONSE_BYTES_MAX;
 
 use crate::sim::{Member, Net};
 use crate::termination::now_or_never;
@@ -16,8 +17,8 @@ type Response = Result<Vec<u8>, QueryError>;
 fn send_query(net: &Net, (first, second): (&mut Member, &mut Member), name: &str) -> Response {
     let node = first.handle.clone();
     let other = second.handle.identity();
-    let mut queries = second.handle.questions();
-    let mut pending = pin!(node.ask(&other, name, b"there?", 5 * SECOND));
+    let mut queries = second.handle.queries();
+    let mut pending = pin!(node.query(&other, name, b"there?", 5 * SECOND));
     let mut response = None;
     net.run_until(&mut [first, second], 10 * SECOND, |_| {
         while let Some(Some(query)) = now_or_never(queries.next()) {
@@ -25,9 +26,9 @@ fn send_query(net: &Net, (first, second): (&mut Member, &mut Member), name: &str
             assert!(query.within <= 5 * SECOND && query.within > 4 * SECOND);
             assert_eq!(query.payload, b"there?");
             match query.name.as_str() {
-                "ping" => assert_eq!(query.answer("pong"), Ok(())),
+                "ping" => assert_eq!(query.respond("pong"), Ok(())),
                 "fail" => query.fail(0, [b'x'; 2_000]),
-                "long" => assert_eq!(query.answer([0; 2_000]), Err(QueryError::TooLong)),
+                "long" => assert_eq!(query.respond([0; 2_000]), Err(QueryError::TooLong)),
                 _ => {}
             }
         }
@@ -48,7 +49,7 @@ fn application_responds_to_queries() {
         let text = text.to_vec();
         Err(QueryError::Failed { code, text })
     };
-    assert_eq!(send_query("fail"), failed(1, &[b'x'; ANSWER_BYTES_MAX]));
+    assert_eq!(send_query("fail"), failed(1, &[b'x'; RESPONSE_BYTES_MAX]));
     let too_long = QueryError::TooLong.to_string();
     assert_eq!(send_query("long"), failed(1, too_long.as_bytes()));
     assert_eq!(send_query(&"x".repeat(65)), Err(QueryError::TooLong));
@@ -63,16 +64,16 @@ fn queries_without_a_listener_fail_immediately() {
     let node = first.handle.clone();
     let other = second.handle.identity();
     let start = net.now();
-    let pending = || node.ask(&other, "ping", b"", 5 * SECOND);
+    let pending = || node.query(&other, "ping", b"", 5 * SECOND);
     let response = net.wait(&mut [&mut first, &mut second], SECOND, pending());
     assert_eq!(response, Err(QueryError::TakesNoPart));
     // The peer now supports queries, but its only listener has been dropped.
-    drop(second.handle.questions());
+    drop(second.handle.queries());
     net.run(&mut [&mut first, &mut second], SECOND);
     let response = net.wait(&mut [&mut first, &mut second], SECOND, pending());
     assert_eq!(response, Err(QueryError::Unanswered));
     let me = node.identity();
-    let own = node.ask(&me, "ping", b"", 5 * SECOND);
+    let own = node.query(&me, "ping", b"", 5 * SECOND);
     let response = net.wait(&mut [&mut first, &mut second], SECOND, own);
     assert_eq!(response, Err(QueryError::Unanswered));
     let waited = net.now().duration_since(start);
@@ -83,10 +84,10 @@ fn queries_without_a_listener_fail_immediately() {
 fn queries_fail_when_either_node_stops() {
     let net = Net::new();
     let (mut first, mut second) = net.pair();
-    let mut queries = second.handle.questions();
+    let mut queries = second.handle.queries();
     let node = first.handle.clone();
     let other = second.handle.identity();
-    let mut pending = pin!(node.ask(&other, "ping", b"", 60 * SECOND));
+    let mut pending = pin!(node.query(&other, "ping", b"", 60 * SECOND));
     assert!(now_or_never(pending.as_mut()).is_none());
     net.run(&mut [&mut first, &mut second], SECOND);
     let query = now_or_never(queries.next()).flatten().expect("a query");
@@ -95,7 +96,7 @@ fn queries_fail_when_either_node_stops() {
     let late = net.wait(
         &mut [&mut first, &mut second],
         3 * SECOND,
-        node.ask(&other, "late", b"", SECOND),
+        node.query(&other, "late", b"", SECOND),
     );
     assert_eq!(late, Err(QueryError::NoAnswer));
     net.run(&mut [&mut first, &mut second], SECOND);
@@ -103,21 +104,21 @@ fn queries_fail_when_either_node_stops() {
     second.handle.stop();
     net.run(&mut [&mut first, &mut second], SECOND);
     assert!(matches!(now_or_never(queries.next()), Some(None)));
-    assert_eq!(query.answer("late"), Ok(()));
+    assert_eq!(query.respond("late"), Ok(()));
     let response = net.wait(&mut [&mut first], 30 * SECOND, pending);
     assert_eq!(response, Err(QueryError::Down));
 
-    let silent = node.silent();
+    let silent = node.probe_failures();
     assert_eq!(silent.len(), 1);
     assert!(silent[0].id == other && silent[0].times > 0, "{silent:?}");
 
     let me = node.identity();
-    let _queries = node.questions();
-    let mut own = pin!(node.ask(&me, "ping", b"", 60 * SECOND));
+    let _queries = node.queries();
+    let mut own = pin!(node.query(&me, "ping", b"", 60 * SECOND));
     assert!(now_or_never(own.as_mut()).is_none());
     node.stop();
     net.run(&mut [&mut first], SECOND);
     assert_eq!(now_or_never(own), Some(Err(QueryError::Stopped)));
-    let late = node.ask(&me, "ping", b"", SECOND);
+    let late = node.query(&me, "ping", b"", SECOND);
     assert_eq!(now_or_never(late), Some(Err(QueryError::Stopped)));
 }

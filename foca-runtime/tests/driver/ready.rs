@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Instant, Member as Record, NodeId};
 
+use foca_runtime::Readiness;
+
 use crate::sim::{Member, Net};
 use crate::termination::now_or_never;
 
@@ -14,7 +16,7 @@ fn until_ready(net: &Net, members: &mut [&mut Member]) -> (Duration, usize) {
     let start = net.now();
     let handle = members.last().expect("a member").handle.clone();
     let view = net.wait(members, 90 * SECOND, handle.ready());
-    assert_eq!(handle.not_ready(), None);
+    assert_eq!(handle.readiness(), Readiness::Ready);
     (
         net.now().duration_since(start),
         view.expect("node is running").len(),
@@ -31,7 +33,7 @@ fn with_anti_entropy(net: &Net, n: u16) -> Member {
 fn ready_immediately_without_seeds() {
     let net = Net::new();
     let first = net.member(0);
-    assert_eq!(first.handle.not_ready(), None);
+    assert_eq!(first.handle.readiness(), Readiness::Ready);
     assert!(now_or_never(first.handle.ready()).is_some_and(|view| view.is_ok()));
 }
 
@@ -51,7 +53,7 @@ fn ready_after_syncing_members_and_metadata() {
         let config = config.config(Config::lan()).seeds([Net::addr(0)]);
         config.meta(&8_u16)
     });
-    let why = last.handle.not_ready().expect("no peer has responded");
+    let why = last.handle.readiness().to_string();
     assert_eq!(why, format!("no answer yet from {}", Net::addr(0)));
     let handle = last.handle.clone();
     let mut all: Vec<&mut Member> = others.iter_mut().chain([&mut last]).collect();
@@ -91,7 +93,7 @@ fn ready_after_the_join_timeout() {
     let net = Net::new();
     for timeout in [None, Some(3 * SECOND), Some(Duration::ZERO)] {
         let mut first = net.member_with(1, |config| match timeout {
-            Some(timeout) => config.seeds([Net::addr(0)]).patience(timeout),
+            Some(timeout) => config.seeds([Net::addr(0)]).join_timeout(timeout),
             None => config.seeds([Net::addr(0)]),
         });
         let (took, members) = until_ready(&net, &mut [&mut first]);
@@ -115,7 +117,7 @@ fn ready_waits_for_saved_members() {
     let net = Net::new();
     let saved = Record::alive(NodeId::new(Net::addr(5), 1));
     let mut member = net.member_with(0, |config| config.config(Config::lan()).saved([saved]));
-    assert!(member.handle.not_ready().is_some());
+    assert!(!member.handle.readiness().is_ready());
     let (took, members) = until_ready(&net, &mut [&mut member]);
     assert!(took > SECOND, "{took:?}");
     assert_eq!(members, 1, "the other one is gone");
@@ -130,23 +132,25 @@ fn ready_lasts_until_the_member_leaves() {
     drop(first);
     net.run(&mut [&mut second], 60 * SECOND);
     let handle = second.handle.clone();
-    assert_eq!((handle.members_count(), handle.not_ready()), (0, None));
-    assert_eq!(handle.unanswered(), None, "a peer has responded");
+    assert_eq!(
+        (handle.members_count(), handle.readiness()),
+        (0, Readiness::Ready)
+    );
+    assert_eq!(handle.unreachable_seeds(), [""; 0], "a peer has responded");
 
     handle.leave();
     net.run(&mut [&mut second], SECOND);
-    let why = handle.not_ready();
-    assert_eq!(why.as_deref(), Some("this member has left the cluster"));
-    assert_eq!(handle.unanswered(), None, "node has left");
+    assert_eq!(handle.readiness(), Readiness::Left);
+    assert_eq!(handle.unreachable_seeds(), [""; 0], "node has left");
     assert!(now_or_never(handle.ready()).is_some_and(|view| view.is_err()));
     handle
         .set_identity(NodeId::new(Net::addr(1), 2))
         .expect("a later generation");
     let (took, _) = until_ready(&net, &mut [&mut second]);
     assert!((9 * SECOND..=10 * SECOND).contains(&took), "{took:?}");
-    assert_eq!(handle.unanswered(), Some(Net::addr(0).to_string()));
+    assert_eq!(handle.unreachable_seeds(), [Net::addr(0).to_string()]);
     drop(second);
-    assert_eq!(handle.not_ready().as_deref(), Some("this member has ended"));
+    assert_eq!(handle.readiness(), Readiness::Stopped);
     assert!(now_or_never(handle.ready()).is_some_and(|view| view.is_err()));
 }
 
@@ -183,7 +187,7 @@ fn readiness_adds_no_wakeups_until_checked() {
         moments.len()
     };
     let before = wakes(&net, &mut member);
-    let _ = member.handle.not_ready();
+    let _ = member.handle.readiness();
     let after = wakes(&net, &mut member);
     assert!(before < 20 && after >= 40, "{before} and {after}");
 }

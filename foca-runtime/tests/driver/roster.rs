@@ -15,7 +15,7 @@ fn start(net: &Net, n: u16, generation: u64, name: &str) -> Member {
         config
             .config(Config::lan())
             .seeds([Net::addr(0)])
-            .keep_gone(HOUR)
+            .retain_departed(HOUR)
             .name(name)
             .tags([("role", name.trim_end_matches(char::is_numeric))])
     });

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use foca_runtime::{Config, Instant, Node, NodeConfig, NodeId, PostcardCodec};
 
+use foca_runtime::Readiness;
+
 use crate::log::Log;
 use crate::sim::{Member, Net, SimIo};
 
@@ -89,8 +91,8 @@ fn seed_is_joined_through_an_alias_which_is_then_left_alone() {
         });
         alias.run(&mut [&mut seed, &mut joiner], SECOND / 2);
         assert_eq!(joiner.handle.members()[0].id, seed.handle.identity());
-        assert_eq!(joiner.handle.not_ready(), None);
-        assert_eq!(joiner.handle.unanswered(), None);
+        assert_eq!(joiner.handle.readiness(), Readiness::Ready);
+        assert_eq!(joiner.handle.unreachable_seeds(), [""; 0]);
         alias.run(&mut [&mut seed, &mut joiner], 130 * SECOND);
         assert_eq!(alias.forwarded, 1);
     }
@@ -129,8 +131,8 @@ fn own_alias_is_not_waited_for_or_warned_about() {
     let mut first = start(&net, 0, &[ALIAS, 1]);
     let mut second = start(&net, 1, &[ALIAS]);
     alias.run(&mut [&mut first, &mut second], SECOND);
-    assert_eq!(first.handle.not_ready(), None);
-    assert_eq!(second.handle.not_ready(), None);
+    assert_eq!(first.handle.readiness(), Readiness::Ready);
+    assert_eq!(second.handle.readiness(), Readiness::Ready);
     assert!(!log.text().contains("WARN"), "{}", log.text());
 }
 

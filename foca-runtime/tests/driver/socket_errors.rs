@@ -36,7 +36,7 @@ fn transient_errors_are_only_counted() {
         net.run(&mut [&mut first, &mut second], Duration::from_millis(1_500));
         net.socket(0, |socket| socket.sends_fail = None);
         net.run(&mut [&mut first, &mut second], Duration::from_millis(1_500));
-        if counted.is_our_own() {
+        if counted.is_local() {
             let suspicions: Vec<_> = first.events().into_iter().filter(is_suspicion).collect();
             assert_eq!(
                 suspicions,

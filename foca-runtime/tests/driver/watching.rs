@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Change, NodeId, Update, GoneReason};
+use foca_runtime::{Change, GoneReason, NodeId, Update};
 
 use crate::sim::Net;
 use crate::termination::now_or_never;

@@ -145,7 +145,7 @@ impl<'a> Cluster<'a> {
             .random_seed(self.rng.below(u64::MAX))
             .events_max(1)
             .seeds(seeds)
-            .keep_gone(RETENTION)
+            .retain_departed(RETENTION)
             .name(
                 self.next_name
                     .take()
@@ -176,7 +176,7 @@ impl<'a> Cluster<'a> {
             replicas: Replicas::default(),
             events: node.user_events(),
             events_received: BTreeSet::new(),
-            queries: node.questions(),
+            queries: node.queries(),
             queries_sent: Vec::new(),
             leaving: None,
             node,

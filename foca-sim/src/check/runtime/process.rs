@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use foca_core::Instant;
-use foca_runtime::{Handle, MemberView, NodeId, Questions, Updates, UserEvents};
+use foca_runtime::{Handle, MemberView, NodeId, Queries, Updates, UserEvents};
 
 use super::api::Elector;
 use super::roster::Replicas;
@@ -101,7 +101,7 @@ pub(super) struct Process {
     pub(super) replicas: Replicas,
     pub(super) events: UserEvents<NodeId, u64>,
     pub(super) events_received: BTreeSet<u64>,
-    pub(super) queries: Questions,
+    pub(super) queries: Queries,
     pub(super) queries_sent: Vec<Pin<Box<dyn Future<Output = ()>>>>,
     pub(super) leaving: Option<Pin<Box<dyn Future<Output = bool>>>>,
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Change, MemberView, GoneReason};
+use foca_runtime::{Change, GoneReason, MemberView};
 
 use super::api;
 use super::cluster::{Cluster, ProcessState};
@@ -81,7 +81,7 @@ impl Workload {
         }
         let now = cluster.now();
         let age = cluster.call(host, |process, node| {
-            process.is_ready = node.not_ready().is_none();
+            process.is_ready = node.readiness().is_ready();
             process
                 .is_ready
                 .then(|| now.duration_since(process.started))
@@ -127,7 +127,7 @@ impl Workload {
                 let seen = format!("{host} reads query {number} of {} again", query.from);
                 cluster.violate(Invariant::QueryOnce, seen);
             }
-            cluster.call(host, |_, _| query.answer("ok"));
+            cluster.call(host, |_, _| query.respond("ok"));
         }
     }
 
@@ -151,7 +151,13 @@ impl Workload {
         }
     }
 
-    fn check_departure(&self, cluster: &mut Cluster<'_>, host: u16, member: &MemberView, why: GoneReason) {
+    fn check_departure(
+        &self,
+        cluster: &mut Cluster<'_>,
+        host: u16,
+        member: &MemberView,
+        why: GoneReason,
+    ) {
         if why == GoneReason::Down {
             let failed = host_of(&member.id.socket_addr());
             cluster.declared_down.push((host, failed));
@@ -274,7 +280,7 @@ impl Workload {
             let target = view.iter().nth(choice % view.len().max(1))?.id;
             let node = node.clone();
             let mut query = Box::pin(async move {
-                let _ = node.ask(&target, &name, b"", timeout).await;
+                let _ = node.query(&target, &name, b"", timeout).await;
             });
             let cx = &mut Context::from_waker(Waker::noop());
             if query.as_mut().poll(cx).is_pending() {
