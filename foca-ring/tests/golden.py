@@ -1,12 +1,21 @@
 """Writes golden.txt: key owners from an independent implementation of the README's algorithm.
 
-The first lines give each node's name, zone and weight. After an empty line, word i lists the owners of "user:i".
+The first lines give each node's name, zone and weight. After an empty line, word i lists the owners
+of "user:i".
 """
 
 import math
 from pathlib import Path
 
-MEMBERS = [("a", "x", 1), ("b", "x", 1), ("c", "x", 2.5), ("d", "x", 0.3), ("e", "y", 1), ("f", "y", 4), ("g", "y", 1)]
+MEMBERS = [
+    ("a", "x", 1),
+    ("b", "x", 1),
+    ("c", "x", 2.5),
+    ("d", "x", 0.3),
+    ("e", "y", 1),
+    ("f", "y", 4),
+    ("g", "y", 1),
+]
 KEYS = 10_000
 OWNERS = 3
 MASK = 2**64 - 1
