@@ -18,10 +18,10 @@ const COMPARED_BYTES_MAX: usize = 128;
 /// Quotes and pattern syntax of other tools, which filters take literally.
 const PUNCTUATION: &str = "\"'“”‘’()[]{}^$=~ \u{fffd}";
 
-/// The documented tag for draining a host. It is normally absent, so it is never taken for a typo.
+/// The tag for draining a host. Usually no member has it, so a filter on it is not a typo.
 const DRAIN_KEY: &str = "drain";
 
-/// A filter that excludes no member and may be a mistake.
+/// A filter that selects all members or none, and may be a mistake.
 #[derive(Debug)]
 pub(crate) struct Finding {
     filter: Filter,
@@ -53,7 +53,13 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = self.filter.key();
         let filter = self.filter.to_string();
-        write!(f, "the filter {filter:?} excludes no member: ")?;
+        let verb = if self.filter.accepts(|_| "") {
+            "excludes"
+        } else {
+            "matches"
+        };
+        let operator = if self.filter.is_negated() { "!=" } else { "=" };
+        write!(f, "the filter {filter:?} {verb} no member: ")?;
         match &self.cause {
             Cause::State => f.write_str(
                 "filters match tags, and the state is not a tag; `foca-agent members` shows it",
@@ -66,7 +72,7 @@ impl fmt::Display for Finding {
                 f,
                 "values are literal and case-sensitive, one per filter; did you mean {:?}? \
                  If not, remove the filter",
-                format!("{key}!={known}")
+                format!("{key}{operator}{known}")
             ),
             Cause::UnknownKey => write!(f, "no member has the tag {key:?}"),
             Cause::SimilarValue(known) => write!(f, "did you mean the value {known:?}?"),
@@ -74,8 +80,19 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Returns the filters that look mistaken, given the tags of all members.
+/// Returns the filters that seem to select every member by mistake, given the tags of all members.
 pub(crate) fn check_filters<'a>(
+    filters: &[Filter],
+    members: impl Iterator<Item = &'a Tags> + Clone,
+) -> Vec<Finding> {
+    let mut findings = check_handler_filters(filters, members);
+    // A command whose filter requires a tag fails by itself if no member has it.
+    findings.retain(|finding| finding.filter.accepts(|_| ""));
+    findings
+}
+
+/// Also returns the filters that seem to select no member, which would silence a handler.
+pub(crate) fn check_handler_filters<'a>(
     filters: &[Filter],
     members: impl Iterator<Item = &'a Tags> + Clone,
 ) -> Vec<Finding> {
@@ -90,10 +107,6 @@ pub(crate) fn check_filters<'a>(
 }
 
 fn diagnose<'a>(filter: &Filter, members: impl Iterator<Item = &'a Tags> + Clone) -> Option<Cause> {
-    // A filter that requires a tag fails closed by itself.
-    if !filter.accepts(|_| "") {
-        return None;
-    }
     let key = filter.key();
     let values: BTreeSet<&str> = members
         .clone()
@@ -113,7 +126,7 @@ fn diagnose<'a>(filter: &Filter, members: impl Iterator<Item = &'a Tags> + Clone
         };
     }
     let value = filter.value();
-    if !filter.is_negated() || values.contains(value) {
+    if value.is_empty() || values.contains(value) {
         return None;
     }
     if let Some(known) = values.iter().find(|known| is_decorated(value, known)) {
@@ -218,6 +231,25 @@ mod tests {
             let finding = check(&format!("role!={value}")).expect(value);
             assert!(finding.is_error(), "{value}");
             assert_eq!(finding.cause, Cause::DecoratedValue("db".to_owned()));
+        }
+    }
+
+    #[test]
+    fn mistyped_filter_that_matches_nothing_is_reported_for_handlers_only() {
+        let tags = Tags::from([("role".to_owned(), "web".to_owned())]);
+        for (text, is_mistake) in [
+            ("rol=web", true),
+            ("role=web,db", true),
+            ("role=db", false),
+            ("zone=a", false),
+        ] {
+            let filters = [text.parse().expect(text)];
+            let findings = check_handler_filters(&filters, [&tags].into_iter());
+            assert_eq!(findings.iter().any(Finding::is_error), is_mistake, "{text}");
+            assert!(
+                check_filters(&filters, [&tags].into_iter()).is_empty(),
+                "{text}"
+            );
         }
     }
 

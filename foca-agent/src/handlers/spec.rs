@@ -8,7 +8,7 @@ use foca_runtime_tokio::{MemberView, View};
 use serde::Deserialize;
 use tracing::warn;
 
-use crate::control::filter_check::{Finding, check_filters};
+use crate::control::filter_check::{Finding, check_handler_filters};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
 use crate::util::time::parse_time;
 
@@ -143,7 +143,7 @@ impl Handler {
             return false;
         }
         let tags: Vec<_> = view.iter().map(MemberView::tags).collect();
-        let findings = check_filters(&self.filters, tags.into_iter());
+        let findings = check_handler_filters(&self.filters, tags.into_iter());
         let finding = findings.into_iter().find(Finding::is_error);
         finding
             .inspect(|finding| warn!("handler {self}: {finding}"))
