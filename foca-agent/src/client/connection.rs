@@ -8,7 +8,9 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use crate::cli::client_args::ClientOptions;
+use crate::client::output::warn;
 use crate::client::schema::{ErrorResponse, Info, Member, MemberList};
+use crate::control::request::WARNING_HEADER;
 use crate::{Failure, control};
 
 /// The environment variable that names the control socket.
@@ -119,6 +121,12 @@ impl Agent {
         reader.get_mut().timeout = self.read_timeout;
         let status = head.split(' ').nth(1).unwrap_or_default();
         if status.starts_with('2') {
+            let mut headers = head.lines().filter_map(|line| line.split_once(": "));
+            if let Some((_, warning)) =
+                headers.find(|(name, _)| name.eq_ignore_ascii_case(WARNING_HEADER))
+            {
+                warn(warning);
+            }
             return Ok(reader);
         }
         let mut text = String::new();

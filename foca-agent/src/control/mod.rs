@@ -6,7 +6,7 @@ mod events;
 pub(crate) mod filter_check;
 mod listener;
 mod query;
-mod request;
+pub(crate) mod request;
 mod routes;
 mod socket;
 

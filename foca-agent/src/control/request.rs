@@ -11,6 +11,9 @@ pub(crate) fn bad_request(code: &'static str, problem: impl Into<String>) -> Pro
     Problem::new(StatusCode::BAD_REQUEST, code, problem)
 }
 
+/// A response header whose value the client prints as a warning.
+pub(crate) const WARNING_HEADER: &str = "foca-warning";
+
 /// Parses a JSON request body.
 pub(crate) fn parse_body<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
     serde_json::from_slice(body)

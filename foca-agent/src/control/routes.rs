@@ -9,14 +9,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use foca_http::{Body, Problem, StatusService, json};
 use foca_runtime_tokio::Handle;
-use http::{Method, Request, Response, StatusCode};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use tokio::time::timeout;
 use tower_service::Service;
 use tracing::info;
 
 use crate::control::events::{post_event, post_forget};
 use crate::control::query::query;
-use crate::control::request::{bad_request, parse_body};
+use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
@@ -46,11 +46,18 @@ async fn set_tags(own: &LocalTags, body: &[u8]) -> Result<Response<Body>, Proble
     let all = own
         .set_overrides(tags)
         .map_err(|error| bad_request("too_long", error.to_string()))?;
+    let mut response = json(&all);
     if !requested.is_empty() {
         info!("set through the control socket: {}", describe(&all));
         save(own).await?;
+        if own.state.is_none() {
+            let warning = "the agent has no --state file, so a restart loses this change";
+            response
+                .headers_mut()
+                .insert(WARNING_HEADER, HeaderValue::from_static(warning));
+        }
     }
-    Ok(json(&all))
+    Ok(response)
 }
 
 /// Flushes the state file. A failure does not undo the change, because a host with a broken disk

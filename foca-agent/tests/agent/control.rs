@@ -151,7 +151,11 @@ fn client_commands_reach_a_running_agent() {
 
 fn check_tag_overrides(a: &Agent, a_socket: &Path, b_socket: &Path) {
     let all = "drain=kernel\nrole=db\n".to_owned();
-    assert_eq!(cli(a_socket, "tags drain=kernel zone="), (0, all.clone()));
+    let warning = "warning: the agent has no --state file, so a restart loses this change\n";
+    assert_eq!(
+        cli_output(a_socket, "tags drain=kernel zone="),
+        (0, all.clone(), warning.to_owned())
+    );
     assert_eq!(
         cli(b_socket, "wait 1 drain=kernel --timeout 20s"),
         (0, String::new())
@@ -163,7 +167,10 @@ fn check_tag_overrides(a: &Agent, a_socket: &Path, b_socket: &Path) {
         (0, all),
         "overrides survive a reload"
     );
-    assert_eq!(cli(a_socket, "tags drain= zone=b").1, "role=db\nzone=b\n");
+    assert_eq!(
+        cli_output(a_socket, "tags drain= zone=b").1,
+        "role=db\nzone=b\n"
+    );
     assert_eq!(cli(a_socket, "tags name=db2").0, 1);
 }
 
