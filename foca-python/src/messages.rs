@@ -67,7 +67,7 @@ pub(crate) fn send_event(node: &Handle, name: String, payload: Vec<u8>) -> PyRes
 
 /// A subscription to incoming queries.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Queries(Pollable<Option<Vec<runtime::Question>>>, Arc<Lifecycle>);
+pub(crate) struct Queries(Pollable<Option<Vec<runtime::Query>>>, Arc<Lifecycle>);
 
 impl Queries {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
@@ -110,12 +110,12 @@ pub(crate) struct Query {
     #[pyo3(get)]
     timeout: f64,
     /// `None` once a response has been sent.
-    open: Mutex<Option<runtime::Question>>,
+    open: Mutex<Option<runtime::Query>>,
     lifecycle: Arc<Lifecycle>,
 }
 
 impl Query {
-    fn new(mut question: runtime::Question, lifecycle: &Arc<Lifecycle>) -> Self {
+    fn new(mut question: runtime::Query, lifecycle: &Arc<Lifecycle>) -> Self {
         Self {
             addr: question.from.socket_addr().to_string(),
             name: mem::take(&mut question.name),
@@ -126,7 +126,7 @@ impl Query {
         }
     }
 
-    fn take(&self) -> PyResult<runtime::Question> {
+    fn take(&self) -> PyResult<runtime::Query> {
         self.lifecycle.check_process()?;
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         let answered = || PyRuntimeError::new_err("this query has been answered");

@@ -43,7 +43,7 @@ from foca_cluster import Change, blocking
 # Shells start background jobs with Ctrl-C ignored.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # Ignore the stall warnings that a loaded machine causes.
-logging.getLogger("foca_cluster").addFilter(lambda it: "stood still" not in it.getMessage())
+logging.getLogger("foca_cluster").addFilter(lambda line: "stalled" not in line.getMessage())
 
 def join(addr="127.0.0.1:0", seeds=sys.argv[1:]):
     return blocking.join(addr, seeds=seeds, profile="local")

@@ -13,7 +13,7 @@ use crate::client::schema::Member;
 use crate::commands::log;
 use crate::commands::ping::STATUS_TIMEOUT;
 use crate::daemon::status::{STATUS, Status};
-use crate::util::names::{called, few, is_name_of, nobody};
+use crate::util::names::{called, few, is_name_of, unknown_name};
 use crate::util::time::{age, now};
 
 /// Events that indicate a problem with a member, as pairs of event name and display label.
@@ -93,7 +93,7 @@ fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> 
     members.retain(|member| is_name_of(word, &member.name, &member.addr));
     let addrs: Vec<&str> = members.iter().map(|member| &*member.addr).collect();
     let message = match addrs.is_empty() {
-        true => nobody(word),
+        true => unknown_name(word),
         false => format!("several members are called {word}: {}", addrs.join(", ")),
     };
     match (members.pop(), &members[..]) {

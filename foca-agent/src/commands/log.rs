@@ -122,7 +122,7 @@ fn describe(entry: &Entry) -> String {
     let more = match (&entry.tags, entry.times, entry.seconds, entry.missing) {
         (Some(tags), ..) => format::tags(tags),
         (_, Some(times), ..) => format!("others suspected it {times} times"),
-        (_, _, Some(seconds), _) => format!("its process stood still for {seconds:.1} s"),
+        (_, _, Some(seconds), _) => format!("its process was stalled for {seconds:.1} s"),
         (.., Some(missing)) => format!("{missing} earlier events"),
         _ if entry.member.is_none() => "earlier events".to_owned(),
         _ => String::new(),

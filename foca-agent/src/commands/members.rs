@@ -10,7 +10,7 @@ use crate::client::output::{print_json, print_text, warn};
 use crate::client::schema::{Member, MemberList};
 use crate::client::selector::Selector;
 use crate::util::names::{
-    LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, nobody, unknown_current_member,
+    LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, unknown_current_member, unknown_name,
 };
 use crate::util::time::{age, now};
 
@@ -39,8 +39,10 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         .map(|member| (&*member.name, &*member.addr));
     if let Some(word) = selector.first_unknown_name(known) {
         return Err(Failure::WhichMember(match options.all {
-            _ if !selector.filters.is_empty() => format!("{} and has such tags", nobody(word)),
-            true => nobody(word),
+            _ if !selector.filters.is_empty() => {
+                format!("{} and has such tags", unknown_name(word))
+            }
+            true => unknown_name(word),
             false => unknown_current_member(word),
         }));
     }

@@ -13,7 +13,7 @@ use crate::control::query::{MemberRef, parse_filters};
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
-use crate::util::names::{matches_member, name, nobody, with_name};
+use crate::util::names::{matches_member, name, unknown_name, with_name};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -146,7 +146,9 @@ fn forget_one(handle: &Handle, selector: &str) -> Result<Removal, Problem> {
             events: vec![address_event(&NodeId::starting_now(addr))],
             members: Vec::new(),
         }),
-        ([], Err(_)) => Err(unknown_member(nobody(&selector) + FORGET_BY_ADDRESS_HINT)),
+        ([], Err(_)) => Err(unknown_member(
+            unknown_name(&selector) + FORGET_BY_ADDRESS_HINT,
+        )),
         (several, _) => {
             let labels: Vec<String> = several
                 .iter()

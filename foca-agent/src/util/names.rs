@@ -49,14 +49,14 @@ pub(crate) fn is_name_of(word: &str, name: &str, addr: &str) -> bool {
 
 /// Returns the error message for a name or address that matches no member.
 #[cfg(unix)]
-pub(crate) fn nobody(word: &str) -> String {
+pub(crate) fn unknown_name(word: &str) -> String {
     format!("no member is called {word}")
 }
 
 /// Returns the error message for an unknown member, with a hint that those that left are excluded.
 #[cfg(unix)]
 pub(crate) fn unknown_current_member(word: &str) -> String {
-    nobody(word) + LEFT_MEMBERS_HINT
+    unknown_name(word) + LEFT_MEMBERS_HINT
 }
 
 /// Hint appended to errors of commands that exclude members that have left.

@@ -107,7 +107,7 @@ fn unusable_seeds_are_rejected() {
     assert_rejected(
         &["127.0.0.1:0", "-a", "0:8000"],
         3,
-        "bad address \"0:8000\" for -a/--announce: nobody can be reached at that address",
+        "bad address \"0:8000\" for -a/--announce: that address is not reachable",
     );
 }
 

@@ -100,7 +100,7 @@ fn check_stall_is_reported(others: [(&str, &Path); 2], (stopped, itself): (&Agen
         let log = stopped.log();
         let line = log
             .iter()
-            .find_map(|line| line.split_once("this process stood still for at least "));
+            .find_map(|line| line.split_once("this process was stalled for at least "));
         let seconds: f32 = line?.1.split(' ').next()?.parse().expect("a number");
         let still = start.elapsed().as_secs_f32() + 0.1;
         assert!((5.0..=still).contains(&seconds), "{log:?}");
@@ -108,7 +108,7 @@ fn check_stall_is_reported(others: [(&str, &Path); 2], (stopped, itself): (&Agen
     });
     wait_until(TIMEOUT, "the stall is in the history", || {
         let (_, log) = cli(itself, "log --since 1h");
-        log.contains("its process stood still for ").then_some(())
+        log.contains("its process was stalled for ").then_some(())
     });
     let [(_, agent), _] = others;
     wait_for_identical_views(agent);

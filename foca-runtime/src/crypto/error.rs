@@ -83,7 +83,7 @@ impl fmt::Display for SecretError {
             Self::Keys(KeysError::None) => f.write_str("there is no secret in it"),
             Self::Keys(KeysError::Twice(_)) => f.write_str("two lines have the same secret"),
             Self::Keys(error) => error.fmt(f),
-            Self::Missing => f.write_str("accepting or refusing plaintext requires a secret"),
+            Self::Missing => f.write_str("a plaintext policy can only be set with a secret"),
             Self::Envelope => f.write_str("a secret cannot be combined with a custom envelope"),
             Self::Randomness => f.write_str("the system random source failed; encryption requires it"),
             Self::Memory => f.write_str(

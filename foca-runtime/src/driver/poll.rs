@@ -147,7 +147,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
             state.stats.stalled_seconds += stalled_for.as_secs();
             if state.stall_log.admit(now) {
                 tracing::warn!(
-                    "this process stood still for at least {:.1} s, so peers may have declared \
+                    "this process was stalled for at least {:.1} s, so peers may have declared \
                      it down: it was stopped, suspended or blocked by a task",
                     stalled_for.as_secs_f32()
                 );

@@ -75,7 +75,7 @@ impl fmt::Display for Readiness {
             Self::AwaitingMetadata => f.write_str("waiting for the metadata of some members"),
             Self::Leaving => f.write_str("this member is leaving"),
             Self::Left => f.write_str("this member has left the cluster"),
-            Self::Defunct => f.write_str("the others have declared this member down for good"),
+            Self::Defunct => f.write_str("this member was permanently declared down"),
             Self::Stopped => f.write_str("this member has ended"),
         }
     }

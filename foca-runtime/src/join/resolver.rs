@@ -196,7 +196,11 @@ mod tests {
         let mut names = ["hangs", "panics"].map(str::to_owned).to_vec();
         names.extend(good.iter().cloned());
         assert_eq!(lookup.start(names.clone()), 32 - LOOKUPS_MAX);
-        assert_eq!(lookup.start(names), 32 - LOOKUPS_MAX, "nobody waits twice");
+        assert_eq!(
+            lookup.start(names),
+            32 - LOOKUPS_MAX,
+            "no name is queued twice"
+        );
         let mut expected: Vec<_> = good.into_iter().map(|name| (name, Some(1))).collect();
         expected.push(("panics".to_owned(), None));
         assert_eq!(wait_for_lookups(&mut lookup, 31), expected);

@@ -56,10 +56,10 @@ impl Repr {
             Self::Name { host, port } => (*port, host.trim_matches(['0', '.']).is_empty()),
         };
         if is_unspecified {
-            return Err(invalid("nobody can be reached at that address"));
+            return Err(invalid("that address is not reachable"));
         }
         if port == 0 {
-            return Err(invalid("nobody listens on port 0"));
+            return Err(invalid("port 0 is not a valid destination"));
         }
         match self {
             Self::Addr(addr) => match describe_non_unicast(addr.ip()) {
@@ -233,7 +233,7 @@ mod tests {
             ("127.0.0.1:80100", "up to 65535"),
             ("[::1]:80100", "up to 65535"),
             ("[::1]", "expected HOST:PORT"),
-            ("[::ffff:0.0.0.0]:8000", "nobody can be reached"),
+            ("[::ffff:0.0.0.0]:8000", "is not reachable"),
             ("010.9.0.2:8000", "write 10.9.0.2:8000"),
             ("10.0.00.08:8000", "write 10.0.0.8:8000"),
         ] {

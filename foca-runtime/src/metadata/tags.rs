@@ -166,7 +166,11 @@ mod tests {
         let zone = b"\x01\x04zone\x01a";
         let both = [&[7, 8][..], zone, &[0, 8, 0xFF, 0xF0, 0xCA, 0x01]].concat();
         assert_eq!(value(&[7, 8], &[("zone", "a")]), both);
-        assert_eq!(value(&[7, 8], &[]), [7, 8], "nobody else sends more");
+        assert_eq!(
+            value(&[7, 8], &[]),
+            [7, 8],
+            "a value without tags has no trailer"
+        );
         assert_eq!((typed_bytes(&both), tags(&both)), (&[7, 8][..], tags(zone)));
         assert_eq!(tags(zone)["zone"], "a", "as released agents send it");
     }

@@ -21,9 +21,15 @@ pub fn members_meet_and_part(shell: &impl Shell) {
         let left = third.handle.identity();
         third.handle.leave();
         for member in [&first, &second] {
-            wait_for(shell, member, &Event::MemberLeft(left), "hear the goodbye").await;
+            wait_for(
+                shell,
+                member,
+                &Event::MemberLeft(left),
+                "receive the leave notice",
+            )
+            .await;
         }
-        wait_for(shell, &third, &Event::Left, "the goodbye has been said").await;
+        wait_for(shell, &third, &Event::Left, "the graceful leave completes").await;
         with_timeout(shell, third.handle.left(), "the leave completes").await;
         assert_eq!(third.handle.status(), Status::Left);
 
@@ -140,7 +146,7 @@ pub fn commands_come_from_plain_threads(shell: &impl Shell) {
             .join()
             .expect("a thread that ends");
         let left = Event::MemberLeft(second.handle.identity());
-        wait_for(shell, &first, &left, "hear the goodbye").await;
+        wait_for(shell, &first, &left, "receive the leave notice").await;
     });
 }
 

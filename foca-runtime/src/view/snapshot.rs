@@ -40,17 +40,17 @@ pub enum Change<I = NodeId> {
 impl<I: fmt::Display> fmt::Display for Change<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (member, what) = match self {
-            Self::Up(member) => (member, "takes part"),
+            Self::Up(member) => (member, "is up"),
             Self::Gone(member, GoneReason::Down) => (member, "is down"),
             Self::Gone(member, GoneReason::Left) => (member, "left"),
             Self::Gone(member, GoneReason::Replaced) => (member, "was replaced"),
             Self::Changed { from, to } if from.state == to.state => match from.value() {
-                Some(_) => (to, "has other metadata"),
+                Some(_) => (to, "changed its metadata"),
                 None => (to, "has metadata"),
             },
             Self::Changed { to, .. } if to.state == State::Suspect => (to, "is suspected"),
-            Self::Changed { to, .. } => (to, "answers again"),
-            Self::Forgotten(member) => (member, "is not expected any more"),
+            Self::Changed { to, .. } => (to, "is alive again"),
+            Self::Forgotten(member) => (member, "was forgotten"),
         };
         match &*member.short_name() {
             "" => write!(f, "{} {what}", member.id),

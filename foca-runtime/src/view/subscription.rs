@@ -169,8 +169,8 @@ pub struct Ended;
 impl fmt::Display for Ended {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(
-            "this member does not take part any more: it left, was declared down for good, or its driver ended, whose \
-             result says why",
+            "the node has stopped: it left, was permanently declared down, or its driver exited \
+             (see the driver's result)",
         )
     }
 }

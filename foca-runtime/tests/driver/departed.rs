@@ -60,7 +60,7 @@ fn departed_members_are_retained_with_metadata() {
     assert_eq!(member.meta(), Some(&1_u8));
     assert_eq!(
         update.changes[0].to_string(),
-        "10.0.0.1:7001#1 is not expected any more"
+        "10.0.0.1:7001#1 was forgotten"
     );
     assert_eq!(gone(&update.view), []);
 }

@@ -63,7 +63,10 @@ fn metadata_shows_in_views_and_changes() {
         [from, to].map(|member| member.meta()),
         [&metadata("b", 2), &metadata("b", 3)].map(Some)
     );
-    assert_eq!(changes[0].to_string(), "10.0.0.1:7001#1 has other metadata");
+    assert_eq!(
+        changes[0].to_string(),
+        "10.0.0.1:7001#1 changed its metadata"
+    );
 }
 
 #[test]
@@ -111,7 +114,7 @@ fn tags_coexist_with_typed_metadata() {
     assert_eq!((me.name(), me.tag("zone")), ("cache-0", "c"));
     assert_eq!(me.meta(), Some(&metadata("c", 2)));
     let changes = listener.try_next().expect("an update").changes;
-    let line = "10.0.0.1:7000#1 (cache-0) has other metadata";
+    let line = "10.0.0.1:7000#1 (cache-0) changed its metadata";
     assert_eq!(changes[0].to_string(), line);
 }
 

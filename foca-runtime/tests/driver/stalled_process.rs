@@ -78,11 +78,11 @@ fn flapping_member_logs_the_cause() {
         stall_first(&net, &mut second, Duration::from_secs(7));
         net.run(&mut [&mut first, &mut second], Duration::from_secs(8));
     }
-    assert_eq!(lines("this process stood still for "), 1);
+    assert_eq!(lines("this process was stalled for "), 1);
     assert_eq!(lines("other members suspected this one"), 1);
     // A host suspend also stops the clock.
     net.run(&mut [&mut first, &mut second], Duration::from_secs(60));
     net.socket(0, |socket| socket.suspended += Duration::from_secs(600));
     net.run(&mut [&mut first, &mut second], Duration::from_secs(1));
-    assert_eq!(lines("this process stood still for at least 600.0 s"), 1);
+    assert_eq!(lines("this process was stalled for at least 600.0 s"), 1);
 }
