@@ -14,21 +14,22 @@
 )]
 #[non_exhaustive]
 pub struct Check {
-    /// Confirmation rounds per probe period. 1 to 20; 3 by default.
+    /// Number of times per probe period that a failed probe is retried during its confirmation. 1
+    /// to 20; 3 by default.
     ///
-    /// Each round sends a `Ping` to the target and a `PingReq` to `observers` relays. Rounds take
-    /// longer while the local health counter is above 1.
+    /// Each such round sends a `Ping` to the target and a `PingReq` to `observers` relays. Rounds
+    /// take longer while the local health counter is above 1.
     pub rounds_per_period: u8,
-    /// Confirmation rounds from a failed probe until the target is declared down, provided that
-    /// `quorum` relays agree. 3 to 100; 5 by default.
+    /// Rounds of repeated probing from a failed probe until its target is declared down, provided
+    /// that `quorum` relays time out too. 3 to 100; 5 by default.
     ///
     /// The suspicion is gossiped two rounds before the end, so that the target can refute it.
-    /// Without a quorum, the target is suspected after twice as many rounds. If no relay is
-    /// available, it is suspected two rounds before the end. Both cases use the normal suspicion
-    /// timeout.
+    /// Without a quorum, the target is suspected after `2 * rounds` rounds. If no relay is
+    /// available, it is suspected after `rounds - 2` rounds. In these two cases the normal
+    /// suspicion timeout follows.
     pub rounds: u8,
-    /// Relays contacted per confirmation round, preferring those not yet used. 1 to 16; 3 by
-    /// default.
+    /// Number of relays asked to probe the target in each retry of a failed probe. Relays that have
+    /// not been asked yet are preferred. 1 to 16; 3 by default.
     #[doc(alias = "relays")]
     pub observers: u8,
     /// Relays that must send a `Nack` to confirm a failed probe. 1 to 16; 2 by default. If fewer

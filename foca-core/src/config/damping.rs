@@ -2,14 +2,16 @@
 
 use core::time::Duration;
 
-/// Flap damping settings, for suppressing members that are repeatedly suspected and refute it.
+/// Flap damping settings, for suppressing members that are repeatedly suspected and refute the
+/// suspicion.
 ///
 /// A suppressed member is declared down, and its refutations are ignored for the duration `out`.
-/// This applies to identities that refute by incarnation. Where `Down` is final, a member returns
-/// as a new generation, whose count starts at zero.
+/// This applies to identities that refute by raising their incarnation. If the precedence rules
+/// make `Down` final, a member returns as a new generation, whose refutation count starts at zero.
 ///
-/// With `Config::lan()`, a member with 80% inbound or outbound packet loss refutes 1.6 times a
-/// minute at any cluster size. With 25% loss at all members, each refutes once in three hours.
+/// As a guide to choosing limits: with `Config::lan()`, a member with 80% inbound or outbound
+/// packet loss refutes 1.6 times a minute at any cluster size. With 25% loss at all members, each
+/// refutes once in three hours.
 #[doc(alias = "flap damping")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(
@@ -24,12 +26,13 @@ pub struct Damping {
     /// Interval at which a member's refutation count decreases by one. At least a microsecond; five
     /// minutes by default.
     pub forgiven_every: Duration,
-    /// How long a member is suppressed. At least a microsecond; half an hour by default. A later
-    /// generation of its address is accepted at once.
+    /// How long a flapping member is kept down. At least a microsecond; half an hour by default. A
+    /// member that restarts with a later generation is accepted at once.
     #[doc(alias = "suppression time")]
     pub out: Duration,
-    /// Maximum percentage of members that may be flapping or suppressed for another one to be
-    /// suppressed. 1 to 100; 25 by default. The candidate is included, and one is always allowed.
+    /// Maximum percentage of members that may be flapping or suppressed at once, counting the
+    /// member that is about to be suppressed. 1 to 100; 25 by default. The limit is never less than
+    /// one member.
     ///
     /// Above this share the network is the likely cause, so suppression is skipped and counted in
     /// `dampings_refused`.
@@ -64,8 +67,8 @@ impl Damping {
             && self.watched_max >= 2
     }
 
-    /// Returns how many of `members` may be flapping or suppressed before damping stops
-    /// suppressing.
+    /// Returns how many members of a cluster of size `members` may be flapping or suppressed at
+    /// once. Above that number, flap damping suppresses no further member.
     pub(crate) fn refuting_max(&self, members: usize) -> usize {
         let share = members.saturating_mul(self.percent_max.into()) / 100;
         share.clamp(1, usize::from(self.watched_max) - 1)

@@ -5,7 +5,8 @@ use core::time::Duration;
 use crate::config::log10::log10_millionths;
 use crate::config::scaled::scale;
 
-/// The wire format distinguishes 63 accusers, and the first one is not a confirmation.
+/// Upper limit of `Decay::confirmations`. The wire format distinguishes 63 members that suspect the
+/// same peer, and the first of them raises the suspicion instead of confirming it.
 const CONFIRMATIONS_MAX: u8 = 62;
 
 /// Parameters that shorten the suspicion timeout as more members confirm the suspicion (Lifeguard,
@@ -23,8 +24,9 @@ pub struct Decay {
     /// Longest suspicion timeout, as a multiple of the shortest. At least 1; 6 in the Lifeguard
     /// paper and in memberlist.
     pub factor: u8,
-    /// Confirmations needed to reach the shortest suspicion timeout. 1 to 62; 3 in the Lifeguard
-    /// paper. memberlist uses its suspicion multiplier minus two, which is 2 by default.
+    /// Number of other members that must confirm a suspicion for its timeout to reach the minimum.
+    /// 1 to 62; 3 in the Lifeguard paper. memberlist uses its suspicion multiplier minus two, which
+    /// is 2 by default.
     pub confirmations: u8,
 }
 
@@ -45,7 +47,8 @@ impl Decay {
         self.factor >= 1 && (1..=CONFIRMATIONS_MAX).contains(&self.confirmations)
     }
 
-    /// Returns the suspicion timeout after `confirmed` out of `possible_confirmers` confirmations.
+    /// Returns the timeout of a suspicion that `confirmed` members have confirmed, out of
+    /// `possible_confirmers` that could.
     pub(crate) fn time(
         self,
         shortest: Duration,

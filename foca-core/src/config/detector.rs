@@ -14,11 +14,12 @@ use crate::{Check, ConfigError, Damping, Decay};
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum MissedNacks {
-    /// Add one, plus one if any relay sent no `Nack` (Lifeguard, section IV-A).
+    /// Raise the local health counter by one, or by two if any relay sent no `Nack` (Lifeguard,
+    /// section IV-A).
     #[default]
     InAddition,
-    /// Add one for each relay that sent no `Nack`, or one if there were no relays, as memberlist
-    /// does.
+    /// Raise the local health counter by one for each relay that sent no `Nack`, or by one if there
+    /// were no relays, as memberlist does.
     Instead,
 }
 
@@ -89,26 +90,28 @@ pub struct Detector {
     /// Percentage of `probe_rtt` after which a relay without an ack from its target sends a `Nack`.
     /// 1 to 100; 80 in the Lifeguard paper, 100 in memberlist.
     ///
-    /// `None` disables nacks. A `check` then never reaches its quorum and takes three times as
-    /// long, so disable both or neither. Ignored on `Wire::Foca2`, which has no `Nack` message.
+    /// `None` disables nacks. Confirming a failed probe through relays (`check`) then never reaches
+    /// its quorum and takes three times as long, so disable both or neither. Ignored on
+    /// `Wire::Foca2`, which has no `Nack` message.
     pub nack_percent: Option<u8>,
 
     /// Confirms a failed probe through relays before suspecting its target. With `None`, the target
     /// is suspected immediately. Ignored on `Wire::Foca2`.
     #[doc(alias = "confirmation")]
     pub check: Option<Check>,
-    /// Suspicion backoff: doubles the timeouts for a member that was declared down and returned in
-    /// the same generation.
+    /// Suspicion backoff: doubles the failure detection timeouts for a member that was declared
+    /// down and came back without restarting.
     ///
-    /// A second return raises the factor to its maximum of four. One doubling expires every 600
-    /// probe periods. Returns that cannot be tracked are counted in `returns_forgotten`.
+    /// If it comes back a second time, the factor rises to its maximum of four. The factor halves
+    /// every 600 probe periods. Returning members that cannot be tracked are counted in
+    /// `returns_forgotten`.
     #[doc(alias = "adaptive suspicion timeout")]
     pub patience: bool,
-    /// Treats a peer's `Down` update as a suspicion until the member has been suspected locally for
-    /// a third of a probe period.
+    /// Treats a peer's report that a member is down as a mere suspicion, until this node has listed
+    /// that member as suspect for a third of a probe period.
     ///
-    /// When a partition heals, each side gossips that the other side is down. This delay gives
-    /// those members time to refute. Ignored on `Wire::Foca2` and under `Rules::Foca2`.
+    /// When a partition heals, each side gossips that the other side is down. The delay gives the
+    /// accused members time to refute. Ignored on `Wire::Foca2` and under `Rules::Foca2`.
     pub doubts_early_verdicts: bool,
     /// Starts the probe timeout when the `Ping` is sent instead of when it is queued. A probe that
     /// sent no datagram raises no suspicion.
@@ -123,10 +126,11 @@ pub struct Detector {
     /// If disabled or over that limit, a refutation is piggybacked on later datagrams and counted
     /// in `defences_postponed`.
     pub refutes_at_once: bool,
-    /// Isolation detection: a node that has accepted no datagram for `Settings::suspicion` declares
-    /// no member down.
+    /// Isolation detection: a node that has accepted no datagram for `Settings::suspicion` assumes
+    /// that it is cut off itself, and declares no member down.
     ///
-    /// It keeps probing at the normal rate. The protection ends once no member is listed as alive.
+    /// The node keeps probing at the normal rate. Once it lists no member as alive, suspicions
+    /// expire as usual.
     #[doc(alias = "isolation")]
     pub deafness: bool,
     /// Uses ICMP port unreachable errors to detect a crashed process on a live host sooner.

@@ -52,8 +52,8 @@ pub enum ConfigError {
     Transmissions,
     /// The settings need a feature that `--cfg foca_small` compiles out.
     LeftOut,
-    /// The envelope requires sealed datagrams, but the settings allow `Wire::Foca2`, which has no
-    /// envelope.
+    /// The envelope, which wraps each datagram, requires encryption, but the settings allow
+    /// `Wire::Foca2`, whose datagrams bypass the envelope.
     Unsealed,
     /// `extensions` is combined with `Wire::Foca2`.
     #[cfg(feature = "extensions")]

@@ -56,11 +56,13 @@ impl Pace {
     }
 }
 
-/// Returns the gossip interval `every · log10(base) / max(log10(base), decades)`, at least a
-/// microsecond. `decades` is log10 of the cluster size, in millionths.
+/// Returns the gossip interval for a cluster size:
+/// `every · log10(base) / max(log10(base), decades)`, at least a microsecond. `base` is the largest
+/// size that gossips at the interval `every`, and `decades` is log10 of the actual size, in
+/// millionths.
 ///
-/// An update needs O(log n) rounds to reach all members. Shortening the interval in proportion
-/// keeps dissemination time roughly constant.
+/// An update needs O(log n) gossip rounds to reach all members. Shortening the interval in
+/// proportion keeps dissemination time roughly constant.
 fn scale_interval(every: Duration, base: usize, decades: u32) -> Duration {
     let base_decades = log10_millionths(base);
     let decades = decades.max(base_decades).max(1);

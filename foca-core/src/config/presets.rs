@@ -6,7 +6,8 @@ use core::time::Duration;
 use crate::config::settings::{Accept, Config, Periodic, Rules, Settings, Wire};
 use crate::{Detector, Scaled};
 
-/// The retransmit multiplier of memberlist, without its steps at powers of ten.
+/// How many times an update is sent. This follows memberlist's retransmit multiplier, but grows
+/// smoothly with the cluster size instead of jumping at powers of ten.
 const TRANSMISSIONS: Scaled<u8> = Scaled {
     least: 4,
     per_decade: 4,
@@ -15,15 +16,17 @@ const TRANSMISSIONS: Scaled<u8> = Scaled {
 /// Probe periods between anti-entropy rounds: both the minimum and the increase per tenfold cluster
 /// size.
 ///
-/// The interval grows so that the cost stays flat when many members find the same difference.
+/// The interval grows with the cluster so that the cost of repair stays flat when many members
+/// discover the same missing update.
 const RECONCILIATION_PERIODS: u32 = 5;
 
 /// Anti-entropy rate limit: under 2 Mbit/s, yet enough for a joining node to fetch 10,000 members
 /// in a second.
 const RECONCILIATION_BYTES_PER_SECOND: NonZeroU32 = NonZeroU32::new(128 * 1_024).unwrap();
 
-/// Gossip burst rate in bytes per second: nearly twice the cost of full datagrams at the base rate
-/// of [`Config::lan`] in a small cluster. Larger backlogs are cheaper to repair by anti-entropy.
+/// Rate limit for gossip bursts, in bytes per second. It is nearly twice the traffic of regular
+/// gossip with full datagrams in a small [`Config::lan`] cluster. It is no higher because
+/// anti-entropy repairs larger backlogs more cheaply.
 const GOSSIP_BURST: Option<NonZeroU32> = NonZeroU32::new(32 * 1_024);
 
 /// Returns a duration of at least `value` that grows by `value` per tenfold cluster size.

@@ -15,7 +15,8 @@ pub enum Wire {
     /// Address validation uses only a one-byte token. There is no anti-entropy, so a large cluster
     /// may take minutes to converge fully.
     Foca2,
-    /// The native format, with a version, a cluster tag and a checksum.
+    /// The native wire format, whose datagrams carry a version, a tag that identifies the cluster,
+    /// and a checksum.
     #[default]
     Native,
 }
@@ -37,10 +38,10 @@ pub enum Accept {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Rules {
-    /// The rules of the published `foca` crate.
+    /// The precedence rules of the published `foca` crate.
     ///
-    /// `Down` is final for a renewable identity, which must return as a later generation. The
-    /// maximum incarnation is 65,535. A member that leaves is recorded as `Down`.
+    /// A member that is declared down must return as a later generation, if its identity can be
+    /// renewed. The maximum incarnation is 65,535. A member that leaves is recorded as `Down`.
     Foca2,
     /// The higher incarnation wins. At equal incarnations, the greater [`State`](crate::State)
     /// wins.
@@ -87,8 +88,8 @@ pub struct Settings {
     /// (`detector.check`) ends a suspicion sooner.
     #[doc(alias = "suspicion timeout")]
     pub suspicion: Scaled<Duration>,
-    /// Maximum size of a sent or received datagram in bytes, including the envelope. 64 to 65,507;
-    /// 1,232 by default (the IPv6 minimum MTU minus headers).
+    /// Maximum size of a sent or received datagram in bytes, including the checksum or encryption
+    /// overhead. 64 to 65,507; 1,232 by default (the IPv6 minimum MTU minus headers).
     #[doc(alias = "mtu")]
     pub datagram_bytes_max: usize,
     /// Capacity of the member table, including tombstones. Less than 2^32 - 1; 1,048,576 by
@@ -101,8 +102,8 @@ pub struct Settings {
     /// How long to keep the tombstone of a member that is down or has left. One day by default;
     /// `None` keeps it forever.
     ///
-    /// A forged record with the maximum generation blocks its address for this long: any member
-    /// that starts there is permanently declared down.
+    /// This is also how long a forged record with the maximum generation blocks an address: any
+    /// member that starts at that address meanwhile is permanently declared down.
     pub forget_after: Option<Duration>,
     /// Outbound rate limit in bytes per second, excluding UDP and IP headers. At least 1,400 and at
     /// least `datagram_bytes_max`. `None` disables it.
@@ -141,10 +142,10 @@ pub struct Settings {
     // Experimental settings.
     /// Optional failure detector features.
     pub detector: Detector,
-    /// Number of relays used when a direct probe times out. 1 to 255. Only one is used if a
-    /// confirmation can follow (`detector.check`).
+    /// Number of relays used when a direct probe times out. 1 to 255. Only one is used if a failed
+    /// probe would then be retried through more relays (`detector.check`).
     ///
-    /// This is also the fan-out of urgent gossip.
+    /// This is also the number of members to which urgent updates are gossiped immediately.
     #[doc(alias = "relays")]
     pub indirect_probes: usize,
     /// How many times a membership update or a custom broadcast is sent before it is dropped.
@@ -156,9 +157,9 @@ pub struct Settings {
     pub transmissions: Scaled<u8>,
     /// Whether to notify members that they were declared down.
     ///
-    /// The node does so when it declares down a member that only it suspected, and when a down
-    /// member sends it a request. If no node does, a falsely accused member never learns that it
-    /// must refute.
+    /// The node sends this notice when it declares down a member that no peer suspected, and when a
+    /// down member sends it a request. If this is disabled on all nodes, a falsely accused member
+    /// never learns that it must refute.
     pub tell_the_down: bool,
     /// Interval between anti-entropy rounds with a random peer while views are in sync.
     ///
@@ -222,11 +223,12 @@ pub struct Settings {
     /// Capacity of the custom broadcast queue. 1,024 by default. On overflow, the most-transmitted
     /// broadcast is evicted and counted in `broadcasts_dropped`.
     pub broadcasts_max: usize,
-    /// Reply budget per peer and probe period. 8 to 60,000; 32 by default. Replies over budget are
-    /// dropped and counted in `replies_limited`.
+    /// Rate limit on the replies to each peer, in cost units per probe period. 8 to 60,000; 32 by
+    /// default. Replies over the limit are dropped and counted in `replies_limited`.
     ///
-    /// A small reply costs 1. A large one, such as `Feed`, `TurnUndead` or `Challenge`, costs 8. If
-    /// the budget is at least 10, a quarter of it (rounded down) is reserved for small replies.
+    /// A small reply costs 1. A large one costs 8: for example a member list (`Feed`), a notice
+    /// that the peer is considered down (`TurnUndead`) or an address validation `Challenge`. If the
+    /// limit is at least 10, a quarter of it (rounded down) is reserved for small replies.
     pub replies_max: u16,
     /// Maximum number of indirect probes tracked on behalf of peers. 1,024 by default.
     ///
