@@ -21,7 +21,7 @@ impl<I: Clone + PartialEq> Confirmations<I> {
             .find(|confirmation| confirmation.ping.target == *target)
     }
 
-    /// Returns the confirmation of `target` that uses this probe number.
+    /// Returns the failed probe of `target` that is being confirmed under this probe number.
     pub(super) fn find_by_number(
         &mut self,
         target: &I,
@@ -39,7 +39,7 @@ impl<I: Clone + PartialEq> Confirmations<I> {
             .min()
     }
 
-    /// Removes and returns a confirmation whose next round is due.
+    /// Removes and returns a failed probe whose next retry is due.
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<Confirmation<I>> {
         let index = self
             .0
@@ -48,21 +48,23 @@ impl<I: Clone + PartialEq> Confirmations<I> {
         Some(self.0.swap_remove(index))
     }
 
-    /// Removes the first confirmation that an ack `matches`. Returns whether there was one.
+    /// Stops confirming the first failed probe that `matches`, because its target has acked.
+    /// Returns whether there was one.
     pub(super) fn resolve(&mut self, matches: impl Fn(&Confirmation<I>) -> bool) -> bool {
         let index = self.0.iter().position(matches);
         index.map(|index| self.0.swap_remove(index)).is_some()
     }
 
-    /// Records an ICMP port unreachable error for a `Ping`. Returns `false` if the `Ping` belongs
-    /// to no confirmation.
+    /// Records an ICMP port unreachable error for a `Ping` that retried a failed probe. Returns
+    /// `false` if the `Ping` was no such retry.
     pub(crate) fn on_port_unreachable(&mut self, target: &I, number: u32) -> bool {
         let known = self.find_by_number(target, number);
         known.map(Confirmation::on_port_unreachable).is_some()
     }
 
-    /// Caps the total refundable local health penalty at `left`, after successful probes have
-    /// lowered the counter.
+    /// Limits the local health penalties that failed probes can still get refunded to a total of
+    /// `left`, so that a refund does not repeat a decrease that successful probes have already
+    /// made.
     pub(super) fn limit_health_cost(&mut self, left: u8) {
         let costs = self
             .0

@@ -22,7 +22,7 @@ pub(crate) struct FailureDetector<I> {
     last_received: Instant,
     /// End of the grace period after isolation, during which no member is declared down.
     no_down_before: Instant,
-    /// The probe request in the most recently transmitted datagram, if any.
+    /// The `Ping` or `PingReq` in the most recently transmitted datagram, if any.
     pub(crate) last_request: Option<ProbeRequest<I>>,
     pub(crate) round_trip: RoundTrip,
     pub(crate) probe: Option<Probe<I>>,
@@ -43,8 +43,8 @@ pub(crate) struct ProbeRequest<I> {
     pub(crate) to: I,
     pub(crate) target: I,
     pub(crate) number: u32,
-    /// Whether the request is counted as sent in its confirmation. Prevents a double decrement when
-    /// a datagram is first blocked and then fails.
+    /// Whether this request is included in the count of requests sent to confirm a failed probe.
+    /// The flag prevents a double decrement when a datagram is first blocked and then fails.
     pub(crate) is_counted: bool,
 }
 
@@ -65,7 +65,8 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Returns which ring successor (0 or 1) to probe next, or `None` to probe a random member.
+    /// Returns whether to probe the first (0) or second (1) member after this node on the ring of
+    /// address hashes, or `None` to probe a random member.
     pub(crate) const fn take_turn(&mut self) -> Option<usize> {
         self.turns = self.turns.wrapping_add(1);
         match self.turns % 4 {
@@ -75,14 +76,14 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Cancels all outstanding probes and confirmations.
+    /// Cancels the current probe, and stops confirming earlier failed probes.
     pub(crate) fn abandon(&mut self) {
         self.probe = None;
         self.previous = None;
         self.confirmations = Confirmations(Vec::new());
     }
 
-    /// Returns whether a probe or confirmation of `target` is outstanding.
+    /// Returns whether `target` is being probed, or a failed probe of it is being confirmed.
     pub(crate) fn is_probing(&self, target: &I) -> bool {
         let probe = self.probe.as_ref();
         probe.is_some_and(|probe| probe.ping.target == *target)
@@ -121,7 +122,8 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Marks the last probe request as sent. Returns whether this starts the probe timeout.
+    /// Marks the most recent `Ping` or `PingReq` as sent. Returns whether this starts the probe
+    /// timeout.
     pub(crate) fn on_request_sent(&mut self, now: Instant, config: &Config) -> bool {
         let Some(request) = &mut self.last_request else {
             return false;
@@ -139,7 +141,8 @@ impl<I: Identity> FailureDetector<I> {
             .is_some_and(|probe| probe.on_sent(now, &request.to))
     }
 
-    /// Marks the last probe request as unsent. Returns whether to start indirect probing now.
+    /// Marks the most recent `Ping` or `PingReq` as unsent. Returns whether to start indirect
+    /// probing now.
     pub(crate) fn on_request_unsent(
         &mut self,
         now: Instant,
@@ -199,7 +202,7 @@ impl<I: Identity> FailureDetector<I> {
     }
 
     /// Handles an `Ack`. Returns whether it matches the current probe, the previous probe or a
-    /// confirmation.
+    /// failed probe that is being confirmed.
     pub(crate) fn on_ack(&mut self, now: Instant, config: &Config, from: &I, number: u32) -> bool {
         let confirms = self.confirmations.resolve(|pending| {
             pending.ping.target == *from
@@ -263,7 +266,8 @@ impl<I: Identity> FailureDetector<I> {
         let Some(health) = config.detector.local_health else {
             return 0;
         };
-        // Missing nacks mean nothing while some relays may use `Wire::Foca2`, which has none.
+        // While some relays may use `Wire::Foca2`, which has no `Nack`, a missing `Nack` says
+        // nothing about local health.
         let relays = if config.accept() == Accept::Own && config.nack_percent().is_some() {
             ping.relays.len()
         } else {

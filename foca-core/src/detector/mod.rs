@@ -1,4 +1,5 @@
-//! Failure detector state: probes, confirmations and local health.
+//! Failure detector state: probes, the confirmation of failed probes through relays, and local
+//! health.
 
 pub(crate) mod confirmations;
 pub(crate) mod failure_detector;

@@ -22,18 +22,20 @@ use core::time::Duration;
 use crate::config::confirmation::Check;
 use crate::{Config, Instant, Unsent};
 
-/// Placeholder probe number for a confirmation that did not start from a probe.
+/// Placeholder probe number, used when an ICMP error rather than a failed probe makes the node
+/// check a member through relays.
 pub(crate) const NO_PROBE: u32 = u32::MAX;
 
-/// Confirmation rounds between gossiping a suspicion and declaring the member down.
+/// Rounds of repeated probing that a suspect has to refute, between the gossip of its suspicion and
+/// being declared down.
 const ROUNDS_TO_REFUTE: u8 = 2;
 
-/// Pings per round interval to a suspect whose port is unreachable, so that it can refute as soon
-/// as it is back.
+/// Factor by which a suspect is pinged more often while its port is unreachable, so that it can
+/// refute as soon as it is back.
 const FAST_PINGS_PER_ROUND: u32 = 5;
 
-/// `Ping`s per round to a suspect. Several are sent because only the suspect can refute, and its
-/// link may be lossy.
+/// `Ping`s sent to a suspect in each retry of its failed probe. Several are sent because only the
+/// suspect can refute, and its link may be lossy.
 const PINGS_TO_SUSPECT: u8 = 4;
 
 /// A ping that awaits a direct or indirect ack.
@@ -128,16 +130,17 @@ pub(crate) struct Probe<I> {
     pub(crate) stage: Stage,
     /// The stage that the probe timer is set for. `Unsent` if the timer needs to be set.
     pub(crate) scheduled: Stage,
-    /// Whether the probe depends on relays. If so, and no `PingReq` was sent, a timeout is
-    /// inconclusive.
+    /// Whether the probe depends on relays to reach its target. If it does and no `PingReq` was
+    /// sent, its timeout says nothing about the target.
     pub(crate) needs_relay: bool,
     pub(crate) ping: Outstanding<I>,
     pub(crate) times: Times,
 }
 
 impl<I: Clone + PartialEq> Probe<I> {
-    /// Returns the deadline of the current stage, once per stage, so that a timer that a
-    /// configuration change has advanced is not overwritten.
+    /// Returns the deadline of the probe's current stage, or `None` if it was already returned.
+    /// Setting the timer only once per stage preserves an earlier deadline set by a configuration
+    /// change.
     pub(crate) fn take_due(&mut self) -> Option<Instant> {
         let scheduled = core::mem::replace(&mut self.scheduled, self.stage);
         (scheduled != self.stage).then(|| self.due())
@@ -223,18 +226,20 @@ impl<I: Clone + PartialEq> Probe<I> {
     }
 }
 
-/// A failed probe that is being confirmed.
+/// A failed probe that is being confirmed by retrying it in rounds, both directly and through
+/// relays.
 #[derive(Debug)]
 pub(crate) struct Confirmation<I> {
     pub(crate) ping: Outstanding<I>,
     /// Number of the probe that failed. Its `Ack` may still arrive.
     pub(super) probe_number: u32,
-    /// Number of rounds started.
+    /// Number of times that the failed probe has been retried.
     rounds: u8,
     pub(crate) next_round: Instant,
-    /// Number of probe requests sent in the latest round.
+    /// Number of `Ping`s and `PingReq`s sent in the most recent retry.
     sent: u16,
-    /// Local health penalty of the failed probes that can still be refunded.
+    /// How much the target's failed probes raised the local health counter. This is refunded if
+    /// peers confirm that the target is at fault.
     pub(crate) health_cost: u8,
     /// When to declare the target down. Set once a quorum of relays agrees and the suspicion is
     /// gossiped.
@@ -259,7 +264,7 @@ pub(crate) enum Next {
 impl<I: Clone + PartialEq> Confirmation<I> {
     /// Starts confirming a failed probe. All further requests use the probe number `number`.
     pub(crate) fn new(now: Instant, failed: Outstanding<I>, number: u32, health_cost: u8) -> Self {
-        // Do not accept acks for `NO_PROBE`, which an attacker could guess.
+        // Acks must not match `NO_PROBE`, because an attacker could guess that number.
         let probe_number = match failed.number {
             NO_PROBE => number,
             of_probe => of_probe,
@@ -281,8 +286,8 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         self.down_at.is_some()
     }
 
-    /// Advances the confirmation by one round of length `pause`. `relays` is the number of members
-    /// available as relays.
+    /// Returns the next step in confirming a failed probe. `pause` is the interval between retries,
+    /// and `relays` is the number of members available as relays.
     pub(crate) fn next(
         &mut self,
         now: Instant,
@@ -321,7 +326,8 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         Next::Retry
     }
 
-    /// Returns the number of direct pings and the number of relays for this round.
+    /// Returns the number of direct pings and the number of relays to use in the next retry of the
+    /// failed probe.
     pub(crate) fn round_size(&self, check: Check) -> (u8, usize) {
         match (self.is_agreed(), self.is_unreachable) {
             (false, _) => (1, check.observers.into()),
@@ -330,7 +336,8 @@ impl<I: Clone + PartialEq> Confirmation<I> {
         }
     }
 
-    /// Records an ICMP port unreachable error. The first one counts as a completed round.
+    /// Records an ICMP port unreachable error from the target. The first such error counts as one
+    /// failed retry, which shortens the confirmation.
     pub(super) fn on_port_unreachable(&mut self) {
         self.rounds = self.rounds.saturating_add(u8::from(!self.is_unreachable));
         self.is_unreachable = true;

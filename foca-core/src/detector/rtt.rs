@@ -4,7 +4,8 @@ use core::time::Duration;
 
 use foca_base::micros;
 
-/// Inverse weight of a new round-trip sample (RFC 6298, section 2).
+/// A new round-trip sample contributes `1 / SAMPLE_SHARE` of the smoothed value (RFC 6298, section
+/// 2).
 const SAMPLE_SHARE: u64 = 8;
 
 /// Smoothed round-trip time in microseconds, scaled by [`SAMPLE_SHARE`]. Zero before the first
