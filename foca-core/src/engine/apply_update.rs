@@ -15,8 +15,9 @@ use crate::{Identity, Instant, Member, Rules, State};
 const REFUTATIONS_PER_PERIOD: u32 = 3;
 
 impl<T: Types> Machine<T> {
-    /// Applies the updates in the inbox. With `already_known`, alive records are assumed to be
-    /// known to peers and get the lower retransmit count of anti-entropy.
+    /// Applies the membership updates of the received datagram. With `already_known`, peers are
+    /// assumed to know its alive members, so those records are gossiped only as often as records
+    /// learned through anti-entropy.
     pub(crate) fn apply_updates(&mut self, now: Instant, already_known: bool) {
         if self.inbox.members.is_empty() {
             return;
@@ -70,15 +71,15 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether peers may still suppress a member that we have readmitted, in which case
-    /// their `Down` is not evidence of a failure.
+    /// Returns whether the member in `slot` was recently suppressed by flap damping. Peers may then
+    /// still suppress it, so their `Down` is not evidence of a failure.
     pub(crate) fn may_be_suppressed_elsewhere(&self, now: Instant, slot: Slot) -> bool {
         let damping = self.config.damping();
         damping.is_some_and(|damping| self.members.was_suppressed(now, slot, damping.out))
     }
 
-    /// Decides whether to downgrade a peer's `Down` to a suspicion. Returns the member's slot and
-    /// the suspicion deadline if so.
+    /// Decides whether to treat a peer's report that a member is down as a mere suspicion. If so,
+    /// returns that member's slot and the suspicion deadline.
     ///
     /// A group that was partitioned gossips that everyone else is down when it reconnects, so
     /// members need a chance to refute. `sync_apply.rs` does the same for anti-entropy.

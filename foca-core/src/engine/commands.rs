@@ -109,7 +109,8 @@ impl<T: Types> Machine<T> {
         Ok(())
     }
 
-    /// Changes the envelope overhead, unless messages would no longer fit in a datagram.
+    /// Changes the number of bytes that the checksum or encryption adds to each datagram, unless
+    /// messages would then no longer fit.
     pub(crate) fn set_envelope_bytes(&mut self, bytes: EnvelopeBytes) -> Result<(), ConfigError> {
         let present = self.addressing.replace_envelope_bytes(bytes);
         if !self.addressing.fits(&self.config, self.local.id()) {

@@ -20,7 +20,8 @@ use crate::membership::update_source::Source;
 use crate::{Identity, Instant, Member, Message, State};
 
 impl<T: Types> Machine<T> {
-    /// Returns whether `target` is already being confirmed, or a new confirmation can start.
+    /// Returns whether a failed probe of `target` can be confirmed through relays: that is already
+    /// under way, or it is enabled and `checks_max` has not been reached.
     pub(crate) fn can_confirm(&self, target: &T::I) -> bool {
         let confirmations = &self.detector.confirmations;
         let has_room = confirmations.0.len() < self.config.checks_max;
@@ -46,7 +47,7 @@ impl<T: Types> Machine<T> {
         self.schedule.set(Timer::Check, now);
     }
 
-    /// Runs all confirmation rounds that are due.
+    /// Retries each failed probe whose next confirmation round is due.
     pub(crate) fn confirmation_due(&mut self, now: Instant) {
         self.schedule.stop(Timer::Check);
         let Some(check) = self.config.confirmation_settings() else {
@@ -66,7 +67,7 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Runs one confirmation round. Returns whether another follows.
+    /// Runs one round of confirming a failed probe. Returns whether another round follows.
     fn run_round(
         &mut self,
         now: Instant,
@@ -98,7 +99,7 @@ impl<T: Types> Machine<T> {
                     self.stats.checks_agreed += 1;
                     self.detector.refund_health(confirmation);
                     self.suspect(now, &confirmation.ping);
-                    // `member_due` declares it down at this deadline.
+                    // `member_due` declares the suspect down at this deadline.
                     self.members.end_suspicion_by(slot, end);
                 }
                 Next::Suspect => {
@@ -110,8 +111,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns the interval between confirmation rounds, scaled by local health and suspicion
-    /// backoff.
+    /// Returns the interval between retries of a failed probe. It is longer if local health is
+    /// poor, or if the target recently came back after being declared down.
     fn round_pause(&mut self, now: Instant, check: Check, slot: Slot) -> Duration {
         // The failed probe itself raised the counter by one, which should not slow us down.
         let times = u32::from(self.detector.health.0).max(1);
@@ -121,8 +122,8 @@ impl<T: Types> Machine<T> {
         pause.saturating_mul(backoff).max(Duration::from_micros(1))
     }
 
-    /// Returns the slot of a confirmation's target, unless it has refuted, restarted or departed
-    /// since the probe.
+    /// Returns the slot of the member whose failed probe is being confirmed, unless that member has
+    /// refuted, restarted or departed since the probe.
     fn find_unresponsive(&mut self, confirmation: &mut Confirmation<T::I>) -> Option<Slot> {
         let slot = self.members.table().find(confirmation.ping.target.addr())?;
         let known = &self.members[slot].member;
@@ -136,7 +137,7 @@ impl<T: Types> Machine<T> {
             .then_some(slot)
     }
 
-    /// Counts the potential relays: alive members that are not themselves being confirmed.
+    /// Counts the potential relays: alive members that have no failed probe being confirmed.
     fn count_relays(&self, ping: &Outstanding<T::I>) -> usize {
         let table = self.members.table();
         let is_alive = |ping: &&Outstanding<T::I>| {
@@ -165,7 +166,7 @@ impl<T: Types> Machine<T> {
         self.apply(now, suspect, Source::Detected);
     }
 
-    /// Queues the direct and indirect pings of one confirmation round.
+    /// Queues the direct and indirect pings for one retry of a failed probe.
     fn send_round(&mut self, check: Check, confirmation: &Confirmation<T::I>) {
         let (pings, observers) = confirmation.round_size(check);
         for _ in 0..pings {

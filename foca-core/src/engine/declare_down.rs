@@ -41,7 +41,7 @@ impl<T: Types> Machine<T> {
         };
         let id = down.id.clone();
         self.apply(now, down, Source::Detected);
-        // Notify it only if we were the sole accuser, to avoid duplicate notifications.
+        // Notify the member only if no peer suspected it too, to avoid duplicate notifications.
         if self.config.tell_the_down && is_ours {
             self.send(id, Message::TurnUndead { echo: 0 }, SizeLimit::Full);
         }

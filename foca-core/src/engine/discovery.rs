@@ -72,8 +72,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Adjusts the announce interval after a `Feed` of `listed` members, of which `learned` were
-    /// new.
+    /// Adjusts the interval between requests for more members, after a peer has sent a list
+    /// (`Feed`) of `listed` members, of which `learned` were new.
     pub(crate) fn on_feed(&mut self, now: Instant, listed: usize, learned: usize) {
         let Some(task) = self.announce_task() else {
             return;
@@ -86,7 +86,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Picks up to `wanted` random departed members in `state`, skipping suppressed ones.
+    /// Picks up to `wanted` random departed members in `state`, skipping those suppressed by flap
+    /// damping.
     pub(crate) fn draw_inactive(&mut self, now: Instant, state: State, wanted: usize) -> Vec<T::I> {
         let members = &self.members;
         let table = members.table();

@@ -15,8 +15,8 @@ use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};
 
 /// One in this many `Ping`s, selected by probe number, carries no updates, and neither does its
-/// `Ack`. Only such datagrams have the extension mark, which would otherwise never be sent under
-/// constant churn.
+/// `Ack`. Extension support can only be advertised in a datagram without updates, so under constant
+/// churn it would otherwise never be advertised.
 const BARE_PINGS: u32 = 8;
 
 impl<T: Types> Machine<T> {
@@ -49,7 +49,7 @@ impl<T: Types> Machine<T> {
     }
 
     /// Pings a member to learn whether it supports extensions. A node that has just joined would
-    /// otherwise have no extension peer until its first probe is acked.
+    /// otherwise know no peer with extension support until its first probe is acked.
     #[inline(never)] // As `take_extended`.
     pub(crate) fn request_mark(&mut self, now: Instant, slot: Slot, to: &T::I, limit: SizeLimit) {
         if self.members[slot].is_extended != Some(true) {
@@ -68,7 +68,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether a message is sent without updates, to make room for the extension mark.
+    /// Returns whether a message is sent without updates, so that it can advertise extension
+    /// support.
     pub(crate) fn is_bare(&self, message: &Message<T::I>) -> bool {
         if !self.config.has_extensions() {
             return false;
@@ -79,8 +80,8 @@ impl<T: Types> Machine<T> {
         number % BARE_PINGS == 0
     }
 
-    /// Writes the extension mark after the header of an empty `Ping` or `Ack`. Returns the bytes
-    /// written.
+    /// Writes the two bytes that advertise extension support after the header of an empty `Ping` or
+    /// `Ack`. Returns the number of bytes written.
     pub(crate) fn write_mark(&self, message: &Message<T::I>, rest: &mut [u8]) -> usize {
         let is_marked = self.config.has_extensions()
             && matches!(message, Message::Ping { .. } | Message::Ack { .. });
@@ -106,7 +107,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Encodes an extension datagram without sealing it. Returns its length including the envelope.
+    /// Encodes an extension datagram, leaving room for the checksum or encryption. Returns its
+    /// length including that room.
     pub(crate) fn write_extension(
         &mut self,
         now: Instant,

@@ -42,8 +42,8 @@ impl<T: Types> Machine<T> {
         self.gossip_to(now, wanted);
     }
 
-    /// Restarts the gossip timer if there is something to send. Rounds keep their phase, so that
-    /// members stay desynchronized.
+    /// Restarts the gossip timer if there is something to send. The timer keeps its earlier phase,
+    /// so that members do not all gossip at the same moment.
     pub(crate) fn resume_gossip(&mut self, now: Instant) {
         if self.local.status() != Status::Joined
             || self.schedule.is_set(Timer::Gossip)
@@ -100,7 +100,7 @@ impl<T: Types> Machine<T> {
             return 0;
         }
         let mut is_down = || self.random.below(active + inactive) >= active;
-        // More would not fit in the outbox.
+        // More gossip messages than this would not fit in the outbox.
         let most = wanted.min(self.config.outbox_max);
         (0..most).filter(|_| is_down()).count()
     }
@@ -123,8 +123,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Advances the next gossip round as far as the burst rate allows. Called when pending updates
-    /// exceed one datagram.
+    /// Makes the next gossip round start as early as the burst rate allows. Called when pending
+    /// updates exceed one datagram.
     pub(crate) fn advance_gossip(&mut self) {
         let can_burst = self.config.gossip_burst_bytes_per_second.is_some();
         if can_burst && self.schedule.is_set(Timer::Gossip) && !self.notices.are_pending() {

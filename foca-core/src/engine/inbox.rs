@@ -12,8 +12,8 @@ use crate::wire::message::Body;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Codec, Header, Identity, Member, Message, Reject};
 
-/// The extension mark: an explicit member count of zero, which members without extension support
-/// read as an empty list.
+/// The bytes that advertise extension support: an explicit member count of zero, which members
+/// without that support read as an empty list.
 pub(crate) const MARK: [u8; COUNT_BYTES] = [0; COUNT_BYTES];
 
 /// What a datagram reveals about its sender's extension support.
@@ -37,8 +37,8 @@ pub struct Extension<I> {
     pub from: I,
     /// The sender's address validation token. Echo it in the response to prove receipt.
     pub nonce: u32,
-    /// Maximum total size of the responses in bytes, including headers and envelopes. Unlimited
-    /// once the sender's address is verified.
+    /// Maximum total size of the responses in bytes, including headers and the checksum or
+    /// encryption overhead. Unlimited once the sender's address is verified.
     pub room: usize,
     /// The extension's payload.
     pub content: Vec<u8>,
@@ -47,7 +47,8 @@ pub struct Extension<I> {
 /// The decoded body of the current datagram. Reused to avoid allocations.
 #[repr(C)]
 pub(crate) struct Inbox<I> {
-    /// Member records in wire order, each with its accuser.
+    /// Member records in wire order. A suspicion comes with a tag that identifies the member that
+    /// raised it.
     pub(crate) members: Vec<(Member<I>, Accuser)>,
     /// The body of an anti-entropy request or response.
     pub(crate) sync_body: SyncBody,
@@ -161,8 +162,8 @@ fn extension_support<I>(wire: Wire, message: &Message<I>, rest: &[u8]) -> Extend
 
 /// Returns whether a datagram is addressed to `id`.
 ///
-/// An `Announce` matches by address only. So does a `Ping` for an earlier generation, whose sender
-/// needs to learn the current one.
+/// For an `Announce`, only the address must match. The same holds for a `Ping` to an earlier
+/// generation of `id`, because its sender needs to learn the current generation.
 fn is_for<I: Identity>(id: &I, header: &Header<I>) -> bool {
     let dst = &header.dst;
     let is_for_address = matches!(header.message, Message::Announce { .. })

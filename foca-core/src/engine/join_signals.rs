@@ -1,7 +1,9 @@
-//! Optional parts of the join handshake: redirects from address aliases, and the newcomer mark in a
-//! `Feed`.
+//! Optional parts of the join handshake: redirecting a peer that reached this node through an
+//! unadvertised address, and telling a joining peer that this node is still looking for the cluster
+//! itself.
 //!
-//! The core only sends and reports them. The caller knows the seeds, so it decides what to follow.
+//! The core only sends and reports these signals. The caller decides whether to act on them,
+//! because only it knows the seeds.
 
 use crate::config::settings::Wire;
 use crate::engine::machine::{Machine, Types};
@@ -22,8 +24,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Handles a datagram that failed to decode with `reject`, if it is an `Announce` that arrived
-    /// through an alias.
+    /// Handles a rejected datagram if it is an `Announce` that reached this node through an address
+    /// that the node does not advertise. Otherwise returns `reject`.
     #[cold]
     pub(crate) fn receive_misaddressed(
         &mut self,
@@ -73,7 +75,8 @@ impl<T: Types> Machine<T> {
         Ok(())
     }
 
-    /// Emits the join signal for the `Feed` in the inbox.
+    /// Reports to the caller that a peer responded to a join request, and whether that peer is
+    /// still looking for the cluster itself.
     pub(crate) fn signal_feed(&mut self, from: &T::I) {
         let first = self.inbox.members.first();
         let is_newcomer = first.is_some_and(|(member, _)| member.id == *from);
@@ -81,8 +84,9 @@ impl<T: Types> Machine<T> {
         self.signal(JoinSignal::Feed { from, is_newcomer });
     }
 
-    /// Starts the `Feed` of a newcomer with its own record. The header already says the same, so
-    /// receivers that do not know the mark ignore it.
+    /// Starts a member list (`Feed`) with the local record if this node is still looking for the
+    /// cluster. The header already implies that record, so it has no effect on receivers that do
+    /// not know this convention.
     pub(crate) fn write_newcomer_mark(&self, out: &mut [u8]) -> Written {
         let is_marked = self.has_join_signals()
             && self.config.wire() == Wire::Native

@@ -12,11 +12,13 @@ use crate::engine::timers::Timer;
 use crate::gossip::leave_notices::LeaveNotices;
 use crate::{Event, Identity, Instant, Message, Opened, Reject, Rules, Status};
 
-/// Notices are paced, so that a large cluster does not overflow the send buffer.
+/// Leave notices sent at a time. They are paced, so that a large cluster does not overflow the send
+/// buffer.
 const NOTICES_PER_BATCH: usize = 128;
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Until we have started this many probes, some members may not have heard that we joined.
+/// Number of probes after which a node's join is assumed to be known to all members. A node that
+/// leaves sooner repeats its leave notices.
 const NEWCOMER_PROBES: u64 = 3;
 
 impl<T: Types> Machine<T> {
@@ -37,7 +39,7 @@ impl<T: Types> Machine<T> {
             .gossip
             .unwrap_or(self.config.probe_period);
         self.schedule_gossip(now + every);
-        // Under the other rules a leave looks like a crash anyway.
+        // Under `Rules::Foca2` a leave looks like a crash, with or without notices.
         if self.config.rules() == Rules::Native {
             self.start_notices(now);
         }
@@ -101,13 +103,15 @@ impl<T: Types> Machine<T> {
         true
     }
 
-    /// Returns whether we left so soon after joining that our seed's `Feed` may still be in flight.
+    /// Returns whether this node left so soon after joining that the seed's member list (`Feed`)
+    /// may still be in flight.
     pub(crate) const fn awaits_feed(&self) -> bool {
         self.notices.accepts_feed
     }
 
-    /// Adds the members in a late `Feed` to the recipients of leave notices, and rejects any other
-    /// datagram. The seed has already gossiped our join to them, and may be leaving too.
+    /// Handles a datagram that arrives after this node has left. Only the seed's member list
+    /// (`Feed`) is accepted, and the members in it get leave notices too. They need one because the
+    /// seed has already gossiped our join to them, and may be leaving as well.
     pub(crate) fn receive_feed(
         &mut self,
         now: Instant,

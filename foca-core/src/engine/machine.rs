@@ -37,10 +37,10 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Types for (I, C, B) {
     type B = B;
 }
 
-/// All state of a node except its envelope.
+/// All state of a node except its envelope, which adds the checksum or encryption to datagrams.
 ///
-/// Fields that every input touches come first. In a process with many nodes each one is cold in the
-/// cache, so the number of cache lines matters.
+/// Fields that every input touches come first, to minimize the cache lines loaded. This matters in
+/// a process with many nodes, where a node's state is rarely cached.
 #[repr(C)]
 pub(crate) struct Machine<T: Types> {
     pub(crate) local: LocalMember<T::I>,
@@ -57,11 +57,11 @@ pub(crate) struct Machine<T: Types> {
     pub(crate) policy: T::B,
     pub(crate) sync: AntiEntropy<T::I>,
     pub(crate) notices: LeaveNotices<T::I>,
-    /// The last extension datagram, until the caller takes it.
+    /// The most recently received extension datagram, until the caller takes it.
     pub(crate) extension: Option<Box<Extension<T::I>>>,
-    /// The target of the last failed probe, until the caller takes it.
+    /// The target of the most recent failed probe, until the caller takes it.
     pub(crate) last_probe_failure: Option<T::I>,
-    /// `None` unless join signals are enabled.
+    /// State for reporting steps of the join handshake. `None` unless the caller has enabled that.
     pub(crate) join: Option<Box<JoinSignals<T::I>>>,
 }
 
@@ -128,7 +128,7 @@ impl<T: Types> Machine<T> {
         self.outbox.push(outgoing, self.config.outbox_max)
     }
 
-    /// Queues a message with a specific payload. If that turns out empty,
+    /// Queues a message with a specific payload. If the payload turns out empty,
     /// [`Message::needs_payload`] decides whether the message is dropped.
     pub(crate) fn send_with(&mut self, to: T::I, message: Message<T::I>, payload: Payload) -> bool {
         let outgoing = Outgoing {

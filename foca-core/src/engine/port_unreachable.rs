@@ -1,8 +1,8 @@
 //! Handling of ICMP port unreachable errors.
 //!
-//! Such an error does not prove a failure, because a firewall may send it or the process may be
-//! restarting. It only ends the wait for an `Ack` or starts a confirmation. Relays still have to
-//! agree, and the suspect can still refute.
+//! Such an error does not prove a failure, because a firewall may send it or the peer may be
+//! restarting. It only ends the wait for an `Ack` or starts probing through relays. The relays must
+//! still time out too, and the suspect can still refute.
 
 use crate::detector::probe_state::{NO_PROBE, Outstanding, Stage};
 use crate::engine::machine::{Machine, Types};

@@ -61,11 +61,11 @@ impl<T: Types> Machine<T> {
         self.outbox.push(ping, self.config.outbox_max);
     }
 
-    /// Picks the next probe target, alternating between one of two ring successors and a random
-    /// member.
+    /// Picks the next probe target, alternating between a random member and one of the two members
+    /// that follow this node on the ring of address hashes.
     ///
-    /// Successors ensure that every member is probed regularly. Random targets cover a member whose
-    /// predecessors failed along with it.
+    /// Probing ring successors ensures that every member is probed regularly. Random targets cover
+    /// a member whose predecessors on the ring failed along with it.
     fn next_to_probe(&mut self, now: Instant) -> Option<Slot> {
         let which = self.detector.take_turn();
         let is_regular = self.has_anti_entropy()
@@ -103,7 +103,8 @@ impl<T: Types> Machine<T> {
             return;
         };
         let target = &probe.ping.target;
-        // One relay is enough if a confirmation follows, and spares slow relays extra load.
+        // One relay is enough if a failure would be confirmed through more relays anyway. This
+        // spares slow relays extra load.
         let wanted = if self.can_confirm(target) {
             1
         } else {
@@ -133,14 +134,15 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Ends a probe that got no ack. It is inconclusive if it needed relays and none was contacted.
+    /// Ends a probe that got no ack. The probe is inconclusive if it needed relays but no `PingReq`
+    /// was sent.
     fn fail_probe(&mut self, now: Instant) {
         let Some(probe) = self.detector.end_probe() else {
             return;
         };
         let ping = probe.ping;
         let needs_relay = probe.needs_relay;
-        // A later generation of the target is a different process.
+        // If the target has restarted since, the failure says nothing about its new generation.
         let is_active = self.members.find_active(&ping.target).is_some();
         if needs_relay && ping.relays.is_empty() || !is_active {
             self.stats.probes_void += 1;
@@ -164,7 +166,7 @@ impl<T: Types> Machine<T> {
         self.confirm(now, ping, health_cost);
     }
 
-    /// Schedules a probe if the node has peers and none is running or scheduled.
+    /// Schedules a probe if the node has peers and no probe is running or scheduled.
     pub(crate) fn schedule_idle_probe(&mut self, now: Instant) {
         let is_idle = self.detector.probe.is_none() && !self.schedule.is_set(Timer::Probe);
         if is_idle && self.local.status() == Status::Joined {
@@ -173,8 +175,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Abandons the current probe and all confirmations, whose acks would be addressed to the old
-    /// identity.
+    /// Abandons the current probe and stops confirming failed ones after an identity change,
+    /// because their acks would be addressed to the old identity.
     pub(crate) fn restart_probes(&mut self, now: Instant) {
         self.detector.abandon();
         self.schedule.stop(Timer::Check);

@@ -36,7 +36,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Handles a `TurnUndead`. The sender's record of the local node, if any, is in the inbox.
+    /// Handles a peer's notice that this node is considered down (`TurnUndead`). The sender's
+    /// record of this node, if any, is in the inbox.
     pub(crate) fn on_declared_down(&mut self, now: Instant, wire: Wire, from: T::I) {
         let mut has_record = false;
         let mut changed = false;
@@ -61,8 +62,8 @@ impl<T: Types> Machine<T> {
 
     /// Refutes a `Down` notification that names no incarnation.
     fn refute_blindly(&mut self, now: Instant) -> bool {
-        // The published `foca` crate repeats this until our tombstone expires, whatever our
-        // incarnation. Refuting every time would exhaust the incarnations.
+        // The published `foca` crate repeats this notice until its tombstone for us expires,
+        // whatever our incarnation. Refuting every time would exhaust the incarnations.
         let every = self.members.pace().suspicion;
         if Order::for_identity(&self.config, self.local.id()) == Order::Greater
             && !self.local.may_refute_blindly(now, every)
@@ -72,13 +73,15 @@ impl<T: Types> Machine<T> {
         self.refute_down(now, self.local.incarnation())
     }
 
-    /// Refutes a `Down` with a higher incarnation, or with a new generation if `Down` is final.
+    /// Refutes a report that this node is down by raising its incarnation, or by switching to a new
+    /// generation if the precedence rules make `Down` final.
     fn refute_down(&mut self, now: Instant, incarnation: u32) -> bool {
         let changed = match Order::for_identity(&self.config, self.local.id()) {
             Order::Greater => self.refute(now, incarnation),
             Order::DownIsFinal => self.renew(now),
         };
-        // At most once per probe period, because it scans all members.
+        // Withdraw our own accusations at most once per probe period, because that scans all
+        // members.
         if changed && self.local.may_withdraw(now, self.config.probe_period) {
             self.members.withdraw(&self.config, &self.addressing.codec);
         }
@@ -103,9 +106,9 @@ impl<T: Types> Machine<T> {
 
     /// Raises the local incarnation above one that peers remember from before a restart.
     ///
-    /// Peers ignore lower incarnations, and an equal one would inherit claims about the old
-    /// process. At the maximum incarnation there is nothing to refute, so this never starts a new
-    /// generation.
+    /// Peers ignore lower incarnations, and an equal one would inherit accusations from before the
+    /// restart. Unlike a refutation, this never switches to a new generation at the maximum
+    /// incarnation, because the node has not been accused.
     fn catch_up(&mut self, now: Instant, known: u32) -> bool {
         let own = self.local.incarnation();
         if known <= own || own >= incarnation_max(self.config.rules()) {

@@ -107,8 +107,8 @@ impl<T: Types> Machine<T> {
         amplification_limit(self.members[slot].is_verified, datagram_bytes)
     }
 
-    /// Charges `cost` to a member's reply budget for this probe period. Returns `false` if it is
-    /// exhausted.
+    /// Charges `cost` against the per-probe-period limit on replies to the member in `slot`.
+    /// Returns `false` if the reply would exceed that limit.
     pub(crate) fn may_reply(&mut self, now: Instant, slot: Slot, cost: u16) -> bool {
         let is_allowed = self.members.may_reply(now, &self.config, slot, cost);
         self.stats.replies_limited += u64::from(!is_allowed);
@@ -135,7 +135,7 @@ impl<T: Types> Machine<T> {
     }
 
     /// Handles an `Ack` that matches no probe. On `Wire::Foca2` it may echo a one-byte address
-    /// validation token, in which case the sender gets a full `Feed`.
+    /// validation token, in which case the sender gets a full member list (`Feed`).
     fn on_weak_proof(&mut self, now: Instant, slot: Slot, wire: Wire, src: T::I, number: u32) {
         let is_weak = wire == Wire::Foca2 || self.config.wire() == Wire::Foca2;
         let is_verified = self.members[slot].is_verified;
@@ -149,12 +149,12 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether the sender uses a lower incarnation than our record, as it does after a
-    /// restart. Peers would then ignore its leave.
+    /// Returns whether the sender uses a lower incarnation than our record of it, as happens after
+    /// a restart. It must then be sent that record, or peers would ignore its graceful leave.
     ///
     /// Suspects are excluded because they learn their record anyway, and senders of `Announce`
-    /// because they may not know us yet. Unverified senders are excluded because the reply may use
-    /// their whole amplification budget.
+    /// because they may not know us yet. Unverified senders are excluded because the regular reply
+    /// may use all the bytes that the anti-amplification limit allows.
     fn is_behind(&self, slot: Slot, header: &Header<T::I>) -> bool {
         let record = &self.members[slot];
         let known = &record.member;
@@ -166,7 +166,8 @@ impl<T: Types> Machine<T> {
             && Order::for_identity(&self.config, &known.id) == Order::Greater
     }
 
-    /// Sends a member only its own record, which stays cheap even if the member never catches up.
+    /// Sends a member our record of it, so that it raises its incarnation. The datagram carries
+    /// nothing else, so it stays cheap even if the member never does.
     fn send_current_record(&mut self, now: Instant, slot: Slot, to: T::I) {
         if self.may_reply(now, slot, COST_HIGH)
             && self.send_with(to, Message::Gossip, Payload::ReceiverRecord)
@@ -175,8 +176,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Responds to an `Announce` with a `Feed`. An unverified sender is asked to validate its
-    /// address, within three times the size of its request.
+    /// Responds to a join request (`Announce`) with a member list (`Feed`). An unverified sender is
+    /// asked to validate its address, and is sent at most three times the size of its request.
     fn handle_announce(
         &mut self,
         now: Instant,

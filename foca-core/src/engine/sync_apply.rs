@@ -68,10 +68,11 @@ impl<T: Types> Machine<T> {
         changed
     }
 
-    /// Notifies a suspect that a peer lists it as down, and shortens its suspicion timeout.
+    /// Notifies a suspect that the peer `from` lists it as down, and shortens its suspicion
+    /// timeout.
     ///
-    /// Notifications are charged to that peer's reply budget. Suspects beyond the budget learn of
-    /// it from their next datagram and keep the normal timeout.
+    /// Each notification counts against the limit on replies to `from`. Beyond that limit, a
+    /// suspect keeps the normal timeout and learns of the suspicion from a later datagram.
     fn request_refutation(
         &mut self,
         now: Instant,

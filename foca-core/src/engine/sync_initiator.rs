@@ -48,10 +48,11 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Starts anti-entropy after the first `Feed`, to fetch the members that did not fit in it.
+    /// Starts anti-entropy after the first member list (`Feed`) from a seed, to fetch the members
+    /// that did not fit in it.
     ///
-    /// The seed is preferred, because it is known to be reachable. A short `Feed` suggests that it
-    /// is busy with a join burst, so another peer is used then.
+    /// The seed is the preferred peer, because it is known to be reachable. A short list suggests
+    /// that the seed is busy with many joins, so another peer is used then.
     pub(crate) fn sync_after_feed(&mut self, now: Instant, seed: T::I) {
         if self.sync.on_feed() && self.has_anti_entropy() && !self.sync.is_in_progress() {
             let is_short = self.members.table().active_len() <= FEED_MEMBERS_MAX + 1;
@@ -105,7 +106,8 @@ impl<T: Types> Machine<T> {
         ids.find(|id| Some(*id) != except).cloned()
     }
 
-    /// Sends the pending range queries, or delays them until the byte budget allows.
+    /// Sends the pending anti-entropy range queries, or delays them until
+    /// `reconciliation_bytes_per_second` allows.
     fn send_queries(&mut self, now: Instant) {
         match self.sync.prepare(now, &self.config) {
             None => {}
@@ -133,7 +135,8 @@ impl<T: Types> Machine<T> {
         is_expected
     }
 
-    /// Handles a `Differences` response, then continues or finishes the round.
+    /// Handles the response to an anti-entropy request (`Differences`), then continues or finishes
+    /// the round.
     pub(crate) fn handle_sync_response(
         &mut self,
         now: Instant,

@@ -8,12 +8,12 @@ use crate::wire::anti_entropy::{Entry, write_all, write_split};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 
-/// Ranges with at most this many members are exchanged in full. Larger ones are split and compared
-/// by digest first.
+/// Anti-entropy exchanges the records of a hash range directly if it has at most this many members.
+/// Larger ranges are split and compared by digest first.
 const LIST_MEMBERS_MAX: u32 = 12;
 
 impl<T: Types> Machine<T> {
-    /// Encodes the body of a `Compare` message.
+    /// Encodes the body of an anti-entropy request (`Compare`).
     pub(crate) fn write_queries(
         &mut self,
         now: Instant,

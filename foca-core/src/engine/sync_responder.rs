@@ -19,10 +19,11 @@ use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 use foca_base::sort::sort;
 
-/// Number of subranges that a range is split into to locate differences.
+/// Number of subranges into which anti-entropy splits a hash range to locate differences.
 const PARTS: usize = 16;
 
-/// Maximum number of range queries served per datagram, equal to the initiator's largest window.
+/// Maximum number of range queries served per datagram, equal to the most that an initiator sends
+/// in one.
 const QUERIES_SERVED_MAX: usize = WINDOW_MAX;
 
 /// Minimum encoded size of a member record.
@@ -32,7 +33,7 @@ const RECORD_BYTES_MIN: usize = 6;
 const OUTBOX_SHARE: usize = 16;
 
 impl<T: Types> Machine<T> {
-    /// Handles a `Compare` request and queues the `Differences` response.
+    /// Handles an anti-entropy request (`Compare`) and queues the response (`Differences`).
     pub(crate) fn handle_sync_request(
         &mut self,
         now: Instant,
@@ -41,7 +42,8 @@ impl<T: Types> Machine<T> {
         nonce: u32,
         limit: SizeLimit,
     ) {
-        // To its peers, a small build looks like a member that is too busy to respond.
+        // A `foca_small` build has no anti-entropy. To its peers it looks like a member that is too
+        // busy to respond.
         if cfg!(foca_small) {
             return;
         }
@@ -58,7 +60,8 @@ impl<T: Types> Machine<T> {
         let quick = is_quick(&requests);
         let can_serve =
             self.has_anti_entropy() && (quick || self.sync.budget.available(now.as_micros()) > 0);
-        // Cheap responses are charged to the peer's reply budget, others to the byte budget.
+        // Cheap responses count against the limit on replies to this peer, and others against the
+        // anti-entropy rate limit.
         if (quick || !can_serve) && !self.may_reply(now, slot, COST_LOW) {
             return;
         }
@@ -133,7 +136,7 @@ impl<T: Types> Machine<T> {
             .unwrap_or_else(|| view.digest_of(&self.addressing.codec, member.as_ref()))
     }
 
-    /// Encodes the body of a `Differences` message.
+    /// Encodes the body of an anti-entropy response (`Differences`).
     pub(crate) fn write_response(
         &mut self,
         now: Instant,
@@ -193,8 +196,8 @@ impl<T: Types> Machine<T> {
         writer.whole(|writer| write_sums(writer, range, &sums))
     }
 
-    /// Writes as many of our records in `range` as fit, skipping those whose digest is in `known`.
-    /// Returns the subrange covered.
+    /// Writes as many of our member records in the hash range `range` as fit, skipping those whose
+    /// digest is in `known`. Returns the subrange that was covered.
     pub(crate) fn write_view(
         &self,
         now: Instant,

@@ -61,7 +61,8 @@ impl Schedule {
         self.set(timer, at.min(self.at(timer)));
     }
 
-    /// Moves a running timer forward to `at`. Stopped and earlier timers are unchanged.
+    /// Makes a running timer fire at `at`, unless it would fire sooner. A stopped timer stays
+    /// stopped.
     pub(crate) fn advance_to(&mut self, timer: Timer, at: Instant) {
         if self.is_set(timer) {
             self.set_by(timer, at);

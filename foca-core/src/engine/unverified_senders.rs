@@ -36,8 +36,8 @@ impl<T: Types> Machine<T> {
         self.send(to, challenge, SizeLimit::HeaderOnly(bytes_max));
     }
 
-    /// Replies to a datagram that is old enough to be a replay. The sender may be a real member
-    /// whose envelope clock lags, and the reply lets it catch up.
+    /// Replies to a datagram whose timestamp is old enough for it to be a replay. The sender may be
+    /// a real member whose timestamps lag, and the reply lets it catch up.
     pub(crate) fn handle_stale(&mut self, now: Instant, packet: Packet<'_, T::I>) {
         if matches!(packet.header.message, Message::Announce { .. }) {
             return self.challenge(now, packet);
@@ -49,8 +49,9 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether the outbox is less than half full. The other half is reserved, so that a
-    /// flood of unverified senders cannot starve members.
+    /// Returns whether there is room to reply to an unverified sender, which requires the outbox to
+    /// be less than half full. The other half is reserved, so that a flood from such senders cannot
+    /// starve members.
     pub(crate) fn may_reply_to_unverified(&mut self) -> bool {
         let may_reply = self.outbox.len() < self.config.outbox_max / 2;
         self.stats.challenges_dropped += u64::from(!may_reply);
@@ -75,10 +76,11 @@ impl<T: Types> Machine<T> {
         self.send(packet.header.src.clone(), reply, limit)
     }
 
-    /// Handles a datagram from a member suppressed by flap damping. It only gets a bare `Ack`, so
-    /// that it does not suspect us.
+    /// Handles a datagram from a member suppressed by flap damping. A `Ping` gets an `Ack` without
+    /// updates, so that the member does not suspect us, and anything else is ignored.
     ///
-    /// It must not learn that it is down, directly or through updates, or it would keep refuting.
+    /// The member must not learn that it is down, directly or through updates, or it would keep
+    /// refuting.
     pub(crate) fn handle_suppressed(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
         if let Message::Ping { number } = packet.header.message {
             let limit = SizeLimit::HeaderOnly(packet.datagram_bytes * AMPLIFICATION_FACTOR);
@@ -86,8 +88,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Notifies a down or superseded sender of its state. Its datagram is ignored, except for a
-    /// claim that the local node is down.
+    /// Notifies a sender that it is listed as down or superseded by a later generation. Its
+    /// datagram is ignored, except for a claim that the local node is down.
     pub(crate) fn handle_outdated(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
         let wire = packet.wire;
         let datagram_bytes = packet.datagram_bytes;
@@ -113,8 +115,8 @@ impl<T: Types> Machine<T> {
         if matches!(message, Message::Challenge { .. })
             && self.addressing.proves(now, src.addr(), echoed)
         {
-            // The challenge responds to our own `Announce`. Complete the handshake to get a `Feed`;
-            // the sender's later requests get `TurnUndead`.
+            // The challenge responds to our own `Announce`, so complete the handshake to get a
+            // member list. The sender is told that it is down when it sends its next request.
             self.announce_to(now, src, echo);
             return;
         }
