@@ -5,14 +5,14 @@ use alloc::vec::Vec;
 use crate::membership::table::Slot;
 use foca_base::random::Random;
 
-/// Slots of members that supported extensions when they were inserted.
+/// Member table slots of the members that supported extensions when they were inserted.
 ///
-/// Stale entries are removed when a draw hits them, so the table need not report removals. Each
-/// slot is listed at most once, which bounds the index by the size of the table.
+/// A stale entry is removed when a random selection picks it, so the table need not report
+/// removals. Each slot is listed at most once, which bounds the index by the size of the table.
 #[derive(Default)]
 pub(crate) struct ExtendedPeers {
     slots: Vec<Slot>,
-    /// Indexed by slot.
+    /// Whether each member table slot is in `slots`.
     is_listed: Vec<bool>,
 }
 

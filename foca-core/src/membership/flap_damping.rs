@@ -4,8 +4,9 @@
 //! suppressed. Without this, a member with heavy packet loss never stays down, because some of its
 //! datagrams always get through.
 //!
-//! Refutations are gossiped, so members reach the same count without coordination. One that missed
-//! a refutation receives `Down` from its peers, and then counts the refutation of that.
+//! Refutations are gossiped, so all nodes reach the same count without coordination. A node that
+//! missed a refutation learns from its peers that the flapping member is down, and catches up when
+//! that member refutes again.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -59,11 +60,12 @@ impl FlapDamping {
         known.any(|entry| entry.slot == slot && entry.was_suppressed(now, within))
     }
 
-    /// Counts a refutation in a cluster with `active` peers. Returns whether the member becomes
-    /// suppressed.
+    /// Counts a refutation by the member in `slot`, in a cluster with `active` peers. Returns
+    /// whether that member becomes suppressed.
     ///
-    /// Any jump in incarnation counts once, because the skipped steps may be hours old. Refutations
-    /// within `burst` count once too, because many peers suspect the same member after a partition.
+    /// Any jump in incarnation counts once, because the skipped refutations may be hours old.
+    /// Refutations less than `burst` apart count once too, because many peers suspect the same
+    /// member after a partition.
     pub(super) fn on_refutation(
         &mut self,
         now: Instant,
@@ -112,13 +114,13 @@ impl FlapDamping {
         self.suppressed += 1;
         let known = &mut self.list[index];
         known.suppressed_until = Some(now + damping.out);
-        // Leave room for the refutation with which it returns, so that it is not suppressed again
-        // at once.
+        // Leave room for the refutation with which the member returns, so that it is not suppressed
+        // again at once.
         known.forgiven_at = now + every.saturating_mul(u32::from(damping.refutations_max) - 1);
         true
     }
 
-    /// Lifts all suppressions.
+    /// Ends the suppression of all flapping members.
     pub(super) fn lift(&mut self) {
         for entry in &mut self.list {
             entry.suppressed_until = None;

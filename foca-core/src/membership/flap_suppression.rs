@@ -25,8 +25,8 @@ impl<I: Identity> Members<I> {
     /// Returns whether an update that would revive a member must be ignored because of flap
     /// damping.
     ///
-    /// The higher incarnation is still stored, so that peers that list the member as alive suspect
-    /// it and count its refutations.
+    /// The update's higher incarnation is still stored. Our `Down` record then overrides the record
+    /// of peers that list the member as alive, so they suspect it and count its refutations too.
     pub(super) fn suppresses<C: Codec<I>>(
         &mut self,
         context: &Context<'_, C>,

@@ -5,10 +5,12 @@ use crate::membership::table::{Slot, Unshared};
 use crate::{Codec, Config, Event, Identity, Member, State};
 
 impl<I: Identity> Members<I> {
-    /// Cancels our own suspicions and stops sharing them and our own `Down` declarations.
+    /// Cancels the suspicions that this node raised, and stops sending them and its own `Down`
+    /// declarations to peers.
     ///
-    /// Called when the last peer departs, and when we learn that we were declared down. In both
-    /// cases it is more likely that we were isolated than that the peers failed.
+    /// Called when the last remaining peer departs, and when this node learns that it was declared
+    /// down. In both cases it is more likely that this node was isolated than that the peers
+    /// failed.
     pub(crate) fn withdraw<C: Codec<I>>(&mut self, config: &Config, codec: &C) {
         self.lift_suppressions();
         for index in 0..self.table.inactive_len() {

@@ -30,7 +30,8 @@ pub(crate) struct LocalMember<I> {
 /// Rate limits on refutations, which peers could otherwise trigger continuously.
 #[derive(Default)]
 struct RefutationLimits {
-    /// The probe period for which `rounds` counts our refutation broadcasts.
+    /// Index of the probe period for which `rounds` counts the immediate gossip rounds about the
+    /// local node.
     epoch: u16,
     rounds: u8,
     /// When we last refuted a `Down` that named no incarnation.
@@ -110,13 +111,14 @@ impl<I: Identity> LocalMember<I> {
         self.incarnation = incarnation.saturating_add(1).min(incarnation_max(rules));
     }
 
-    /// Increments the incarnation to override our own leave, even beyond the maximum of
-    /// `Rules::Foca2`.
+    /// Increments the incarnation so that a node that rejoins overrides the record of its own
+    /// leave. This may exceed the maximum incarnation of `Rules::Foca2`.
     pub(crate) const fn override_leave(&mut self) {
         self.incarnation = self.incarnation.saturating_add(1);
     }
 
-    /// Applies the per-datagram limits until [`end_datagram`](Self::end_datagram).
+    /// Starts limiting `Identity::outrank` calls for one received datagram, until
+    /// [`end_datagram`](Self::end_datagram).
     pub(crate) const fn start_datagram(&mut self) {
         self.outranks_left = Some(OUTRANKS_PER_DATAGRAM_MAX);
     }
@@ -150,12 +152,14 @@ impl<I: Identity> LocalMember<I> {
         may_gossip
     }
 
-    /// Limits refutations of a `Down` without an incarnation to one per `every`.
+    /// Returns whether the node may refute a down notice that names no incarnation, which is
+    /// allowed once per `every`.
     pub(crate) fn may_refute_blindly(&mut self, now: Instant, every: Duration) -> bool {
         is_over(&mut self.limits.refuted_blindly, now, every)
     }
 
-    /// Limits withdrawals of our own suspicions and `Down` declarations to one per `every`.
+    /// Returns whether the node may withdraw its own suspicions and `Down` declarations, which is
+    /// allowed once per `every`.
     pub(crate) fn may_withdraw(&mut self, now: Instant, every: Duration) -> bool {
         is_over(&mut self.limits.withdrew, now, every)
     }

@@ -15,8 +15,8 @@ impl Order {
     /// Returns the precedence order that applies to `id`.
     ///
     /// An identity that cannot be renewed could never return from a final `Down`, so it refutes by
-    /// incarnation even under `Rules::Foca2`. Nodes running the published crate do not support that
-    /// and keep it down.
+    /// raising its incarnation even under `Rules::Foca2`. Nodes that run the published `foca` crate
+    /// ignore such a refutation and keep the member down.
     pub(crate) fn for_identity<I: Identity>(config: &Config, id: &I) -> Self {
         match config.rules() {
             Rules::Native => Self::Greater,

@@ -11,8 +11,8 @@ pub(crate) const COST_LOW: u16 = 1;
 pub(crate) const COST_HIGH: u16 = 8;
 
 impl<I: Identity> Members<I> {
-    /// Charges a reply to the budget of the member in `slot`. Returns whether it is within the
-    /// limit.
+    /// Charges `cost` against the per-probe-period limit on replies to the member in `slot`.
+    /// Returns whether the reply is within that limit.
     pub(crate) fn may_reply(
         &mut self,
         now: Instant,

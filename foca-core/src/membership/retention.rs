@@ -5,10 +5,11 @@ use crate::membership::table::Slot;
 use crate::membership::update_source::{Context, Source};
 use crate::{Codec, Config, Identity, Instant, Member, State};
 
-/// Minimum lifetime of a tombstone in suspicion timeouts, even if the table is full.
+/// Number of suspicion timeouts for which a tombstone is safe from eviction, even if the member
+/// table is full.
 ///
-/// With every preset this outlasts an unconfirmed suspicion. By then no peer lists the member as
-/// alive or gossips about it.
+/// With every preset this outlasts an unconfirmed suspicion. By then no peer lists the departed
+/// member as alive or gossips about it.
 const KEPT_SUSPICIONS: u32 = 10;
 
 impl<I: Identity> Members<I> {

@@ -8,13 +8,14 @@ use crate::membership::table::{LOCAL_KEY, Slot, slot_of};
 use crate::{Identity, State};
 use foca_base::range_sums::Range;
 
-/// Maximum range lookups when searching for a successor. Several may be needed, because the ring
-/// includes tombstones.
+/// Maximum lookups in the digest tree when searching for the next alive member on the ring of
+/// address hashes. Several may be needed, because the ring includes tombstones.
 const LOOKUPS_MAX: usize = 64;
 
 impl<I: Identity> Members<I> {
-    /// Returns the first alive ring successor that `fits`, after skipping `skipped` such members.
-    /// Returns `None` if none is found within [`LOOKUPS_MAX`] lookups.
+    /// Returns the next alive member after this node on the ring of address hashes for which `fits`
+    /// holds, after skipping `skipped` such members. Returns `None` if none is found within
+    /// [`LOOKUPS_MAX`] lookups.
     pub(crate) fn ring_successor(
         &self,
         mut skipped: usize,

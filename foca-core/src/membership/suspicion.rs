@@ -17,15 +17,16 @@ use crate::{Config, Instant};
 struct Suspicion {
     slot: Slot,
     since: Instant,
-    /// Bit set of the accuser tags seen so far.
+    /// The members known to have raised this suspicion, as a set with one bit per accuser tag.
     accusers: u64,
-    /// The latest accuser, which is gossiped with the suspicion.
+    /// The tag of the member that most recently raised this suspicion. It is gossiped with the
+    /// suspicion.
     last: Accuser,
 }
 
 impl Suspicion {
-    /// Returns the number of distinct accusers after the first. Unknown accusers are excluded,
-    /// because they may be duplicates.
+    /// Returns how many members have confirmed the suspicion, not counting the first that raised
+    /// it. Unidentified accusers are excluded, because they may be duplicates.
     const fn confirmations(self) -> u32 {
         self.accusers.count_ones().saturating_sub(1)
     }
@@ -35,9 +36,9 @@ impl Suspicion {
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions {
     table: HashTable<Suspicion>,
-    /// The local node's accuser tag.
+    /// The tag that marks suspicions as raised by the local node.
     own: Accuser,
-    /// Number of confirmations that shortened a suspicion timeout.
+    /// Number of times that another member's confirmation shortened a suspicion timeout.
     pub(crate) confirmed: u64,
 }
 
@@ -100,17 +101,18 @@ impl Suspicions {
         is_shorter.then(|| suspicion.since + after)
     }
 
-    /// Returns whether `source` has the local node's accuser tag.
+    /// Returns whether the suspicion from `source` is tagged as raised by the local node.
     pub(crate) fn is_own(&self, config: &Config, source: Source) -> bool {
         self.accuser(config, source) == self.own
     }
 
-    /// Sets the local node's accuser tag.
+    /// Sets the tag that marks suspicions as raised by the local node.
     pub(crate) const fn set_own(&mut self, own: Accuser) {
         self.own = own;
     }
 
-    /// Returns the accuser tag for `source`. It is always unknown if suspicion decay is disabled.
+    /// Returns the tag of the member that raised the suspicion from `source`. It is always unknown
+    /// if suspicion timeouts are fixed (no `detector.decay`).
     fn accuser(&self, config: &Config, source: Source) -> Accuser {
         match source {
             _ if config.decay().is_none() => Accuser::UNKNOWN,
@@ -120,7 +122,8 @@ impl Suspicions {
         }
     }
 
-    /// Returns the accuser to gossip with a member's record.
+    /// Returns the tag of the member that most recently suspected the one in `slot`, for gossiping
+    /// with its record.
     pub(crate) fn last_accuser(&self, slot: Slot) -> Accuser {
         self.get(slot).map_or(Accuser::UNKNOWN, |entry| entry.last)
     }
@@ -143,7 +146,8 @@ impl Suspicions {
         }
     }
 
-    /// Clears all accusers if the new configuration disables suspicion decay.
+    /// Forgets which members raised each suspicion if the new configuration disables
+    /// `detector.decay`.
     pub(crate) fn configure(&mut self, config: &Config) {
         if config.decay().is_none() {
             for suspicion in &mut self.table {

@@ -10,11 +10,12 @@ use core::time::Duration;
 use crate::Instant;
 use crate::membership::table::Slot;
 
-/// Maximum number of members with suspicion backoff. More returns than this indicate a network
-/// outage instead of stalls.
+/// Maximum number of members that get longer timeouts for having returned from `Down`. If more
+/// members return, the cause is a network outage rather than individual stalls.
 const MEMBERS_MAX: usize = 64;
 
-/// Probe periods after which one doubling of the timeout expires.
+/// Probe periods after which the timeout multiplier of a member that returned from `Down` is
+/// halved.
 const DECAY_PERIODS: u32 = 600;
 
 #[derive(Clone, Copy)]
@@ -28,9 +29,11 @@ struct Returned {
 #[derive(Default)]
 pub(crate) struct SuspicionBackoff {
     returned: Vec<Returned>,
-    /// Tracking is suspended until this time after a network outage.
+    /// Until this time, members that return from `Down` get no longer timeouts, because a network
+    /// outage was the likely cause.
     suspended_until: Instant,
-    /// Returns that were not tracked, or dropped early, because too many members returned.
+    /// Returns from `Down` that were not tracked, or were forgotten early, because too many members
+    /// returned.
     pub(crate) forgotten: u64,
 }
 
@@ -53,7 +56,8 @@ impl SuspicionBackoff {
         }
     }
 
-    /// Returns a member's timeout multiplier: 1 normally, 2 after one recent return, 4 after more.
+    /// Returns the multiplier for a member's failure timeouts: 1 normally, 2 if it recently
+    /// returned from `Down`, and 4 if it did so repeatedly.
     pub(crate) fn factor_at(&self, now: Instant, slot: Slot, probe_period: Duration) -> u32 {
         let memory = probe_period.saturating_mul(DECAY_PERIODS);
         let known = self.returned.iter().find(|entry| entry.slot == slot);

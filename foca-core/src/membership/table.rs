@@ -37,7 +37,8 @@ pub(crate) const fn slot_of(key: u32) -> Option<Slot> {
 /// The reason that a record is excluded from anti-entropy.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Unshared {
-    /// We declared the member down while isolated, and have withdrawn that.
+    /// This node declared the member down while it was probably isolated itself, and has withdrawn
+    /// the declaration.
     Withdrawn,
     /// The tombstone was restored after a restart, and no peer has confirmed it.
     Restored,
@@ -48,7 +49,8 @@ pub(crate) struct Record<I> {
     pub(crate) member: Member<I>,
     /// Handle of the member's entry in the update queue.
     pub(crate) ticket: Ticket,
-    /// Reply budget that the member has used in the probe period `replies_epoch`.
+    /// Total cost of the replies to this member in the probe period `replies_epoch`, which
+    /// `replies_max` limits.
     pub(crate) replies: u16,
     pub(crate) replies_epoch: u16,
     /// Whether the member's address has been validated.
@@ -88,26 +90,27 @@ const UNCACHED_MIN: usize = 8_192;
 
 /// Member records by address, partitioned into active and inactive.
 ///
-/// The active partition doubles as the probe order. Members before `probed` have been probed in
-/// this round, and the next target is drawn from the rest. Each round is thus a new permutation,
-/// and no member waits more than two rounds.
+/// The active partition doubles as the probe order. Members before the index `probed` have been
+/// probed in the current pass over all members, and the next target is drawn from the rest. Each
+/// pass is thus a new permutation, and no member waits more than two passes.
 ///
 /// Fields that every datagram touches come first, for cache locality.
 #[repr(C)]
 pub(crate) struct Table<I: Identity> {
     active: Vec<Slot>,
     inactive: Vec<Slot>,
-    /// Each slot's position in its partition. Kept outside the records, so that swapping two
-    /// positions does not load them.
+    /// Each slot's index in the list of active or inactive members. It is stored outside the
+    /// records, so that reordering a list does not load them.
     positions: Vec<u32>,
     probed: u32,
-    /// Probes in this round, including those of members that have since departed.
+    /// Probes in the current pass over all members, including probes of members that have since
+    /// departed.
     turns: u32,
     /// One-entry lookup cache, because each datagram looks up its sender several times.
     found: Cell<Slot>,
     records: Chunks<Entry<I>>,
     index: HashTable<Slot>,
-    /// Keyed to resist hash flooding.
+    /// The address hasher, which is keyed to resist hash flooding.
     hasher: Keyed,
     /// The first vacant slot, or `NONE`.
     vacant: Slot,
@@ -283,8 +286,8 @@ impl<I: Identity> Table<I> {
         Some(was)
     }
 
-    /// Returns the next probe target. Each active member is returned once per round, in random
-    /// order.
+    /// Returns the next probe target. Each active member is returned once, in random order, before
+    /// any is repeated.
     pub(crate) fn next_to_probe(&mut self, random: &mut Random) -> Option<Slot> {
         let len = self.active.len() as u32;
         if len == 0 {
@@ -341,9 +344,9 @@ impl<I: Identity> Table<I> {
         make_room(part);
         part.push(slot);
         self.set_position(slot, last);
-        // A new member is normally probed in the current round. Members that started together end
-        // their rounds together, so it would otherwise go unprobed until then. Rounds are capped at
-        // twice the member count, so that churn cannot starve waiting members.
+        // A new member is normally probed in the current pass over all members. Nodes that started
+        // together end their passes together, so the member would otherwise go unprobed until then.
+        // A pass is capped at twice the member count, so that churn cannot starve waiting members.
         if active && self.turns > self.probed + last {
             self.swap_active(self.probed, last);
             self.probed += 1;

@@ -8,8 +8,8 @@ use crate::{Config, Instant};
 /// The origin of a membership update, which determines how it is gossiped.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Source {
-    /// Received from a peer or merged by the application, with the accuser if it is a suspicion.
-    /// Gossiped.
+    /// The update was received from a peer or merged by the application, and is gossiped. For a
+    /// suspicion, the tag identifies the member that raised it.
     Reported(Accuser),
     /// Detected by the local failure detector. Gossiped.
     Detected,
@@ -17,8 +17,8 @@ pub(crate) enum Source {
     Restored,
     /// The local node moved away from this address. Gossiped.
     Moved,
-    /// Learned through anti-entropy or from a `Feed`, so peers already know it. A tombstone expires
-    /// after `forget_after`.
+    /// The update was learned through anti-entropy or from a seed's member list (`Feed`), so peers
+    /// already know it. If it is a tombstone, it expires after `forget_after`.
     AntiEntropy { forget_after: Option<Duration> },
 }
 

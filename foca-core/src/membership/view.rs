@@ -53,7 +53,7 @@ impl DigestView {
         }
     }
 
-    /// Returns the ring position of the record with this key.
+    /// Returns the position of this key's member on the ring of address hashes.
     pub(crate) fn position(&self, key: u32) -> Option<u32> {
         Some(self.ranges.get(key)?.position)
     }
@@ -82,14 +82,16 @@ impl DigestView {
         )
     }
 
-    /// Hashes an encoded address. The high 32 bits are its ring position.
+    /// Hashes an encoded address. The high 32 bits of the hash are the member's position in the
+    /// digest tree.
     fn address(&self, bytes: &[u8]) -> u64 {
         let mut hasher = self.addresses;
         hasher.write(bytes);
         hasher.finish()
     }
 
-    /// Computes the position and digest of a record from its address hash.
+    /// Computes a member record's digest and its position in the digest tree, given the hash of its
+    /// address.
     fn record(&self, address: u64, generation: u64, incarnation: u32, is_departed: bool) -> Item {
         let mut bytes = [0; 21];
         bytes[..8].copy_from_slice(&address.to_le_bytes());
