@@ -11,9 +11,9 @@ pub trait Broadcasts<I> {
     #[doc(alias = "invalidation")]
     type Key: PartialOrd;
 
-    /// Handles a broadcast and decides whether to gossip it.
+    /// Handles a custom broadcast and decides whether to gossip it.
     ///
-    /// `from` is the sending peer, or `None` if the item was passed to
+    /// `from` is the sending peer, or `None` if the application passed the broadcast to
     /// [`Foca::broadcast`](crate::Foca::broadcast).
     fn receive(&mut self, item: &[u8], from: Option<&I>) -> Verdict<Self::Key>;
 

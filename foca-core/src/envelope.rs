@@ -9,7 +9,8 @@ pub const MAGIC: [u8; 2] = [0xF0, 0xCA];
 /// not encrypted.
 pub const VERSION: u8 = 1;
 
-/// Seals outgoing datagrams and verifies incoming ones before they are decoded.
+/// A wrapper around each datagram, such as a checksum or encryption. It seals outgoing datagrams
+/// and verifies incoming ones before they are decoded.
 ///
 /// A sealed datagram consists of `prefix_bytes()` bytes that start with [`MAGIC`] and a version,
 /// the payload, and `suffix_bytes()` bytes. Both sizes must be constant, and count towards
@@ -60,14 +61,15 @@ pub trait Envelope: Send {
         })
     }
 
-    /// Returns whether the node may accept `Wire::Foca2` datagrams, which bypass the envelope. If
-    /// not, settings that accept them fail with
+    /// Returns whether the node may accept `Wire::Foca2` datagrams, which bypass this envelope's
+    /// checksum or encryption. If not, settings that accept them fail with
     /// [`ConfigError::Unsealed`](crate::ConfigError::Unsealed).
     fn accepts_foca2(&self) -> bool {
         true
     }
 
-    /// Returns whether the node may send `Wire::Foca2` datagrams, which bypass the envelope.
+    /// Returns whether the node may send `Wire::Foca2` datagrams, which bypass this envelope's
+    /// checksum or encryption.
     fn sends_foca2(&self) -> bool {
         true
     }

@@ -34,12 +34,12 @@ pub enum Event<I> {
         /// The later generation.
         to: I,
     },
-    /// A peer reported this later generation of the local address, and the node could not outrank
-    /// it. `Defunct` follows.
+    /// A peer reported this identity, a later generation of the local address, and the node could
+    /// not switch to a still later one. `Defunct` follows.
     Conflict(I),
     /// The first peer became active, so this node has joined a cluster.
     Joined,
-    /// The last active peer failed or left. This node now tries to rejoin.
+    /// The only remaining active peer failed or left. This node now tries to rejoin.
     Alone,
     /// This node switched to a later generation of its address.
     ///

@@ -5,8 +5,8 @@ use crate::{Broadcasts, Codec, Extension, Foca, Identity, Instant, Transmit};
 /// Extension protocols such as `foca-meta`. Requires
 /// [`Settings::extensions`](crate::Settings::extensions).
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
-    /// Takes the payload of the last handled datagram, if it was an extension datagram from an
-    /// accepted sender.
+    /// Takes the payload of the most recently handled datagram, if it was an extension datagram
+    /// from an accepted sender.
     #[must_use]
     pub fn take_extension(&mut self) -> Option<Extension<I>> {
         self.machine.extension.take().map(|extension| *extension)

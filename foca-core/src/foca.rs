@@ -27,7 +27,8 @@ pub struct Setup<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub codec: C,
     /// The policy for custom broadcasts, or [`NoBroadcasts`].
     pub broadcasts: B,
-    /// Seals and checks `Wire::Native` datagrams.
+    /// Adds the checksum or encryption to outgoing `Wire::Native` datagrams, and verifies incoming
+    /// ones.
     pub envelope: Box<dyn Envelope>,
     /// Seed for the random number generator. Equal seeds and inputs give equal outputs.
     ///
@@ -85,9 +86,11 @@ pub struct Foca<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     latest: Instant,
     /// Cached result of `poll_timeout`, cleared on every state change.
     next: Cell<Option<Option<Instant>>>,
-    /// The receiver of the last datagram from `poll_transmit`, whose address [`Transmit`] borrows.
+    /// The receiver of the most recent datagram from `poll_transmit`. It is kept so that
+    /// [`Transmit`] can borrow its address.
     receiver: Option<I>,
-    /// Chosen by the application, or by `foca-runtime` on its behalf.
+    /// The datagram wrapper (checksum or encryption), chosen by the application or by
+    /// `foca-runtime` on its behalf.
     envelope: Box<dyn Envelope>,
     pub(crate) machine: Box<Machine<(I, C, B)>>,
 }
@@ -162,7 +165,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         }
     }
 
-    /// Reports that the last datagram from [`poll_transmit`](Self::poll_transmit) was not sent.
+    /// Reports that the most recent datagram from [`poll_transmit`](Self::poll_transmit) was not
+    /// sent.
     ///
     /// [`Unsent::Blocked`] suspends the datagram's probe timeout until
     /// [`handle_sent`](Self::handle_sent); do not call `poll_transmit` in between. After
@@ -179,8 +183,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.on_sent(now);
     }
 
-    /// Enables [`handle_port_unreachable`](Self::handle_port_unreachable). The node then keeps a
-    /// hash of its last 64 datagrams to match ICMP errors against.
+    /// Enables [`handle_port_unreachable`](Self::handle_port_unreachable). The node then keeps
+    /// hashes of the 64 datagrams that it sent most recently, to match ICMP errors against.
     pub fn enable_port_unreachable(&mut self) {
         let sent = &mut self.machine.detector.sent;
         sent.get_or_insert_with(SentDatagrams::new);
@@ -241,7 +245,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.set_config(now, config)
     }
 
-    /// Replaces the envelope, for example to rotate keys. Queued datagrams use the new envelope.
+    /// Replaces the envelope, which adds the checksum or encryption to datagrams, for example to
+    /// rotate keys. Queued datagrams use the new envelope.
     ///
     /// # Errors
     ///
@@ -410,7 +415,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.receive(now, wire, opened, datagram.len())
     }
 
-    /// Applies the envelope to an encoded datagram and records it for ICMP error matching.
+    /// Adds the checksum or encryption to an encoded datagram, and records it so that a later ICMP
+    /// error can be matched to it.
     pub(crate) fn seal(
         &mut self,
         now: Instant,
@@ -437,7 +443,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     }
 }
 
-/// Rejects settings that would let datagrams bypass an envelope that forbids it.
+/// Rejects settings that allow `Wire::Foca2`, which is never encrypted, if the datagram envelope
+/// forbids that format.
 fn check_wire(envelope: &dyn Envelope, config: &Config) -> Result<(), ConfigError> {
     let sends = config.wire() == Wire::Foca2;
     let accepts = sends || config.accept() == Accept::Both;

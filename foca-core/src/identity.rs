@@ -21,8 +21,8 @@ pub trait Identity: Clone + Eq + fmt::Debug {
 
     /// Returns the next generation of this identity, or `None` if it cannot be renewed.
     ///
-    /// A node switches to it when it is declared down and cannot refute by incarnation. The new
-    /// generation must be greater.
+    /// A node switches to the returned identity when it is declared down and cannot refute by
+    /// raising its incarnation. The new generation must be greater than the current one.
     fn renew(&self) -> Option<Self> {
         None
     }
@@ -59,8 +59,8 @@ pub const RENEWALS_MAX: usize = 65_536;
 /// Implements [`Identity`] for plain socket addresses.
 macro_rules! plain_address {
     ($($addr:ty),+) => {$(
-        /// A plain address has one generation. It cannot be renewed, and refutes by incarnation
-        /// under all rules.
+        /// A plain address has only one generation. It cannot be renewed, so under all precedence
+        /// rules it refutes by raising its incarnation.
         impl Identity for $addr {
             type Addr = Self;
 

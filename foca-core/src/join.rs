@@ -27,8 +27,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.join.as_mut()?.pending.take()
     }
 
-    /// Sets whether this node tells peers that join through it that it is still looking for the
-    /// cluster itself.
+    /// Sets whether this node is still looking for the cluster. If so, it says so to peers that use
+    /// it as their seed.
     ///
     /// Has no effect without [`enable_join_signals`](Self::enable_join_signals), or on
     /// `Wire::Foca2`.

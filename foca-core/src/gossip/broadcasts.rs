@@ -18,7 +18,8 @@ struct Broadcast<K> {
 /// Pending custom broadcasts, bounded by `broadcasts_max`.
 #[repr(C)]
 pub(crate) struct BroadcastQueue<K> {
-    /// First for cache locality: every datagram checks whether it is empty.
+    /// Send order of the broadcasts. It is the first field for cache locality, because every
+    /// datagram checks whether it is empty.
     queue: TransmitQueue,
     broadcasts: Vec<Option<Broadcast<K>>>,
     vacant: Vec<u32>,

@@ -9,7 +9,7 @@ use crate::config::settings::Periodic;
 pub(crate) struct Discovery {
     /// Interval between periodic announces. `None` means the configured interval.
     pause: Option<Duration>,
-    /// Whether no `Feed` has arrived since joining.
+    /// Whether this node is still waiting for its first member list (`Feed`) since joining.
     is_new: bool,
     /// Delay before the next rejoin attempt while no peer is active.
     rejoin_backoff: Duration,
@@ -48,8 +48,9 @@ impl Discovery {
         pause.min(task.every)
     }
 
-    /// Adapts the announce interval to a `Feed` of `listed` members, of which `learned` were new,
-    /// given `known` active members. Returns the interval if it is shorter than the configured one.
+    /// Adapts the interval between requests for more members, after a peer has sent a list (`Feed`)
+    /// of `listed` members, of which `learned` were new. `known` is the number of active members.
+    /// Returns the new interval if it is shorter than the configured one.
     pub(crate) fn on_feed(
         &mut self,
         config: &Config,

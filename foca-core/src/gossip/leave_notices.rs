@@ -6,10 +6,11 @@ use alloc::vec::Vec;
 pub(crate) struct LeaveNotices<I> {
     pub(crate) recipients: Vec<I>,
     pub(crate) sent: usize,
-    /// Whether to send all notices again at the end, because a member ignores the notice of a
-    /// sender it does not know yet.
+    /// Whether to send all leave notices a second time. A node that has only just joined does so,
+    /// because members that do not know it yet ignore its first notice.
     pub(crate) repeat: bool,
-    /// Whether a late `Feed` may still add recipients. Only one is accepted, which bounds the list.
+    /// Whether a member list (`Feed`) that arrives after the leave may still add recipients. Only
+    /// one is accepted, which bounds the number of recipients.
     pub(crate) accepts_feed: bool,
 }
 

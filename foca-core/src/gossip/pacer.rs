@@ -4,21 +4,22 @@ use core::time::Duration;
 
 use crate::{Config, Instant};
 
-/// Updates are piggybacked only while gossip is at most this far ahead of
-/// `gossip_burst_bytes_per_second`.
+/// Burst allowance: updates are piggybacked only while the bytes sent exceed
+/// `gossip_burst_bytes_per_second` by at most this much time's worth.
 const AHEAD: Duration = Duration::from_millis(500);
 
-/// Tracks the next gossip round and the burst budget.
+/// Schedules the next gossip round and enforces the rate limit on gossip bursts.
 #[derive(Default)]
 pub(crate) struct Pacer {
     /// The next regular round. Kept while gossip is idle, so that later rounds stay in phase.
     pub(crate) next_round: Instant,
-    /// The time by which all bytes sent so far are covered by `gossip_burst_bytes_per_second`.
+    /// When the updates sent so far would have finished sending at the rate
+    /// `gossip_burst_bytes_per_second`.
     paid_until: Instant,
 }
 
 impl Pacer {
-    /// Charges a datagram with updates to the burst budget.
+    /// Counts a datagram with updates against the rate limit on gossip bursts.
     pub(crate) fn on_updates_sent(&mut self, now: Instant, config: &Config, bytes: usize) {
         let Some(rate) = config.gossip_burst_bytes_per_second else {
             return;
@@ -31,7 +32,7 @@ impl Pacer {
         self.paid_until = paid_until.min(now + AHEAD * 2);
     }
 
-    /// Returns whether the burst budget allows more updates now.
+    /// Returns whether the rate limit on gossip bursts allows more updates now.
     pub(crate) fn may_burst(&self, now: Instant) -> bool {
         self.paid_until <= now + AHEAD
     }

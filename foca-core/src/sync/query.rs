@@ -4,10 +4,11 @@ use alloc::vec::Vec;
 
 use foca_base::range_sums::Range;
 
-/// Maximum pending range queries per anti-entropy round. The next round finds whatever was dropped.
+/// Maximum pending range queries per anti-entropy round. Further queries are dropped, and the next
+/// round finds the differences that they would have found.
 const QUERIES_MAX: usize = 1_024;
 
-/// An anti-entropy query about one range of a peer's view.
+/// An anti-entropy query about the members that a peer knows in one range of address hashes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Query {
     pub(crate) kind: QueryKind,

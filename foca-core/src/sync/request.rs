@@ -24,8 +24,8 @@ pub(crate) struct Response {
     pub(crate) requests: Vec<Request>,
 }
 
-/// Returns whether the requests are at most a root digest check, which is exempt from the byte
-/// budget.
+/// Returns whether the requests ask for no more than a comparison of root digests, which is exempt
+/// from the anti-entropy rate limit.
 pub(crate) const fn is_quick(requests: &[Request]) -> bool {
     matches!(requests, [] | [Request::All(_)])
 }

@@ -1,6 +1,7 @@
 //! Six-bit tags that identify the member that raised a suspicion.
 
-/// The member that raised a suspicion, as one of 63 tags or unknown.
+/// A tag that identifies the member that raised a suspicion: one of 63 values derived from its
+/// address, or unknown.
 ///
 /// Tags suffice to tell independent suspicions apart. Two members share a tag with probability
 /// 1/63, and then count as one.
@@ -11,7 +12,7 @@ impl Accuser {
     pub(crate) const UNKNOWN: Self = Self(0);
     pub(crate) const MAX: u8 = 63;
 
-    /// Creates a tag from the low six bits of `bits`.
+    /// Creates the tag of a suspicion's accuser from the low six bits of `bits`.
     pub(crate) const fn from_bits(bits: u8) -> Self {
         Self(bits & Self::MAX)
     }
@@ -20,7 +21,8 @@ impl Accuser {
         self.0
     }
 
-    /// Derives a tag from an encoded address with FNV-1a, so that it is stable across restarts.
+    /// Derives the tag that marks a member's suspicions from its encoded address. The hash is
+    /// FNV-1a, so the tag is stable across restarts.
     pub(crate) fn from_addr(addr: &[u8]) -> Self {
         let hash = addr.iter().fold(0x811c_9dc5_u32, |hash, byte| {
             (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)

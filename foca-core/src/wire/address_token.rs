@@ -1,7 +1,8 @@
 //! Stateless address validation tokens.
 //!
-//! A token is a keyed hash of an address and the current epoch, and is sent to that address.
-//! Echoing it proves that the sender receives there, which a spoofer cannot do.
+//! A token is a keyed hash of an address and the current time interval (epoch), and is sent to that
+//! address. A sender that echoes it proves that it receives datagrams at that address, which a
+//! spoofer cannot do.
 
 use core::hash::Hasher as _;
 use core::time::Duration;
@@ -31,7 +32,8 @@ impl AddressTokens {
         self.token(Self::epoch(now), addr)
     }
 
-    /// Returns whether the token for `addr` in the current or the previous epoch `matches`.
+    /// Returns whether `matches` accepts either of the two validation tokens that are currently
+    /// valid for `addr`: that of the current time interval or that of the previous one.
     pub(crate) fn issued(&self, now: Instant, addr: &[u8], matches: impl Fn(u32) -> bool) -> bool {
         let epoch = Self::epoch(now);
         matches(self.token(epoch, addr)) || epoch > 0 && matches(self.token(epoch - 1, addr))

@@ -10,10 +10,12 @@ use crate::wire::encoded_address::with_encoded_addr;
 use crate::{Codec, Config, Header, Identity, Instant, Member, Message, State};
 use foca_base::random::Random;
 
-/// Prefix and suffix sizes of the `Wire::Native` envelope, in bytes.
+/// Number of bytes that the checksum or encryption of `Wire::Native` adds before and after the
+/// payload.
 pub(crate) type EnvelopeBytes = (usize, usize);
 
-/// The codec, the address token key and the envelope overhead.
+/// The identity codec, the key for address validation tokens, and the checksum or encryption
+/// overhead per datagram.
 #[repr(C)]
 pub(crate) struct Addressing<C> {
     envelope_bytes: EnvelopeBytes,
@@ -30,7 +32,8 @@ impl<C> Addressing<C> {
         }
     }
 
-    /// Returns the envelope's prefix and suffix sizes on this wire format.
+    /// Returns the number of bytes that the checksum or encryption adds before and after the
+    /// payload on this wire format.
     pub(crate) const fn envelope_bytes(&self, wire: Wire) -> EnvelopeBytes {
         match wire {
             Wire::Native => self.envelope_bytes,
@@ -38,7 +41,7 @@ impl<C> Addressing<C> {
         }
     }
 
-    /// Sets the envelope overhead and returns the previous value.
+    /// Sets the checksum or encryption overhead per datagram, and returns the previous value.
     pub(crate) const fn replace_envelope_bytes(&mut self, bytes: EnvelopeBytes) -> EnvelopeBytes {
         core::mem::replace(&mut self.envelope_bytes, bytes)
     }
@@ -61,7 +64,8 @@ impl<C> Addressing<C> {
         token != 0 && self.was_sent(now, addr, |issued| issued == token)
     }
 
-    /// Returns whether a currently valid token for `addr` `matches`.
+    /// Returns whether `matches` accepts an address validation token that is currently valid for
+    /// `addr`.
     pub(crate) fn was_sent<I: Identity>(
         &self,
         now: Instant,

@@ -1,4 +1,5 @@
-//! Wire format of the `Compare` and `Differences` bodies, as specified in `docs/PROTOCOL.md`.
+//! Wire format of anti-entropy requests (`Compare`) and responses (`Differences`), as specified in
+//! `docs/PROTOCOL.md`.
 
 use alloc::vec::Vec;
 
@@ -38,7 +39,8 @@ pub(crate) enum Entry {
     Members { range: Range, count: usize },
     /// In `Differences`: the root digests match.
     Equal,
-    /// In `Differences`: the digests of `count` equal subranges, in order.
+    /// In an anti-entropy response: the digests of `count` equally sized subranges of `range`, in
+    /// order.
     Sums { range: Range, count: usize },
 }
 
@@ -136,7 +138,8 @@ fn take_range(input: &mut &[u8]) -> Option<Range> {
     Range::of_prefix(u32::from_be_bytes(first), bits)
 }
 
-/// Prefix length that marks an explicit range with arbitrary bounds.
+/// Value of the prefix length byte that marks a hash range encoded by its two bounds instead of by
+/// a prefix.
 const ANY_RANGE: u32 = 0xff;
 
 const fn prefix_bytes(bits: u32) -> usize {
@@ -201,7 +204,7 @@ pub(crate) fn write_sums(writer: &mut Writer<'_>, range: Range, sums: &[Sum]) ->
 /// Maximum size of an entry's header, which precedes its records or digests.
 pub(crate) const HEAD_BYTES_MAX: usize = 15;
 
-/// A member record to send in anti-entropy, with its ring position.
+/// A member record to send in anti-entropy, with its position on the ring of address hashes.
 pub(crate) struct SyncRecord<'a, I> {
     pub(crate) position: u32,
     pub(crate) member: Member<&'a I>,
@@ -209,10 +212,10 @@ pub(crate) struct SyncRecord<'a, I> {
     pub(crate) forget_seconds: u32,
 }
 
-/// Writes as many `records` as fit. They must be sorted by position.
+/// Writes as many `records` as fit. They must be sorted by their position in the hash space.
 ///
-/// Returns the subrange covered, which ends just before the first record that did not fit, or
-/// `None` if none fits.
+/// Returns the part of `range` that was covered, which ends just before the first record that did
+/// not fit, or `None` if no record fits.
 pub(crate) fn write_members<'a, I: Identity + 'a, C: Codec<I>>(
     writer: &mut Writer<'_>,
     codec: &C,

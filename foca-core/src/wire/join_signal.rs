@@ -11,7 +11,7 @@ pub enum JoinSignal<I: Identity> {
     Feed {
         /// The member that sent the `Feed`.
         from: I,
-        /// Whether that member is still looking for the cluster itself.
+        /// Whether the responding member is still looking for the cluster itself.
         is_newcomer: bool,
     },
     /// A verified member announced itself to this node, and gets a `Feed`.
@@ -19,8 +19,8 @@ pub enum JoinSignal<I: Identity> {
         /// The joining member.
         from: I,
     },
-    /// An unverified sender claims to have received an `Announce` for an address that it does not
-    /// advertise.
+    /// An unverified sender claims that our `Announce` reached it through an address that it does
+    /// not advertise.
     ///
     /// Find that address with [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If it is a seed,
     /// announce to `from`.
@@ -37,7 +37,8 @@ pub enum JoinSignal<I: Identity> {
         /// The address that the sender used.
         to: I::Addr,
     },
-    /// An `Announce` of this node came back to it.
+    /// This node received its own `Announce`, so the address that it was sent to leads back to this
+    /// node.
     Looped {
         /// The address that the `Announce` was sent to.
         to: I::Addr,
@@ -47,6 +48,6 @@ pub enum JoinSignal<I: Identity> {
 /// State of a node that has enabled join signals.
 pub(crate) struct JoinSignals<I: Identity> {
     pub(crate) is_newcomer: bool,
-    /// The signal of the last datagram.
+    /// The join signal from the most recent datagram that raised one, until the caller takes it.
     pub(crate) pending: Option<JoinSignal<I>>,
 }

@@ -98,14 +98,14 @@ pub enum Message<T> {
     IndirectPing {
         /// The member that requested the indirect probe.
         origin: T,
-        /// The number of the origin's probe.
+        /// The probe number chosen by the member that requested the indirect probe.
         number: u32,
     },
     /// The response to an `IndirectPing`, which the relay forwards to `target`.
     IndirectAck {
         /// The member that requested the indirect probe.
         target: T,
-        /// The number of the origin's probe.
+        /// The probe number chosen by the member that requested the indirect probe.
         number: u32,
     },
     /// A relay's report that `origin` acked an indirect probe.
@@ -154,7 +154,8 @@ pub enum Message<T> {
     },
     /// An anti-entropy request, with digests or records of the sender's view.
     Compare {
-        /// The `nonce` of the receiver's last `Differences`, or 0.
+        /// The `nonce` of the most recent anti-entropy response (`Differences`) from the receiver,
+        /// or 0.
         echo: u32,
         /// The validation token for the receiver's address.
         nonce: u32,
@@ -257,7 +258,8 @@ kinds! {
 }
 
 impl<T> Message<T> {
-    /// Returns whether this message piggybacks queued updates. A `Feed` lists members instead.
+    /// Returns whether this message piggybacks queued updates. A join response (`Feed`) lists
+    /// members instead.
     pub(crate) const fn takes_updates(&self) -> bool {
         self.kind().body.has_updates() && !matches!(self, Self::Feed { .. })
     }
@@ -323,8 +325,9 @@ impl Body {
         matches!(self, Self::Members | Self::MembersThenBroadcasts)
     }
 
-    /// Returns whether the body's records are ordinary membership updates. Those of `TurnUndead`
-    /// and anti-entropy messages are handled separately.
+    /// Returns whether the body's records are ordinary membership updates. The records in a notice
+    /// that the receiver is considered down (`TurnUndead`) and in anti-entropy messages are handled
+    /// separately.
     pub(crate) const fn has_updates(self) -> bool {
         matches!(self, Self::MembersThenBroadcasts)
     }

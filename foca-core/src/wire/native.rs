@@ -40,8 +40,9 @@ pub(crate) fn encode_header<I: Identity, C: Codec<I>>(
     Some(writer.len())
 }
 
-/// Decodes a header. `own` is the local identity and its encoding (empty if unavailable), which
-/// lets the usual destination skip the codec.
+/// Decodes a header. `own` is the local identity and its encoding (empty if unavailable). A
+/// destination with that encoding, which is the usual case, is recognized without calling the
+/// codec.
 pub(crate) fn decode_header<I: Identity, C: Codec<I>>(
     codec: &C,
     own: (&I, &[u8]),
@@ -85,11 +86,12 @@ fn decode_receiver<I: Identity, C: Codec<I>>(
     }
 }
 
-/// Width of the state in a record's first byte. The remaining bits hold a suspect's accuser.
+/// Number of bits for the state in a member record's first byte. For a suspect, the remaining bits
+/// hold the tag of the member that raised the suspicion.
 const STATE_BITS: u32 = 2;
 
-/// Encodes a member record: state and accuser, incarnation, identity. Only suspects have an
-/// accuser.
+/// Encodes a member record: one byte for the state and the accuser's tag, then the incarnation and
+/// the identity. Only the record of a suspect names an accuser.
 pub(crate) fn encode_member<I: Identity, C: Codec<I>>(
     codec: &C,
     member: Member<&I>,
