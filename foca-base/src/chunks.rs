@@ -8,7 +8,8 @@ use crate::growth::give_back;
 /// Elements per chunk. Smaller chunks waste less space; larger ones keep the chunk list short.
 const CHUNK_LEN: usize = 512;
 
-/// The last chunk grows by the array's length divided by this.
+/// A full last chunk grows by `1 / GROWTH_DIVISOR` of the whole array's length, to limit unused
+/// capacity.
 const GROWTH_DIVISOR: usize = 8;
 
 /// Minimum growth step, in elements.

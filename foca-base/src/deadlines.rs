@@ -1,4 +1,5 @@
-//! Keyed deadlines in indexed binary heaps. `BinaryHeap` cannot update or remove an entry.
+//! Keyed deadlines in indexed binary heaps. The standard `BinaryHeap` is not used because it cannot
+//! update or remove an entry.
 
 use alloc::vec::Vec;
 
@@ -6,7 +7,7 @@ use crate::growth::{give_back, make_room, make_room_for};
 
 const NONE: u32 = u32::MAX;
 
-/// The position index is never freed while it has at most this many entries.
+/// The index from keys to heap positions is never freed while it has at most this many entries.
 const INDEX_SPARE_MAX: usize = 256;
 
 /// The kind of a deadline. Each kind has its own heap, so that its earliest deadline is available.
@@ -24,7 +25,7 @@ impl Kind {
 /// A priority queue with at most one deadline of type `T` per key. Insertion, update and removal
 /// are O(log n).
 pub struct Deadlines<T> {
-    /// Indexed by [`Kind`].
+    /// One min-heap of deadlines and their keys per [`Kind`].
     heaps: [Vec<(T, u32)>; Kind::ALL.len()],
     /// Each key's position in its heap.
     positions: Vec<u32>,

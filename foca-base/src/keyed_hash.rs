@@ -5,8 +5,8 @@
 //! points.
 //!
 //! The table picks a bucket by the low bits of the hash. For inputs chosen without knowing the
-//! point, these bits collide at most 6n times as often as random ones. No datagram depends on a
-//! hash, so the point stays secret.
+//! point, these bits collide at most 6n times as often as random ones. The point stays secret
+//! because hash values never affect what a node sends.
 
 use core::hash::{BuildHasher, Hasher};
 
@@ -15,12 +15,14 @@ use crate::random::Random;
 /// A Mersenne prime. Modulo this prime 2^61 is congruent to 1, so reducing a product is a shift and
 /// an addition.
 const PRIME: u64 = (1 << 61) - 1;
-/// Exclusive upper bound of the evaluation point. Each sum is then at most half of the previous one
-/// plus 2^61, and never overflows.
+/// Exclusive upper bound of the point at which the polynomial hash is evaluated. With this bound,
+/// each running sum is at most half of the previous one plus 2^61, so it never overflows.
 const POINTS: u64 = 1 << 60;
-/// Words of at least this value are hashed in two halves, the first of which is marked by this bit.
+/// Input words of at least this value are hashed as two 32-bit halves, so that every coefficient
+/// stays below the prime. This bit marks the first half.
 const SPLIT: u64 = 1 << 60;
-/// Input bytes per coefficient. A sentinel bit above them encodes the length.
+/// Input bytes per coefficient of the polynomial hash. A sentinel bit above those bytes encodes how
+/// many there are.
 const WORD_BYTES: usize = 7;
 
 /// A [`BuildHasher`] with a secret key.
@@ -59,7 +61,8 @@ impl BuildHasher for Keyed {
 /// so that the key affects every input word.
 pub struct Polynomial {
     key: Keyed,
-    /// Congruent to the value so far, and below 2^62 + 2^61.
+    /// The hash of the input so far, only partly reduced modulo the prime. It stays below 2^62 +
+    /// 2^61.
     sum: u64,
 }
 
@@ -120,8 +123,8 @@ impl Hasher for Polynomial {
 
     #[inline]
     fn finish(&self) -> u64 {
-        // The table takes its tags from the high bits, which this fills. An odd multiplier adds no
-        // collisions in the low bits.
+        // The multiplication fills the high bits, from which the hash table takes its control
+        // bytes. An odd multiplier adds no collisions in the low bits.
         self.sum.wrapping_mul(self.key.spread)
     }
 }

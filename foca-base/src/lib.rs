@@ -1,7 +1,7 @@
 //! Internal data structures of `foca-core` and `foca-meta`. This crate has no stable API.
 //!
-//! They replace standard collections to save memory: a member takes 85 bytes instead of 132 in a
-//! cluster of 100,000, and 115 instead of 551 in a cluster of ten.
+//! These structures replace standard collections to save memory: a member takes 85 bytes instead of
+//! 132 in a cluster of 100,000, and 115 instead of 551 in a cluster of ten.
 
 #![no_std]
 #![allow(
@@ -29,8 +29,9 @@ pub mod transmit_queue;
 
 use core::time::Duration;
 
-/// Returns a duration in whole microseconds, saturating at `u64::MAX`. Every deadline needs this,
-/// and it is faster than the 128-bit `Duration::as_micros`.
+/// Returns a duration in whole microseconds, saturating at `u64::MAX`. This avoids the slower
+/// 128-bit arithmetic of `Duration::as_micros`, which matters because every deadline needs the
+/// conversion.
 #[cfg_attr(target_pointer_width = "32", inline(never))]
 pub const fn micros(duration: Duration) -> u64 {
     duration

@@ -1,7 +1,7 @@
-//! A digest tree that sums item digests over any range of positions.
+//! A digest tree that sums the digests of member records over any range of a 32-bit hash space.
 //!
-//! Anti-entropy compares views by these sums. Each item represents a member, positioned by the hash
-//! of its address.
+//! Anti-entropy compares views by these sums. Each item in the tree represents a member, and its
+//! position is the hash of that member's address.
 //!
 //! The tree is a binary trie over position prefixes, stored in an array like a heap: node `i` has
 //! the children `2i` and `2i + 1`. It grows and shrinks by one leaf at a time, so an update touches
@@ -20,7 +20,7 @@ pub struct Item {
     pub digest: u64,
 }
 
-/// An inclusive range of positions.
+/// An inclusive range of positions in the 32-bit hash space.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Range {
     pub first: u32,
@@ -38,7 +38,7 @@ impl Range {
         self.first <= position && position <= self.last
     }
 
-    /// Returns the range of positions that share the top `bits` bits of `first`, or `None` if any
+    /// Returns the range of hash values that share the top `bits` bits of `first`, or `None` if any
     /// lower bit of `first` is set or `bits` exceeds 32.
     pub fn of_prefix(first: u32, bits: u32) -> Option<Self> {
         let below = u32::MAX.checked_shr(bits).unwrap_or(0);
@@ -49,13 +49,15 @@ impl Range {
         })
     }
 
-    /// Returns the prefix length if this range consists of exactly the positions with one prefix.
+    /// Returns the prefix length in bits if this range consists of exactly the hash values with one
+    /// common prefix.
     pub fn prefix_bits(self) -> Option<u32> {
         let bits = (self.first ^ self.last).leading_zeros();
         (Self::of_prefix(self.first, bits) == Some(self)).then_some(bits)
     }
 
-    /// Returns `wanted`, capped at the number of positions in this range.
+    /// Returns into how many parts this range can be split: `wanted`, or the number of hash values
+    /// in the range if that is less.
     pub fn parts_max(self, wanted: usize) -> usize {
         usize::try_from(self.last - self.first)
             .map_or(wanted, |rest| rest.saturating_add(1).min(wanted))
@@ -79,7 +81,7 @@ impl Range {
     }
 }
 
-/// The number of items in a range, and the sum of their digests modulo 2^64.
+/// The number of members in a hash range, and the sum of their record digests modulo 2^64.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Sum {
     pub count: u32,
@@ -96,7 +98,7 @@ impl Sum {
 const NONE: u32 = u32::MAX;
 const UNLINKED: u32 = u32::MAX - 1;
 
-/// Average number of items per leaf above which the tree grows by a leaf.
+/// Average number of members per leaf above which the digest tree grows by a leaf.
 const LEAF_ITEMS: usize = 16;
 
 #[derive(Clone, Copy)]
@@ -125,7 +127,7 @@ impl Node {
     }
 }
 
-/// An item in a leaf's linked list.
+/// A member's record digest and hash position, linked into the list of its leaf.
 #[derive(Clone, Copy)]
 struct Entry {
     digest: u64,
@@ -149,9 +151,10 @@ impl Entry {
     }
 }
 
-/// A map from keys to items that can sum digests over ranges of positions.
+/// A map from keys to member digests that can sum the digests over any range of the hash space.
 pub struct RangeSums {
-    /// Node 0 is not used. The second half of the nodes are the leaves.
+    /// The digest tree in heap order. Node 0 is unused, and the second half of the nodes are the
+    /// leaves.
     nodes: Vec<Node>,
     /// Indexed by key.
     entries: Chunks<Entry>,
@@ -165,21 +168,21 @@ impl RangeSums {
         }
     }
 
-    /// Returns the sum over all items.
+    /// Returns the number of members in the tree and the sum of all their digests.
     #[inline]
     pub fn total(&self) -> Sum {
         let Node { count, digests, .. } = self.nodes[1];
         Sum { count, digests }
     }
 
-    /// Returns the item for `key`.
+    /// Returns the hash position and record digest stored for `key`.
     #[inline]
     pub fn get(&self, key: u32) -> Option<Item> {
         let entry = self.entries.get(key as usize)?;
         (entry.next != UNLINKED).then_some(entry.item())
     }
 
-    /// Inserts or replaces the item for `key`.
+    /// Inserts or replaces the hash position and record digest for `key`.
     #[inline]
     pub fn set(&mut self, key: u32, item: Item) {
         if let Some(was) = self.get(key) {
@@ -216,7 +219,8 @@ impl RangeSums {
         }
     }
 
-    /// Returns the sums of `parts` equal subranges of `range`.
+    /// Splits `range` into `parts` equal subranges, and returns the member count and digest sum of
+    /// each.
     pub fn sums(&self, range: Range, parts: usize) -> Vec<Sum> {
         let mut sums = alloc::vec![Sum::default(); parts];
         let part = |position| range.part_of(position, parts);
@@ -240,10 +244,10 @@ impl RangeSums {
         sums
     }
 
-    /// Lists the first items in `range` as `(position, key)` pairs sorted by position, along with
-    /// the subrange that they cover completely.
+    /// Lists the first members in a hash range as `(position, key)` pairs sorted by position. Also
+    /// returns the subrange for which the list is complete.
     ///
-    /// At least `wanted.max(1)` items are returned if the range has that many.
+    /// At least `wanted.max(1)` members are returned if the range has that many.
     pub fn list(&self, mut range: Range, wanted: usize) -> (Range, Vec<(u32, u32)>) {
         let mut listed: Vec<(u32, u32)> = Vec::new();
         let is_whole = self.walk(1, Range::ALL, range, &|_| false, &mut |leaf, _| {
@@ -339,11 +343,10 @@ impl RangeSums {
         self.nodes.truncate(2 * parent);
     }
 
-    /// Visits the nodes that overlap `range`, in the order of positions, until `visit` returns
-    /// `false`.
+    /// Visits the tree nodes that overlap `range`, in hash order, until `visit` returns `false`.
     ///
-    /// It descends to the leaves, or to nodes for whose range `enough` returns `true`. Returns
-    /// whether all were visited.
+    /// The walk descends to the leaves, but stops at a node for whose range `enough` returns
+    /// `true`. Returns whether it ran to the end.
     fn walk(
         &self,
         node: usize,

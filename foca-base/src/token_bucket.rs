@@ -12,9 +12,10 @@ const UNITS_PER_BYTE: i64 = 1_000_000;
 ///
 /// `now` is in microseconds, and must not go backwards.
 pub struct TokenBucket {
-    /// `None`: no limit.
+    /// The refill rate, or `None` for no limit.
     bytes_per_second: Option<u32>,
-    /// In millionths of a byte.
+    /// What may still be sent as of `counted_at`, in millionths of a byte. Negative after the limit
+    /// was exceeded.
     balance: i64,
     counted_at: u64,
 }

@@ -1,9 +1,10 @@
 //! The retransmit queue for membership updates and custom broadcasts, ordered by remaining
 //! transmissions.
 //!
-//! It keeps one doubly linked list per remaining count, which makes a gossip round ten times faster
-//! than with a `BTreeMap`. Insertion, replacement and removal are O(1). Filling a datagram visits
-//! only the entries that it takes and a few that do not fit. An empty queue frees its memory.
+//! It keeps one doubly linked list for each number of remaining transmissions, which makes a gossip
+//! round ten times faster than with a `BTreeMap`. Insertion, replacement and removal are O(1).
+//! Filling a datagram visits only the entries that it takes and a few that do not fit. An empty
+//! queue frees its memory.
 
 use alloc::vec::Vec;
 
@@ -13,7 +14,8 @@ use crate::growth::make_room;
 /// Maximum number of oversized entries skipped while filling one datagram.
 const SKIPS_MAX: u32 = 8;
 
-/// After skipping this many entries, filling resumes where the previous datagram stopped.
+/// Once this many entries have not fit in a datagram, filling jumps to where the previous datagram
+/// stopped, so that large entries cannot block the rest.
 const SKIPS_IN_ORDER_MAX: u32 = SKIPS_MAX / 2;
 
 const NONE: u32 = u32::MAX;
@@ -61,25 +63,29 @@ impl List {
     };
 }
 
-/// A queue of keys with their remaining transmissions (budget). The highest budget is sent first,
-/// and the oldest entry among equals.
+/// A queue of keys, each with a number of remaining transmissions (its budget). The key with the
+/// most is sent first, and the oldest among equals.
 ///
-/// A key has at most one entry. The caller keeps its [`Ticket`] and passes it to all later calls.
+/// A key has at most one entry. The caller keeps the key's [`Ticket`] and passes it to all later
+/// calls.
 #[repr(C)]
 pub struct TransmitQueue {
-    /// First for cache locality: every gossip round reads it.
+    /// Number of queued entries. It is the first field for cache locality, because every gossip
+    /// round reads it.
     len: usize,
     entries: Chunks<Entry>,
     /// The first vacant entry.
     vacant: u32,
-    /// Indexed by budget, up to the highest one seen.
+    /// One list of entries for each number of remaining transmissions, up to the highest number
+    /// seen.
     lists: Vec<List>,
     /// One bit per number of remaining transmissions, set if that list has entries.
     occupied: [u64; 4],
     /// Where to resume if the entries at the front do not fit, so that a few large entries cannot
     /// block the rest.
     resume: u32,
-    /// Entries written to the current datagram, whose budget is yet to be decremented.
+    /// Entries written to the current datagram, whose remaining transmissions are yet to be
+    /// decremented.
     written: Vec<u32>,
 }
 
@@ -101,7 +107,8 @@ impl TransmitQueue {
         self.len
     }
 
-    /// Returns the highest budget of any entry, or 0 if the queue is empty.
+    /// Returns the highest number of remaining transmissions of any entry, or 0 if the queue is
+    /// empty.
     pub fn highest_budget(&self) -> usize {
         let highest =
             |(word, bits): (usize, &u64)| Some(word * 64 + bits.checked_ilog2()? as usize);
@@ -121,7 +128,8 @@ impl TransmitQueue {
             .is_some_and(|entry| entry.key == key && entry.budget > 0)
     }
 
-    /// Queues `key` behind entries with the same budget, replacing its previous entry.
+    /// Queues `key` for `budget` transmissions, behind other entries with that many left. Any
+    /// previous entry of `key` is replaced.
     pub fn push(&mut self, key: u32, ticket: Ticket, budget: u8) -> Ticket {
         self.remove(key, ticket);
         if budget == 0 {
@@ -132,7 +140,7 @@ impl TransmitQueue {
         Ticket(at)
     }
 
-    /// Removes `key` and returns its remaining budget.
+    /// Removes `key` and returns its remaining transmissions.
     pub fn remove(&mut self, key: u32, ticket: Ticket) -> u8 {
         if !self.contains(key, ticket) {
             return 0;
@@ -142,7 +150,7 @@ impl TransmitQueue {
         budget
     }
 
-    /// Returns the key with the lowest budget, and the oldest among equals.
+    /// Returns the key with the fewest remaining transmissions, and the oldest among equals.
     pub fn lowest(&self) -> Option<u32> {
         let list = self.lists.iter().find(|list| list.head != NONE)?;
         Some(self.entries[list.head as usize].key)
@@ -180,7 +188,7 @@ impl TransmitQueue {
         self.spend();
     }
 
-    /// Decrements the budget of all entries written to the datagram.
+    /// Decrements the remaining transmissions of all entries written to the datagram.
     #[inline]
     fn spend(&mut self) {
         let mut index = 0;
@@ -219,7 +227,8 @@ impl TransmitQueue {
         }
     }
 
-    /// Returns the head of the highest non-empty list below `budget`.
+    /// Returns the first entry in send order that has fewer than `budget` transmissions left, or
+    /// `NONE`.
     #[inline]
     fn highest_below(&self, budget: usize) -> u32 {
         for (word, bits) in self.occupied.iter().enumerate().rev() {
@@ -282,7 +291,7 @@ impl TransmitQueue {
         }
     }
 
-    /// Appends a chain of entries to the list for `budget`.
+    /// Appends a chain of entries to the list of those with `budget` transmissions left.
     #[inline]
     fn append(&mut self, first: u32, last: u32, budget: u8) {
         let list_index = budget as usize;
