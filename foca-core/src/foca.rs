@@ -245,7 +245,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.set_config(now, config)
     }
 
-    /// Replaces the envelope, which adds the checksum or encryption to datagrams, for example to
+    /// Replaces the envelope (the checksum or encryption around each datagram), for example to
     /// rotate keys. Queued datagrams use the new envelope.
     ///
     /// # Errors
