@@ -13,7 +13,7 @@ pub const EVENT_BYTES_MAX: usize = 1_024;
 /// evicted first.
 pub const EVENTS_MAX: usize = 512;
 
-/// Maximum number of its own events that a node can be gossiping at once.
+/// Maximum number of user events sent by this node that can be waiting for gossip at once.
 pub const EVENTS_PENDING_MAX: usize = 64;
 
 /// Maximum size of a query's name and payload together, in bytes. A query must also fit into one
@@ -40,10 +40,10 @@ pub const INCOMING_QUERIES_MAX: usize = 4_096;
 /// Maximum number of incoming queries from one member that can be waiting for a response.
 pub const QUERIES_PER_MEMBER_MAX: usize = 32;
 
-/// Datagram size of this layer while the path to a peer drops larger ones, which is counted in
-/// `mtu_black_holes`.
+/// Size limit, in bytes, that replaces `datagram_bytes_max` for metadata and anti-entropy while the
+/// path to a peer drops larger datagrams. Each such path found is counted in `mtu_black_holes`.
 ///
-/// Events, queries and responses cannot be split and may still exceed it.
+/// Events, queries and responses cannot be split and may still exceed this size.
 pub const FALLBACK_DATAGRAM_BYTES: usize = 1_024;
 
 /// Settings for metadata, events and queries. They may differ between members.

@@ -142,12 +142,12 @@ impl fmt::Debug for QueryError {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct FlushError {
-    /// The number of events in the flush.
+    /// The number of this node's user events that were to be delivered before the leave.
     pub events: usize,
-    /// Whether the flush included this node's metadata.
+    /// Whether this node's metadata was also to be delivered before the leave.
     pub metadata: bool,
-    /// The number of active peers that did not acknowledge everything. Zero if no peer was
-    /// reachable.
+    /// The number of active peers that did not acknowledge all of the events and metadata. Zero if
+    /// no peer was reachable.
     pub peers: usize,
 }
 

@@ -53,28 +53,29 @@ pub struct Meta<I: Identity> {
     pub(crate) suspended: Duration,
     pub(crate) random: Random,
     pub(crate) hashes: Hashes,
-    /// The node's identity as of the last call.
+    /// The node's identity as most recently read from `Foca`, kept to detect a change.
     pub(crate) local_id: I,
-    /// The key of this node's metadata.
+    /// The key under which this node's metadata is stored.
     pub(crate) local_key: Key,
     pub(crate) local: LocalValue,
     pub(crate) local_items: LocalItems,
     pub(crate) flush: Option<Flush<I>>,
     pub(crate) expects_peers: bool,
     pub(crate) store: Store<I>,
-    /// Keys of the items to announce in the next gossip rounds.
+    /// Keys of the metadata values and events to announce in the next gossip rounds.
     pub(crate) gossip_queue: VecDeque<Key>,
     pub(crate) gossip_at: Instant,
     pub(crate) anti_entropy_at: Instant,
     pub(crate) anti_entropy_interval_max: Duration,
-    /// When a peer last reported the same root digest as ours.
+    /// When a peer most recently reported a digest of its whole store that equalled ours.
     pub(crate) last_in_sync: Option<Instant>,
-    /// The number of items found missing since the last anti-entropy round.
+    /// The number of metadata values and events found missing since the previous anti-entropy
+    /// round.
     pub(crate) missing_items: usize,
-    /// Anti-entropy rounds since the last one that found many items missing. It is the exponent of
-    /// the backoff between rounds.
+    /// Number of anti-entropy rounds since one found many values or events missing. The delay
+    /// between rounds doubles with each.
     pub(crate) idle_rounds: u32,
-    /// Consecutive anti-entropy attempts that found no peer supporting this layer.
+    /// Consecutive anti-entropy attempts that found no peer that supports metadata.
     pub(crate) peerless_attempts: u32,
     pub(crate) pulls: Pulls<I>,
     /// The store's size in bytes when a value was last rejected for lack of space.
@@ -208,7 +209,7 @@ impl<I: Identity> Meta<I> {
         self.events.drafts.push_back(bytes.into());
         self.publish_events(now, foca);
         if !self.events.drafts.is_empty() {
-            // The next anti-entropy round fetches the clock.
+            // The event waits for a peer's Lamport clock, which anti-entropy fetches.
             self.expedite_anti_entropy(now);
         }
         Ok(())
@@ -244,7 +245,7 @@ impl<I: Identity> Meta<I> {
             | Event::Renewed(_)
             | Event::Defunct
             | Event::Left => {}
-            // Events were lost or the variant is unknown, so any member may have changed.
+            // Membership events were lost or this one is unknown, so any member may have changed.
             Event::Lost(_) | _ => self.refresh_all_members(now, foca),
         }
     }
@@ -384,10 +385,11 @@ impl<I: Identity> Meta<I> {
         Some((sent.to.clone(), sent.len))
     }
 
-    /// Returns a peer whose path was found to drop datagrams of `datagram_bytes_max`, at most once
-    /// in ten minutes.
+    /// Returns a peer whose network path was found to drop datagrams of `datagram_bytes_max` bytes.
+    /// At most one is reported in ten minutes.
     ///
-    /// Metadata still arrives, but membership messages of that size do not, so warn the operator.
+    /// Metadata still arrives in smaller datagrams, but membership messages of that size are lost,
+    /// so the caller should warn the operator.
     #[must_use]
     pub fn poll_mtu_black_hole(&mut self) -> Option<I::Addr> {
         self.mtu.unreported.take()

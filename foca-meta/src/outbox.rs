@@ -1,7 +1,7 @@
 //! The queue of outgoing messages.
 //!
-//! Messages refer to items by key and are encoded only when they are sent, so they carry the latest
-//! version.
+//! Messages refer to items (metadata values and events) by key and are encoded only when they are
+//! sent, so they carry the latest version.
 
 use alloc::collections::VecDeque;
 
@@ -16,22 +16,24 @@ const MESSAGES_MAX: usize = 65_536;
 pub(crate) enum Message {
     /// The digest of the whole store, which starts an anti-entropy round.
     RootDigest,
-    /// A deliberately wrong root digest, so that the peer responds even if it has the same items.
+    /// A deliberately wrong digest of the whole store, so that the peer responds even if it has the
+    /// same metadata and events.
     SyncCheck,
-    /// The contents of a range: a list of item versions, or the digests of its subranges.
+    /// The contents of a range of the hash space: the versions stored in it, or the digests of its
+    /// subranges.
     Describe(Range),
-    /// A request to list what the peer holds at the position of this item. It always gets a
-    /// response.
+    /// A request that the peer list what it holds at this key's position in the hash space. It
+    /// always gets a response.
     Check(Key),
     /// A `Check` in a datagram of its own, padded to the full size to probe the path MTU.
     PaddedCheck(Key),
-    /// Gossip that announces a recently learned version of an item.
+    /// Gossip that announces a recently learned metadata version or event.
     Announce(Key),
-    /// The stored version of an item, sent during anti-entropy.
+    /// The stored version of a metadata value or event, sent during anti-entropy.
     Have(Key),
-    /// A request for an item, starting at byte `offset`.
+    /// A request for a metadata value or event, starting at byte `offset`.
     Want { key: Key, offset: usize },
-    /// The bytes of an item from `offset` on, in at most `datagrams` datagrams.
+    /// The bytes of a metadata value or event from `offset` on, in at most `datagrams` datagrams.
     Send {
         key: Key,
         offset: usize,
@@ -43,11 +45,12 @@ pub(crate) enum Message {
     Response(u32),
 }
 
-/// Datagrams sent per request for a fragmented item, after the first fragment.
+/// Datagrams sent in response to each request for a fragmented metadata value, except the first
+/// request.
 pub(crate) const DATAGRAMS_PER_WANT: u8 = 8;
 
-/// Returns how many datagrams a request starting at `offset` may receive. The first request gets
-/// one, which reveals the item's length.
+/// Returns how many datagrams may be sent in response to a request for a metadata value from
+/// `offset` on. The first request gets one, which reveals the value's length.
 pub(crate) const fn datagrams_from(offset: usize) -> u8 {
     match offset {
         0 => 1,
@@ -56,7 +59,7 @@ pub(crate) const fn datagrams_from(offset: usize) -> u8 {
 }
 
 impl Message {
-    /// Creates the response to a request for an item from `offset` on.
+    /// Creates the response to a request for a metadata value or event from byte `offset` on.
     pub(crate) const fn send(key: Key, offset: usize) -> Self {
         Self::Send {
             key,
@@ -80,11 +83,13 @@ impl Message {
     }
 }
 
-/// The destination of a message, with its anti-amplification state.
+/// The destination of a message, with the state that limits how much may be sent to it while its
+/// address is unverified.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Peer<I> {
     pub(crate) id: I,
-    /// The address validation token that the peer sent and our reply returns, or 0.
+    /// The address validation token that the peer sent, to be echoed in our reply; 0 if there is
+    /// none.
     pub(crate) echo: u32,
     /// The number of bytes that may still be sent to the peer; `usize::MAX` for no limit.
     pub(crate) room: usize,
@@ -96,7 +101,8 @@ impl<I> Peer<I> {
         self.room != usize::MAX
     }
 
-    /// Creates the destination of an unsolicited message, which has no token and no byte limit.
+    /// Creates the destination of an unsolicited message, which has no address validation token and
+    /// no byte limit.
     pub(crate) const fn unsolicited(id: I) -> Self {
         Self {
             id,

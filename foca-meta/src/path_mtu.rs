@@ -14,18 +14,19 @@ use crate::config::FALLBACK_DATAGRAM_BYTES;
 use crate::outbox::{Message, Outbox, Peer};
 use crate::store::key::{Key, position};
 
-/// The number of large responses that are tracked. The loss of an older one goes unnoticed.
+/// The number of recent large responses that are remembered in order to detect their loss. The loss
+/// of an older one goes unnoticed.
 const RESPONSES_MAX: usize = 256;
 
-/// Pairs of MTU probes to send. A black hole is confirmed if no large probe gets a response and at
-/// least half of the small ones do.
+/// Number of MTU probe pairs, one small and one large, to send. The path is considered to drop
+/// large datagrams if no large probe gets a response and at least half of the small ones do.
 const PROBES: u8 = 12;
 
-/// How long the fallback lasts once a black hole is confirmed.
+/// How long datagrams are kept small once a path is confirmed to drop large ones.
 const FALLBACK_TIME: Duration = Duration::from_secs(600);
 
-/// A probe is a [`Message::Check`], whose response includes the key's position. These two keys tell
-/// the probe sizes apart.
+/// The keys that small and large MTU probes ask about. A probe is a [`Message::Check`], whose
+/// response repeats the key's position in the hash space and so shows which size arrived.
 const SMALL_PROBE: Key = 0xFFFF_FFFC << 32;
 const LARGE_PROBE: Key = 0xFFFF_FFFE << 32;
 
@@ -42,8 +43,8 @@ impl ResponseId {
     }
 }
 
-/// The offset that marks a [`ResponseId`] as an anti-entropy listing. Its digest is then the peer's
-/// root digest.
+/// The offset that marks a [`ResponseId`] as a response in anti-entropy rather than a fragment of a
+/// value. The `digest` field then holds the digest of the peer's whole store.
 const LISTING: usize = usize::MAX;
 
 enum State<I> {
@@ -58,13 +59,14 @@ enum State<I> {
 
 pub(crate) struct PathMtu<I: Identity> {
     state: State<I>,
-    /// When to send the next probes or to end the fallback.
+    /// When to send the next MTU probes, or to return to full-size datagrams.
     pub(crate) due: Instant,
-    /// The destination and first content of recent large responses.
+    /// Recent large responses: the destination of each, and the ID of its first message.
     responses: VecDeque<(I::Addr, ResponseId)>,
-    /// The peer that started the last anti-entropy round, and its root digest.
+    /// The peer that most recently started an anti-entropy round with us, and the digest of its
+    /// store.
     last_round: Option<(I::Addr, u32)>,
-    /// A peer behind a black hole that has not been reported to the application yet.
+    /// A peer whose path drops large datagrams, until it is reported to the application.
     pub(crate) unreported: Option<I::Addr>,
     pub(crate) black_holes: u64,
 }
@@ -102,14 +104,14 @@ impl<I: Identity> PathMtu<I> {
         self.responses.push_back((to.clone(), response));
     }
 
-    /// Handles the start of a peer's anti-entropy round. An unchanged root digest suggests that our
-    /// last listing was lost.
+    /// Handles the start of a peer's anti-entropy round. If the digest of the peer's store is
+    /// unchanged, our response to its previous round was probably lost.
     pub(crate) fn on_round(&mut self, now: Instant, from: &Peer<I>, root_digest: u32) {
         self.on_request(now, from, ResponseId::new(root_digest, LISTING));
         self.last_round = Some((from.id.addr().clone(), root_digest));
     }
 
-    /// Records a listing of items sent to a peer, so that its loss can be detected.
+    /// Records an anti-entropy response sent to a peer, so that its loss can be detected.
     pub(crate) fn on_listing_sent(&mut self, to: &I::Addr, len: usize) {
         let is_large = len > FALLBACK_DATAGRAM_BYTES;
         if let Some((_, digest)) = self.last_round.take_if(|(peer, _)| is_large && peer == to) {
@@ -133,7 +135,7 @@ impl<I: Identity> PathMtu<I> {
         }
     }
 
-    /// Handles a peer's listing of a range, which may be the response to an MTU probe.
+    /// Handles a peer's listing of a hash range, which may be the response to an MTU probe.
     pub(crate) fn on_listing(&mut self, from: &I, range: Range) {
         let State::Probing {
             peer,

@@ -1,10 +1,10 @@
-//! Acknowledged delivery of local events and metadata before a graceful leave.
+//! Flushing: acknowledged delivery of this node's events and metadata before a graceful leave.
 //!
-//! Every peer has to acknowledge every recent item. A quorum is not enough, because its members may
-//! be leaving too and would then relay nothing.
+//! Every peer has to acknowledge every recent item (an event or the metadata value). A quorum is
+//! not enough, because its members may be leaving too and would then relay nothing.
 //!
 //! Acknowledgements use ordinary anti-entropy messages, so peers of all versions send them:
-//! [`Message::Check`] makes a peer list what it holds at an item's position.
+//! [`Message::Check`] makes a peer list what it holds at an item's position in the hash space.
 
 pub(crate) mod state;
 
@@ -21,19 +21,20 @@ use crate::outbox::{Message, Peer};
 use crate::store::key::{Key, is_event};
 use crate::wire::entry::Version;
 
-/// Requests are paced, so that the responses fit into the receive buffer.
+/// Maximum datagrams that a flush sends at once. Its requests are paced so that the responses fit
+/// into the socket's receive buffer.
 const DATAGRAMS_PER_BATCH: usize = 64;
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A conservative estimate of how many items can be checked in one datagram.
+/// A conservative estimate of how many acknowledgement requests fit into one datagram.
 const ITEMS_PER_DATAGRAM: usize = 32;
 
-/// Retransmissions within one `probe_rtt`.
+/// How many times per `probe_rtt` a flush repeats its requests to peers that have not acknowledged.
 const RETRIES_PER_RTT: u32 = 10;
 
-/// Probe periods after which an item that some peer holds no longer needs flushing, because gossip
-/// and anti-entropy will spread it. The limit for metadata is lower, because peers hide it after
-/// the leave anyway.
+/// Probe periods from a peer's first acknowledgement of an event until a leave no longer waits for
+/// that event, because gossip and anti-entropy will spread it. The limit for metadata is lower,
+/// because peers hide a member's metadata after it leaves anyway.
 const EVENT_SETTLE_PERIODS: u32 = 30;
 const VALUE_SETTLE_PERIODS: u32 = 2;
 
@@ -83,8 +84,8 @@ impl<I: Identity> Meta<I> {
         self.continue_flush(now, foca);
     }
 
-    /// Declares that this node is meant to join a cluster, so a flush of events fails if it never
-    /// meets a peer.
+    /// Declares that this node is meant to join a cluster, so that flushing its events before a
+    /// leave fails if the node has never met a peer.
     pub const fn expect_peers(&mut self) {
         self.expects_peers = true;
     }
@@ -129,7 +130,7 @@ impl<I: Identity> Meta<I> {
         now: Instant,
         foca: &mut Foca<I, C, B>,
     ) {
-        // Otherwise a constantly changing value would never finish flushing.
+        // Hold back new metadata, or a constantly changing value would never finish flushing.
         self.local.is_frozen = true;
         let starts_pass = self
             .flush
@@ -166,8 +167,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Announces the items that a peer has not acknowledged, and requests an acknowledgement of
-    /// each.
+    /// Announces the local events and metadata that a peer has not acknowledged, and requests an
+    /// acknowledgement of each.
     fn request_acks<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -188,7 +189,8 @@ impl<I: Identity> Meta<I> {
         self.request_clock(&to);
     }
 
-    /// Records that a peer holds this version of an item, if the item is one of ours.
+    /// Records that a peer holds this version of an event or metadata value, if this node published
+    /// it.
     pub(crate) fn note_holder(&mut self, now: Instant, from: &I, version: Version) {
         let Some(seen) = self.local_items.get_mut(&version.key) else {
             return;
@@ -210,7 +212,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Records that a peer holds all local items, because its root digest equals ours.
+    /// Records that a peer holds all events and metadata that this node published, because the
+    /// digest of the peer's whole store equals ours.
     pub(crate) fn note_equal_store(&mut self, now: Instant) {
         for seen in self.local_items.values_mut() {
             seen.get_or_insert(now);
@@ -260,7 +263,7 @@ impl<I: Identity> Meta<I> {
     }
 }
 
-/// Returns the active peers, except those known not to support this layer.
+/// Returns the active peers, except those known not to support metadata and events.
 fn peers<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
     foca: &Foca<I, C, B>,
 ) -> impl Iterator<Item = &I> {

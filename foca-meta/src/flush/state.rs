@@ -1,4 +1,4 @@
-//! Acknowledgement tracking for a flush.
+//! Tracking of which peers have acknowledged a leaving node's events and metadata.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -7,26 +7,29 @@ use foca_core::{Identity, Instant};
 
 use crate::store::key::Key;
 
-/// The stored items that this node published, and when a peer first acknowledged each.
+/// The stored events and metadata that this node published, and when a peer first acknowledged
+/// each.
 pub(crate) type LocalItems = BTreeMap<Key, Option<Instant>>;
 
-/// The state of a flush.
+/// The progress of delivering this node's events and metadata to all peers before a leave.
 pub(crate) struct Flush<I: Identity> {
     pub(super) deadline: Instant,
     /// When to contact the next batch of peers; [`Instant::MAX`] once the flush has succeeded or
     /// timed out.
     pub(crate) due: Instant,
-    /// The digests that each peer has acknowledged, by address and generation.
+    /// The digests of the events and metadata that each peer has acknowledged, by the peer's
+    /// address and generation.
     pub(super) acks: BTreeMap<(I::Addr, u64), BTreeSet<u32>>,
-    /// Peers that lacked an item when the current pass started, and still do.
+    /// Peers that have yet to acknowledge an event or the metadata, among those selected for the
+    /// current pass of requests.
     pub(super) waiting: BTreeSet<I::Addr>,
-    /// Peers that the current pass has yet to contact.
+    /// Peers that have yet to be sent a request in the current pass over the lagging peers.
     pub(super) queue: Vec<I>,
 }
 
 impl<I: Identity> Flush<I> {
-    /// Stops waiting for a peer that has acknowledged everything or departed. The last one makes
-    /// the flush due immediately.
+    /// Stops waiting for a peer that has acknowledged everything or departed. If no other peer is
+    /// awaited, schedules the next step of the flush immediately.
     pub(crate) fn release(&mut self, now: Instant, addr: &I::Addr) {
         if self.waiting.remove(addr) && self.waiting.is_empty() && self.due != Instant::MAX {
             self.queue.clear();

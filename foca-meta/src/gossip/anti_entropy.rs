@@ -11,17 +11,20 @@ use crate::store::key::Key;
 use crate::wire::entry::Entry;
 use foca_base::range_sums::Range;
 
-/// Interval between anti-entropy rounds if the core has its own anti-entropy disabled.
+/// Interval between anti-entropy rounds for metadata and events if anti-entropy of the member list
+/// is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 
-/// Initial backoff while no peer is known to support this layer.
+/// Initial delay before an anti-entropy round is retried while no peer is known to support
+/// metadata.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 
-/// A round that finds more than one in this many items missing resets the backoff between rounds.
+/// The backoff between anti-entropy rounds is reset when the missing metadata values and events,
+/// multiplied by this number, outnumber the visible ones in the store.
 const MISSING_RATIO: usize = 16;
 
-/// Maximum number of items scanned for one datagram. It equals the capacity of the sender's pull
-/// queue.
+/// Maximum number of stored values and events compared with the listings in one incoming datagram.
+/// The peer cannot queue requests for more than this many anyway.
 const SCANNED_MAX: usize = 16_384;
 
 impl<I: Identity> Meta<I> {
@@ -36,7 +39,8 @@ impl<I: Identity> Meta<I> {
         self.anti_entropy_at = self.anti_entropy_at.min(now + RETRY_MIN);
     }
 
-    /// Sends the root digest to a random peer and schedules the next round.
+    /// Sends the digest of the whole store to a random peer, and schedules the next anti-entropy
+    /// round.
     pub(crate) fn run_anti_entropy<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -103,7 +107,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Tells the peer about the items that are missing from the ranges that it listed in full.
+    /// Tells a peer about the metadata values and events that it lacks, within the hash ranges for
+    /// which it listed all that it holds.
     pub(crate) fn report_unlisted(&mut self, from: &Peer<I>, entries: &[Entry<'_, I>]) {
         // Sorted for binary search.
         let mut listed: Vec<Key> = entries

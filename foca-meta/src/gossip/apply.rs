@@ -10,8 +10,8 @@ use crate::store::key::Key;
 use crate::user_events::{Age, Remembered, UserEvent, is_sent_since};
 use crate::wire::entry::Fragment;
 
-/// Items learned through anti-entropy are gossiped only while the gossip queue is at most this
-/// long. Anti-entropy spreads the rest.
+/// Metadata learned through anti-entropy is gossiped only while the gossip queue has at most this
+/// many entries. Later anti-entropy rounds spread the rest.
 const REPAIR_GOSSIP_QUEUE_MAX: usize = 64;
 
 impl<I: Identity> Meta<I> {
@@ -129,8 +129,8 @@ impl<I: Identity> Meta<I> {
         self.events.handle_timeout(now);
     }
 
-    /// Returns whether a value of `len` bytes fits into the store, evicting hidden metadata if
-    /// necessary.
+    /// Returns whether a metadata value of `len` bytes fits into the store, evicting the metadata
+    /// of inactive or unknown members if necessary.
     fn has_room(&mut self, key: Key, len: usize) -> bool {
         let limit = self.settings.values_bytes_max;
         if self.store.bytes_with(key, len) > limit {

@@ -1,4 +1,4 @@
-//! Dissemination of metadata and events.
+//! Dissemination of metadata values and user events, together called items.
 //!
 //! A node announces new versions to a few random peers (`push`), which request the items that they
 //! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.

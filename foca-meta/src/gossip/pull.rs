@@ -1,4 +1,4 @@
-//! The queue of missing items: request scheduling, retries and reassembly of fragments.
+//! Pulls (requests for missing metadata values and events): scheduling, retries and reassembly.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
@@ -12,44 +12,48 @@ use crate::outbox::{Peer, datagrams_from};
 use crate::store::key::Key;
 use crate::wire::entry::Fragment;
 
-/// Maximum number of missing items that are tracked. A later anti-entropy round finds the rest.
+/// Maximum number of missing metadata values and events that are tracked for fetching. A later
+/// anti-entropy round finds the rest.
 const PULLS_MAX: usize = 16_384;
 
 /// Maximum number of response datagrams in flight, chosen to fit a typical socket receive buffer.
 const EXPECTED_MAX: usize = 64;
 
-/// A first fragment that arrives after its request timed out, as on slow links, is accepted only
-/// while fewer items than this are being reassembled.
+/// Limit on accepting late responses, which are common on slow links. If the first fragment of a
+/// metadata value arrives after its request timed out, it is kept only while fewer values than this
+/// are being reassembled.
 const LATE_PARTIALS_MAX: usize = EXPECTED_MAX / 2;
 
-/// An unannounced item is requested only while fewer pulls than this are pending. When many members
-/// start together, few peers have the missing items, and anti-entropy takes fewer datagrams.
+/// Metadata that no peer has announced is requested from a random peer only while fewer requests
+/// than this are pending. When many members start together, few peers have the missing values, so
+/// anti-entropy finds them with fewer datagrams.
 const UNANNOUNCED_MAX: usize = 2;
 
-/// Maximum number of consecutive requests for an item without progress.
+/// Maximum number of consecutive requests for a metadata value or event that bring no new bytes.
 const ATTEMPTS_MAX: u8 = 8;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Stage {
-    /// The pull is queued at `due`, unless the item has arrived by then.
+    /// The request will be queued at `due`, unless the missing data has arrived by then.
     Delayed,
-    /// The pull is waiting in the request queue.
+    /// The request is queued and has not been sent yet.
     Queued,
     /// A request was sent, and times out at `due`.
     InFlight,
 }
 
-/// The state of fetching one missing item.
+/// The state of fetching one missing metadata value or event.
 pub(crate) struct Pull<I> {
     stage: Stage,
     due: Instant,
     /// Requests sent since the last fragment arrived.
     attempts: u8,
-    /// A peer that has the item, or `None` to try a random one.
+    /// A peer that has the missing value or event, or `None` to try a random peer.
     from: Option<Peer<I>>,
-    /// Whether the item was announced by gossip rather than found by anti-entropy.
+    /// Whether the missing value or event was announced by gossip rather than found by
+    /// anti-entropy.
     pub(crate) is_gossip: bool,
-    /// The fragments received so far, if the item spans several datagrams.
+    /// The fragments received so far, if the metadata value spans several datagrams.
     partial: Option<Partial<I>>,
     /// Response datagrams expected for the request in flight. Kept outside `partial`, which may be
     /// replaced before they arrive.
@@ -62,11 +66,11 @@ struct Partial<I> {
     version: u32,
     total: usize,
     bytes: Vec<u8>,
-    /// The offset of the latest request.
+    /// The byte offset in the value at which the most recent request starts.
     requested_offset: usize,
 }
 
-/// A request for a missing item, ready to be sent.
+/// A request for a missing metadata value or event, ready to be sent.
 pub(crate) struct Request<I> {
     pub(super) key: Key,
     /// The offset of the first missing byte.
@@ -80,9 +84,9 @@ pub(crate) struct Pulls<I> {
     queue: VecDeque<Key>,
     /// Response datagrams expected for all requests in flight.
     expected: usize,
-    /// The number of items being reassembled.
+    /// The number of metadata values being reassembled from fragments.
     partial: usize,
-    /// A lower bound on the earliest `due` of all pulls.
+    /// A lower bound on the time at which the next request is due or times out.
     next: Instant,
     pub(crate) repeated: u64,
     pub(crate) dropped: u64,
@@ -105,7 +109,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
         self.next
     }
 
-    /// Queues a pull for a missing item that the peer `from` has.
+    /// Queues a request for a missing metadata value or event that the peer `from` has.
     pub(crate) fn add_announced(&mut self, key: Key, from: &Peer<I>, is_gossip: bool) {
         let Some(pull) = self.all.get_mut(&key) else {
             self.add(key, Some(from.clone()), Instant::MAX, is_gossip);
@@ -121,8 +125,8 @@ impl<I: Clone + PartialEq> Pulls<I> {
         }
     }
 
-    /// Schedules a pull from a random peer at `due`, for an item that should exist but was never
-    /// announced. Returns `false` if so many are missing that anti-entropy is cheaper.
+    /// Schedules a request to a random peer at `due`, for metadata that should exist but was never
+    /// announced. Returns `false` if so many values are missing that anti-entropy is cheaper.
     pub(crate) fn add_unannounced(&mut self, key: Key, due: Instant) -> bool {
         if self.all.contains_key(&key) {
             return true;
@@ -205,7 +209,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
         None
     }
 
-    /// Removes the pull of an item that has arrived or is no longer needed.
+    /// Stops fetching a metadata value or event that has arrived or is no longer needed.
     pub(crate) fn remove(&mut self, key: Key) -> Option<Pull<I>> {
         let mut pull = self.all.remove(&key)?;
         self.expected -= take(&mut pull.expected);
@@ -292,7 +296,8 @@ impl<I: Clone + PartialEq> Pulls<I> {
         None
     }
 
-    /// Requeues the pulls that are due or have timed out. Returns whether any was abandoned.
+    /// Queues the requests that are due or have timed out. Returns whether any was abandoned after
+    /// too many attempts.
     pub(crate) fn handle_timeout(&mut self, now: Instant) -> bool {
         let dropped = self.dropped;
         let due: Vec<Key> = self

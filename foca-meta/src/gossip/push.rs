@@ -1,4 +1,4 @@
-//! Gossip rounds, which announce new item versions to random peers.
+//! Gossip rounds, which announce new metadata versions and events to random peers.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -15,18 +15,18 @@ use crate::user_events::Age;
 /// Peers contacted per gossip round.
 const FANOUT: usize = 3;
 
-/// Gossip rounds in which an item is announced. About one member in a few thousand misses all of
-/// them and learns the item through anti-entropy.
+/// Number of gossip rounds in which a new metadata value or event is announced. About one member in
+/// a few thousand misses all of these rounds and catches up through anti-entropy.
 const ROUNDS: u8 = 3;
 
-/// Maximum number of items announced per gossip round.
+/// Maximum number of metadata values and events announced per gossip round.
 const ITEMS_PER_ROUND: usize = 100;
 
-/// Failed attempts to find a peer that supports this layer (about five seconds) after which the
-/// node considers itself alone.
+/// Number of failed attempts to find a peer that supports metadata after which the node considers
+/// itself alone. The attempts take about five seconds in total.
 const PEERLESS_ATTEMPTS_MAX: u32 = 8;
 
-/// Interval between gossip rounds if the core has its own gossip disabled.
+/// Interval between gossip rounds for metadata and events if membership gossip is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
 
 impl<I: Identity> Meta<I> {
@@ -49,8 +49,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Returns whether the node has not joined, or has repeatedly found no peer that supports this
-    /// layer.
+    /// Returns whether the node has not joined, or has repeatedly found no peer that supports
+    /// metadata.
     pub(crate) fn is_alone<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
         foca.status() != Status::Joined || self.peerless_attempts >= PEERLESS_ATTEMPTS_MAX
     }
@@ -74,7 +74,7 @@ impl<I: Identity> Meta<I> {
         });
     }
 
-    /// Creates an item with all its gossip rounds ahead of it.
+    /// Creates the store entry for a metadata value or event that has not been gossiped yet.
     pub(crate) fn item(
         &self,
         key: Key,
@@ -93,8 +93,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Makes an item visible and queues it for gossip if it has rounds left. Returns whether it was
-    /// hidden.
+    /// Makes a stored value or event visible to peers, and queues it for gossip if it has gossip
+    /// rounds left. Returns whether it was hidden before.
     pub(crate) fn show_and_gossip<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -128,7 +128,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Runs one gossip round: announces the queued items to a few random peers.
+    /// Runs one gossip round: announces the queued metadata values and events to a few random
+    /// peers.
     pub(crate) fn gossip<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

@@ -9,12 +9,13 @@ use crate::path_mtu::ResponseId;
 use crate::store::key::is_event;
 use crate::wire::entry::{Entry, Version, read};
 
-/// The highest version of our own metadata, as reported by a peer, that we supersede with a higher
-/// one.
+/// When a peer reports a conflicting version of this node's metadata, the node publishes a higher
+/// one. Reported version numbers above this limit are ignored as forged.
 const REPORTED_VERSION_MAX: u32 = u32::MAX / 2;
 
 impl<I: Identity> Meta<I> {
-    /// Processes the datagram that `foca` has just accepted, if it belongs to this layer.
+    /// Processes the datagram that `foca` has just accepted, if it is about metadata, events or
+    /// queries.
     pub fn handle_extension<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -93,8 +94,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Handles a peer's report that it holds this version of an item, and pulls the item if ours is
-    /// missing or older.
+    /// Handles a peer's report that it holds this version of a metadata value or event, and
+    /// requests that version if ours is missing or older.
     fn handle_version(&mut self, now: Instant, from: &Peer<I>, version: Version, is_gossip: bool) {
         self.note_holder(now, &from.id, version);
         let key = version.key;

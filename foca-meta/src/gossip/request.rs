@@ -1,4 +1,4 @@
-//! Transmission of requests for missing items.
+//! Transmission of requests for missing metadata values and events.
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
@@ -7,7 +7,7 @@ use crate::meta::Meta;
 use crate::outbox::{Message, Peer};
 
 impl<I: Identity> Meta<I> {
-    /// Requests missing items, up to the limit on responses in flight.
+    /// Requests missing metadata values and events, up to the limit on responses in flight.
     pub(crate) fn send_pulls<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

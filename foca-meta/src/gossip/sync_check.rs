@@ -1,8 +1,8 @@
 //! Positive confirmation that a peer has the same metadata and events.
 //!
-//! A peer with an equal root digest does not respond in anti-entropy, which looks the same as a
-//! lost datagram. A sync check sends a wrong digest on purpose, so that peers of every version
-//! respond with theirs.
+//! In anti-entropy, a peer whose store has the same digest as ours does not respond, which looks
+//! the same as a lost datagram. A sync check therefore sends a wrong digest on purpose, so that
+//! peers of every version respond with theirs.
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
@@ -26,7 +26,8 @@ impl<I: Identity> Meta<I> {
         true
     }
 
-    /// Returns when a peer last reported the same metadata and events as this node had.
+    /// Returns the most recent time at which a peer reported the same metadata and events as this
+    /// node had.
     #[must_use]
     pub const fn last_in_sync(&self) -> Option<Instant> {
         self.last_in_sync

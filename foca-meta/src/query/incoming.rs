@@ -1,5 +1,5 @@
-//! Incoming queries. The response is cached while the sender may retransmit; after that only the
-//! number is kept.
+//! Incoming queries. A response is cached while the query's sender may retransmit. After that only
+//! the query number is kept, to reject duplicates.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};

@@ -188,8 +188,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Transmits a query if its destination is known to support this layer. Otherwise asks the peer
-    /// whether it does.
+    /// Transmits a query if its destination is known to support queries. Otherwise holds it back
+    /// and asks the peer whether it supports them.
     fn send_query<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -215,7 +215,7 @@ impl<I: Identity> Meta<I> {
     }
 
     /// Transmits or fails the held-back queries whose destination has now shown whether it supports
-    /// this layer.
+    /// queries.
     pub(crate) fn send_held_queries<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

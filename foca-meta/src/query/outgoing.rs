@@ -33,7 +33,8 @@ pub(crate) struct PendingQuery<I> {
     /// Time of the next transmission.
     due: Instant,
     backoff: Duration,
-    /// Whether the peer's last response rejected the query even though our address was validated.
+    /// Whether the peer's most recent response rejected the query even though our address was
+    /// validated, which means that the peer is busy.
     pub(crate) is_rejected: bool,
 }
 
@@ -66,23 +67,23 @@ pub(crate) enum Destination {
 /// Pending outgoing queries, and the results that the application has not read yet.
 pub(crate) struct OutgoingQueries<I> {
     pending: BTreeMap<u32, PendingQuery<I>>,
-    /// Queries that are held back until their destination shows whether it supports this layer.
+    /// Queries that are held back until their destination shows whether it supports queries.
     pub(crate) held: BTreeSet<u32>,
     completed: VecDeque<(u32, Outcome)>,
     next_number: u32,
-    /// A lower bound on the earliest `due` of the pending queries.
+    /// A lower bound on the time at which the next query must be transmitted or times out.
     next: Instant,
     /// Start of the latest pacing interval.
     interval_start: Instant,
-    /// The number of queries scheduled in that interval.
+    /// The number of queries scheduled in the pacing interval that begins at `interval_start`.
     interval_queries: u32,
     pub(crate) repeated: u64,
 }
 
 impl<I: Identity> OutgoingQueries<I> {
     pub(crate) fn new(seed: u64, generation: u64, now: Instant) -> Self {
-        // Peers drop numbers that an earlier process used, so a restart needs new ones even if the
-        // seed is fixed. The hash also keeps the seed secret.
+        // Peers drop query numbers that they have already seen from this address, so a restart
+        // needs new ones even if the seed is fixed. The hash also keeps the seed secret.
         let mut start = SipHasher24::new_with_keys(seed, 4);
         start.write(&generation.to_le_bytes());
         start.write(&now.as_micros().to_le_bytes());
@@ -135,7 +136,8 @@ impl<I: Identity> OutgoingQueries<I> {
         Ok(number)
     }
 
-    /// Reserves a place in a pacing interval and returns the time at which that interval starts.
+    /// Returns when a new query may be sent: the start of the first pacing interval with room for
+    /// it, against which the query is counted.
     fn reserve_interval(&mut self, now: Instant) -> Instant {
         if self.interval_start + PACING_INTERVAL <= now {
             self.interval_start = now;

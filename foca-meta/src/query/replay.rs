@@ -1,36 +1,39 @@
 //! Replay protection for queries whose response is no longer cached.
 //!
-//! A process numbers its queries sequentially from a random start, so the numbers that we have seen
-//! from it form a few ranges. Nothing here expires, because a duplicate can be delayed for any
-//! length of time.
+//! A sender numbers its queries sequentially from a random start, so the numbers that we have seen
+//! from one run of it form a few ranges, together called a window. Nothing here expires, because a
+//! duplicate can be delayed for any length of time.
 //!
-//! Windows are matched by number, not by generation: a process keeps its sequence when it renews
-//! its identity, and an identity without a generation does not reveal a restart.
+//! A query is matched to a window by its number, not by the sender's generation: a process keeps
+//! its sequence when it renews its identity, and an identity without a generation does not reveal a
+//! restart.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-/// Maximum number of sender addresses. The least recently used one is evicted.
+/// Maximum number of addresses whose query numbers are remembered. The least recently used one is
+/// evicted.
 const SENDERS_MAX: usize = 16_384;
 
-/// Maximum number of windows per address, one for each process that ran there. The least recently
-/// used one is evicted.
+/// Maximum number of replay windows per sender address. Each restart of the sender starts a new
+/// window. The least recently used one is evicted.
 const WINDOWS_MAX: usize = 8;
 
-/// Maximum number of ranges per window. Beyond that the oldest gap is closed, so a delayed query
-/// with a number in that gap is dropped.
+/// Maximum number of ranges of seen query numbers per replay window. Beyond that the two oldest
+/// ranges are merged, so a delayed query numbered between them is dropped as a duplicate.
 const RANGES_MAX: usize = 1_024;
 
-/// Maximum number of ranges in all windows. Beyond that a window that grows is trimmed to
-/// [`RANGES_MIN`].
+/// Maximum number of ranges of seen query numbers in all replay windows. Beyond that, a window that
+/// grows is trimmed to [`RANGES_MIN`] ranges.
 const TOTAL_RANGES_MAX: usize = 65_536;
 const RANGES_MIN: usize = 8;
 
-/// A query number further than this from a window is attributed to another process.
+/// A query number further than this from the numbers in a replay window is taken to come from
+/// another run of the sender.
 const GAP_MAX: u64 = 1 << 16;
 
-/// Maximum span of query numbers in one window. Without this limit a window would eventually reject
-/// every number.
+/// Maximum span of query numbers in one replay window. Numbers wrap around, so without this limit a
+/// window would eventually reject every number.
 const SPAN_MAX: u64 = 1 << 24;
 
 /// The numbers of past queries, by sender address.
@@ -40,14 +43,14 @@ pub(crate) struct ReplayFilter<A> {
     lru: BTreeMap<u64, A>,
     inserts: u64,
     ranges: usize,
-    /// The number of senders and windows evicted.
+    /// The number of sender addresses and replay windows evicted.
     pub(crate) evicted: u64,
 }
 
 #[derive(Default)]
 struct Sender {
     used: u64,
-    /// The most recently used window is last.
+    /// One replay window per run of the sender, from least to most recently used.
     windows: Vec<Window>,
 }
 
@@ -111,10 +114,10 @@ impl<A: Clone + Ord> ReplayFilter<A> {
     }
 }
 
-/// The query numbers seen from one process, extended to 64 bits so that they do not wrap.
+/// The query numbers seen from one run of a sender, extended to 64 bits so that they do not wrap.
 struct Window {
     highest: u64,
-    /// Sorted, disjoint and half-open.
+    /// The query numbers seen, as sorted, disjoint, half-open ranges.
     ranges: VecDeque<core::ops::Range<u64>>,
 }
 

@@ -11,10 +11,12 @@ const ADDR_BYTES_MAX: usize = 512;
 /// out of the hash.
 const ID_BYTES_MAX: usize = 1_024;
 
-/// The 64-bit key of a stored item. Its high 32 bits are the item's position in range digests.
+/// The 64-bit key of a stored metadata value or event. Its high 32 bits are its position in the
+/// hash space, which anti-entropy compares range by range.
 pub(crate) type Key = u64;
 
-/// The key bit that distinguishes events from metadata: the lowest bit of the position.
+/// The key bit that is set for events and clear for metadata. It is the lowest bit of the key's
+/// position in the hash space.
 const EVENT: Key = 1 << 32;
 
 pub(crate) const fn position(key: Key) -> u32 {
@@ -33,8 +35,8 @@ pub(crate) struct Hashes {
 
 impl Hashes {
     /// Creates the hashers from
-    /// [`Settings::reconciliation_key`](foca_core::Settings::reconciliation_key). The second
-    /// SipHash key is 2 or 3, because the core uses 0 and 1.
+    /// [`Settings::reconciliation_key`](foca_core::Settings::reconciliation_key). The second half
+    /// of the SipHash key is 2 or 3, because `foca-core` uses 0 and 1.
     pub(crate) fn new(key: u64) -> Self {
         Self {
             keys: SipHasher24::new_with_keys(key, 2),
@@ -69,7 +71,7 @@ impl Hashes {
         hasher.finish() | EVENT
     }
 
-    /// Returns the digest of one version of an item.
+    /// Returns the digest of an event, or of one version of a member's metadata.
     pub(crate) fn digest(&self, key: Key, generation: u64, version: u32, bytes: &[u8]) -> u32 {
         let mut hasher = self.digests;
         hasher.write(&key.to_le_bytes());

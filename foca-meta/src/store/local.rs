@@ -8,8 +8,8 @@ use foca_core::Instant;
 
 use foca_base::random::Random;
 
-/// Estimated overhead of one change per member, in bytes: the announcement, the request and a share
-/// of the headers.
+/// Estimated bytes that each member sends to spread one metadata change, besides the value itself:
+/// the announcement, the request and a share of the headers.
 const CHANGE_BYTES: u64 = 200;
 
 /// Returns the bytes that each member sends to spread a changed value of `len` bytes.
@@ -22,13 +22,15 @@ pub(crate) struct LocalValue {
     pub(crate) version: u32,
     /// The value that will be published as the next version.
     pub(crate) draft: Option<Arc<[u8]>>,
-    /// Whether the draft is held back during a flush.
+    /// Whether the unpublished value is held back, because a flush before a leave is in progress.
     pub(crate) is_frozen: bool,
     /// When the last version was published.
     changed_at: Instant,
-    /// The cost in bytes of all peers' changes since the last version was published.
+    /// The estimated traffic, in bytes, of all peers' metadata changes since this node last
+    /// published.
     spent: u64,
-    /// Jitter, as a percentage of the delay, so that members do not publish in lockstep.
+    /// The percentage by which the rate limit's delay is scaled. It is random, so that members do
+    /// not publish in lockstep.
     jitter_percent: u64,
 }
 
@@ -56,8 +58,8 @@ impl LocalValue {
         self.is_frozen = false;
     }
 
-    /// Returns when the draft may be published: once the rate limit covers it and all peers'
-    /// changes since our last one.
+    /// Returns when the pending value may be published: once enough time has passed since our
+    /// previous version for the rate limit to cover this value and all peers' changes in between.
     pub(crate) fn due(&self, bytes_per_second: NonZeroU32) -> Instant {
         let Some(draft) = self.draft.as_ref().filter(|_| !self.is_frozen) else {
             return Instant::MAX;
@@ -70,7 +72,7 @@ impl LocalValue {
         self.changed_at + Duration::from_micros(micros)
     }
 
-    /// Takes the draft and assigns it the next version number.
+    /// Takes the unpublished value and assigns it the next version number.
     pub(crate) fn publish(&mut self, now: Instant, random: &mut Random) -> Option<Arc<[u8]>> {
         let bytes = self.draft.take()?;
         self.version = self.version.saturating_add(1);

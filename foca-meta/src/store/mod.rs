@@ -14,18 +14,18 @@ use crate::store::key::{Key, position};
 use crate::user_events::Age;
 use foca_base::range_sums::Range;
 
-/// Digests are cached for `2^BUCKET_BITS` equal ranges of positions.
+/// The hash space is split into `2^BUCKET_BITS` equal ranges, whose digests are cached.
 const BUCKET_BITS: u32 = 8;
 
 /// A replicated item: one member's metadata, or one user event.
 pub(crate) struct Item<I> {
-    /// The member that published the item.
+    /// The member that published the metadata value or event.
     pub(crate) owner: I,
     /// The version number of metadata, or the Lamport time of an event.
     pub(crate) version: u32,
     pub(crate) digest: u32,
     pub(crate) bytes: Arc<[u8]>,
-    /// The number of gossip rounds in which the item will still be announced.
+    /// The number of gossip rounds in which the value or event will still be announced.
     pub(crate) rounds_left: u8,
     /// The age of an event; `None` for metadata.
     pub(crate) age: Option<Age>,
@@ -33,21 +33,23 @@ pub(crate) struct Item<I> {
 
 struct Slot<I> {
     item: Item<I>,
-    /// Whether the item is offered to peers. Metadata is hidden while its owner is not active.
+    /// Whether the value or event is offered to peers. Metadata is hidden while its owner is not
+    /// active.
     is_visible: bool,
 }
 
-/// Items by key. Only visible items count towards range digests.
+/// Metadata values and events by key. Only the visible ones, which are offered to peers, count
+/// towards range digests.
 pub(crate) struct Store<I> {
     slots: BTreeMap<Key, Slot<I>>,
     sums: Box<[u32]>,
     visible: usize,
-    /// Memory used by all items, including per-item overhead.
+    /// Bytes of memory used by all stored values and events, including the overhead of each.
     bytes: usize,
 }
 
 impl<I> Store<I> {
-    /// Returns the memory used by an item with `len` bytes of payload.
+    /// Returns the bytes of memory used to store a value or event with `len` bytes of payload.
     const fn cost(len: usize) -> usize {
         len + size_of::<Slot<I>>()
     }
@@ -80,12 +82,12 @@ impl<I> Store<I> {
         self.visible < self.slots.len()
     }
 
-    /// Returns an item, whether it is visible or hidden.
+    /// Returns a stored value or event, even if it is hidden from peers.
     pub(crate) fn any(&self, key: Key) -> Option<&Item<I>> {
         self.slots.get(&key).map(|slot| &slot.item)
     }
 
-    /// Returns an item if it is visible.
+    /// Returns a stored value or event, unless it is hidden from peers.
     pub(crate) fn get(&self, key: Key) -> Option<&Item<I>> {
         let slot = self.slots.get(&key)?;
         slot.is_visible.then_some(&slot.item)
@@ -96,14 +98,15 @@ impl<I> Store<I> {
         slot.is_visible.then_some(&mut slot.item)
     }
 
-    /// Returns the visible items in a range of positions, in key order.
+    /// Returns the visible values and events in a range of the hash space, in key order.
     pub(crate) fn list(&self, range: Range) -> impl Iterator<Item = (Key, &Item<I>)> {
         let slots = self.slots.range(keys(range));
         let visible = slots.filter(|(_, slot)| slot.is_visible);
         visible.map(|(key, slot)| (*key, &slot.item))
     }
 
-    /// Returns the range digest: the wrapping sum of the digests of the visible items in `range`.
+    /// Returns the range digest: the wrapping sum of the digests of the visible values and events
+    /// in a range of the hash space.
     pub(crate) fn sum(&self, range: Range) -> u32 {
         let add = |sum: u32, digest: u32| sum.wrapping_add(digest);
         if range.prefix_bits().is_none_or(|bits| bits > BUCKET_BITS) {
@@ -114,7 +117,7 @@ impl<I> Store<I> {
         self.sums[buckets].iter().copied().fold(0, add)
     }
 
-    /// Inserts or replaces an item. The new item is hidden.
+    /// Inserts or replaces a value or event. It is hidden from peers until `set_visible` is called.
     pub(crate) fn insert(&mut self, key: Key, item: Item<I>) {
         self.remove(key);
         self.bytes += Self::cost(item.bytes.len());
@@ -129,7 +132,7 @@ impl<I> Store<I> {
         Some(slot.item)
     }
 
-    /// Shows or hides an item. Returns whether its visibility changed.
+    /// Sets whether a stored value or event is offered to peers. Returns whether that changed.
     pub(crate) fn set_visible(&mut self, key: Key, is_visible: bool) -> bool {
         let Some(slot) = self.slots.get_mut(&key) else {
             return false;
@@ -149,7 +152,7 @@ impl<I> Store<I> {
         true
     }
 
-    /// Removes the hidden items whose owner `is_wanted` rejects.
+    /// Removes the hidden metadata values for whose owner `is_wanted` returns `false`.
     pub(crate) fn prune_hidden(&mut self, is_wanted: impl Fn(&I) -> bool) {
         if !self.has_hidden() {
             return;
@@ -167,7 +170,7 @@ impl<I> Store<I> {
     }
 }
 
-/// Returns the range of keys that a range of positions covers.
+/// Returns the 64-bit keys that fall into a range of the 32-bit hash space.
 fn keys(range: Range) -> RangeInclusive<Key> {
     u64::from(range.first) << 32..=u64::from(range.last) << 32 | u64::from(u32::MAX)
 }

@@ -19,8 +19,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Shows the metadata of the member at `addr` if its current generation is active, and hides it
-    /// otherwise. Schedules a pull if the value is missing.
+    /// Makes the metadata of the member at `addr` visible if that member is active, and hides it
+    /// otherwise. Schedules a request if the value of the member's current generation is missing.
     pub(crate) fn refresh_member<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

@@ -11,8 +11,8 @@ use foca_core::Instant;
 use crate::config::EVENTS_MAX;
 use crate::store::key::Key;
 
-/// The most that one datagram can advance a synchronized clock, which limits the damage from a
-/// faulty peer.
+/// The most that one datagram can advance the Lamport clock once it is synchronized with the
+/// cluster, which limits the damage from a faulty peer.
 const JUMP_MAX: i64 = 1 << 20;
 
 /// A Lamport time, extended to 64 bits.
@@ -21,7 +21,8 @@ const JUMP_MAX: i64 = 1 << 20;
 /// no maximum time at which a faulty peer could pin all clocks.
 type Time = u64;
 
-/// The clock of a new node. It is 0 on the wire, and leaves room for earlier times.
+/// The initial Lamport clock of a node. Its low 32 bits, which peers see, are 0, and the high bits
+/// leave room for earlier times.
 const FIRST: Time = 1 << 62;
 
 /// An application-defined event that a member broadcast to the cluster.
@@ -52,14 +53,15 @@ pub(crate) struct Remembered {
 pub(crate) struct EventLog<I> {
     /// The latest Lamport time seen.
     clock: Time,
-    /// Whether a peer has reported a clock within [`JUMP_MAX`] of ours.
+    /// Whether a peer has reported a Lamport clock within [`JUMP_MAX`] of ours.
     pub(crate) is_synced: bool,
-    /// The most that the next datagram can move the clock while it is not synchronized.
+    /// The most that the next datagram can move the Lamport clock until it is synchronized.
     jump: i64,
     known: BTreeSet<OrderKey>,
-    /// The latest event evicted from `known`. Events up to this one are rejected as too old.
+    /// The newest event evicted from the deduplication set. Events up to this one in Lamport order
+    /// are rejected as too old.
     last_evicted: OrderKey,
-    /// Local events that wait for the clock to synchronize.
+    /// Local events that cannot be sent until the Lamport clock is synchronized with the cluster.
     pub(crate) drafts: VecDeque<Arc<[u8]>>,
     /// Local events sent before any peer was known, with their send times. They have been delivered
     /// locally, and get a new Lamport time for peers once the clock is synchronized.
@@ -105,7 +107,8 @@ impl<I> EventLog<I> {
         self.clock.wrapping_add_signed(self.ahead(time))
     }
 
-    /// Moves the local clock towards a peer's, by a limited step in case that clock is wrong.
+    /// Moves the local Lamport clock towards a peer's, by a limited step in case the peer's is
+    /// wrong.
     pub(crate) fn observe_clock(&mut self, clock: u32) {
         let ahead = self.ahead(clock);
         self.is_synced |= ahead.abs() <= JUMP_MAX;
@@ -129,7 +132,7 @@ impl<I> EventLog<I> {
         self.drafts.len() + self.backlog.len()
     }
 
-    /// Adds an event to the backlog, which advances the clock as any event does.
+    /// Keeps a local event for sending once a peer is known, and advances the Lamport clock.
     pub(crate) fn defer(&mut self, sent: Instant, bytes: Arc<[u8]>) {
         self.clock += 1;
         self.backlog.push_back((sent, bytes));
@@ -142,7 +145,7 @@ impl<I> EventLog<I> {
         self.known.len()
     }
 
-    /// Returns whether an event with this time is recent enough to be accepted.
+    /// Returns whether an event with this Lamport time is recent enough to be accepted.
     pub(crate) const fn is_wanted(&self, time: u32) -> bool {
         self.time(time) >= self.last_evicted.0
     }

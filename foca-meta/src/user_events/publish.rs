@@ -12,8 +12,8 @@ use crate::meta::Meta;
 use crate::outbox::{Message, Peer};
 use crate::user_events::{Age, UserEvent};
 
-/// Only this many events at the end of the backlog are gossiped, so that it leaves room for new
-/// events. Anti-entropy spreads the rest.
+/// Of the events sent before any peer was known, only this many, the newest, are gossiped, to leave
+/// room for new events. Anti-entropy spreads the rest.
 const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
 
 impl<I: Identity> Meta<I> {
@@ -75,8 +75,8 @@ impl<I: Identity> Meta<I> {
         self.show_and_gossip(now, key, foca);
     }
 
-    /// Forces a response from a peer, to learn its clock, if local events are waiting for one. A
-    /// peer whose root digest equals ours would not respond otherwise.
+    /// Forces a response from a peer if local events are waiting to learn the cluster's Lamport
+    /// clock. A peer with the same metadata and events as ours would not respond otherwise.
     pub(crate) fn request_clock(&mut self, peer: &Peer<I>) {
         if self.events.unpublished() > 0 {
             self.outbox.push(peer, Message::Check(self.local_key));

@@ -18,11 +18,12 @@ use crate::wire::query::Response;
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 
-/// Maximum number of item versions listed for one range. A fuller range is described by the digests
-/// of its subranges.
+/// Maximum number of metadata values and events that anti-entropy lists for one hash range. A range
+/// with more is described by the digests of its subranges.
 const LISTED_MAX: usize = 32;
 
-/// Encodes queued messages into a datagram, looking up the items and queries that they refer to.
+/// Encodes queued messages into a datagram, looking up the metadata, events and queries that they
+/// refer to.
 pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
     /// The current time, including the time that the machine was suspended.
     pub(crate) now: Instant,
@@ -147,8 +148,8 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         }
     }
 
-    /// Writes the item versions in a range if there are few, and the digests of its subranges
-    /// otherwise.
+    /// Describes a hash range for anti-entropy: lists the versions stored in it if there are few,
+    /// and writes the digests of its subranges otherwise.
     fn write_range_contents(
         &self,
         range: Range,
@@ -190,7 +191,8 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         Written::No
     }
 
-    /// Writes an item from `offset` on. An item that fits into one datagram is never fragmented.
+    /// Writes a metadata value or event from byte `offset` on. One that fits into a single datagram
+    /// is never fragmented.
     fn write_item(
         &self,
         key: Key,
@@ -235,16 +237,16 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
     }
 }
 
-/// Writes a deliberately wrong digest for the position of `key`, so that the peer lists what it
-/// holds there.
+/// Writes a deliberately wrong digest for the position of `key` in the hash space, so that the peer
+/// lists what it holds there.
 fn write_check(writer: &mut Writer<'_>, key: Key) -> Option<()> {
     // An empty position has the digest 0.
     const WRONG_SUM: u32 = 1;
     write_sums(writer, Range::of_prefix(position(key), 32)?, &[WRONG_SUM])
 }
 
-/// Writes a check and pads the datagram with entries that every version accepts and that have no
-/// effect.
+/// Writes an MTU probe: the request of `write_check`, padded to a full datagram with entries that
+/// have no effect and that peers of every version accept.
 fn write_padded_check(writer: &mut Writer<'_>, key: Key) -> Option<()> {
     write_check(writer, key)?;
     let range = Range::of_prefix(position(key), 32)?;

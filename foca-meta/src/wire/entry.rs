@@ -16,7 +16,7 @@ use foca_base::range_sums::Range;
 /// formats.
 pub(crate) const FORMAT: u8 = 0;
 
-/// Entry tags. Every entry starts with one.
+/// Type tags: the first byte of each entry in a datagram.
 mod tag {
     pub(super) const SUMS: u8 = 0;
     pub(super) const WHOLE: u8 = 1;
@@ -25,12 +25,12 @@ mod tag {
     pub(super) const WANT: u8 = 4;
     pub(super) const VALUE: u8 = 5;
     pub(super) const EVENT: u8 = 6;
-    /// This tag and all higher ones are followed by the entry's length, so unknown ones can be
-    /// skipped.
+    /// This type tag and all higher ones are followed by the entry's length, so that entries of
+    /// unknown types can be skipped.
     pub(super) const FIRST_WITH_LENGTH: u8 = 128;
 }
 
-/// The key, version number and digest that identify one version of an item.
+/// The key, version number and digest that identify an event or one version of a metadata value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Version {
     pub(crate) key: Key,
@@ -47,7 +47,8 @@ impl Version {
         }
     }
 
-    /// Returns the precedence among versions of one generation's metadata. The greater one wins.
+    /// Returns the sort key that decides between two versions of the metadata of the same member
+    /// and generation. The greater one wins.
     pub(crate) const fn rank(self) -> (u32, u32) {
         (self.version, self.digest)
     }
@@ -66,18 +67,19 @@ pub(crate) struct Fragment<'a, I> {
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Entry<'a, I> {
-    /// The digests of equal subranges of `range`, in order.
+    /// The digests of the equally sized subranges of the hash range `range`, in order.
     Sums {
         range: Range,
         sums: Vec<u32>,
     },
-    /// A marker that this datagram lists every item that the sender has in the range.
+    /// A marker that this datagram lists every metadata value and event that the sender has in the
+    /// hash range.
     Whole(Range),
-    /// Gossip: the sender has recently learned this version of an item.
+    /// Gossip: the sender has recently learned this metadata version or event.
     News(Version),
-    /// Anti-entropy: the sender holds this version of an item.
+    /// Anti-entropy: the sender holds this metadata version or event.
     Have(Version),
-    /// A request for an item, starting at byte `offset`.
+    /// A request for a metadata value or event, starting at byte `offset`.
     Want {
         key: Key,
         offset: usize,
@@ -96,8 +98,8 @@ pub(crate) enum Entry<'a, I> {
     Response(u32, Response<&'a [u8]>),
 }
 
-/// Decodes a payload into the sender's clock and the entries that this version knows. Returns
-/// `None` if it is malformed.
+/// Decodes a payload into the sender's Lamport clock and the entries of known types. Returns `None`
+/// if the payload is malformed.
 pub(crate) fn read<'a, I: Identity, C: Codec<I>>(
     codec: &C,
     content: &'a [u8],

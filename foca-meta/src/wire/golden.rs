@@ -35,7 +35,7 @@ fn item(version: u32, bytes: &[u8], is_event: bool) -> Item<SocketAddr> {
     }
 }
 
-/// Returns a store with metadata at position 2 and an event at position 3.
+/// Returns a store with metadata at position 2 of the hash space and an event at position 3.
 fn store(bytes: &[u8]) -> Store<SocketAddr> {
     let mut store = Store::new();
     for (key, item) in [

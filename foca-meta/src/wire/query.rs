@@ -3,10 +3,10 @@
 use crate::config::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, RESPONSE_BYTES_MAX};
 use foca_base::bytes::{Writer, take, take_u8, take_u32};
 
-/// The entry tag of a query.
+/// The type byte that starts a query in a datagram.
 pub(crate) const QUERY: u8 = 128;
 
-/// The entry tag of a response.
+/// The type byte that starts a query response in a datagram.
 pub(crate) const ANSWER: u8 = 129;
 
 /// The wire form of a query.
@@ -29,8 +29,8 @@ pub(crate) enum Response<B> {
     Pending,
     /// The peer has no handler for queries of this name.
     NoHandler,
-    /// The sender must retry: the query was not accepted, or the result exceeds the byte limit of
-    /// an unverified address.
+    /// The query must be sent again: it was not accepted, or its result exceeds the number of bytes
+    /// that may be sent to an unverified address.
     Retry,
 }
 
