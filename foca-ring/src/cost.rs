@@ -20,10 +20,11 @@ pub(crate) fn draw(name: u64, key: u64) -> f64 {
     (mixed >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// Returns the rendezvous score `-ln(1 - drawn)` of a uniform draw. It is never less than `drawn`.
+/// Returns `-ln(1 - drawn)` for a uniform number in `[0, 1)`: a node's unweighted cost for a key in
+/// rendezvous hashing. The result is never less than `drawn`.
 ///
-/// It uses only basic arithmetic, because the logarithms of different platforms differ in the last
-/// bit.
+/// Only basic arithmetic is used, because the logarithms of different platforms differ in the last
+/// bit and all nodes must compute the same owners.
 pub(crate) fn cost(drawn: f64) -> f64 {
     let mut rest = 1.0 - drawn;
     let mut doublings = 0.0;

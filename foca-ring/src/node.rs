@@ -55,8 +55,7 @@ impl RingNode {
 
     /// Marks the node as departed but expected to return.
     ///
-    /// It keeps its keys, so that none move during a restart, but it is left out of the returned
-    /// owners.
+    /// The node keeps its keys, so that none move during a restart, but `Ring::owners` omits it.
     #[must_use]
     pub fn gone(mut self) -> Self {
         self.is_gone = true;

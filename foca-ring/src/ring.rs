@@ -11,10 +11,10 @@ use crate::cost::{cost, draw, hash};
 /// key the same owners.
 ///
 /// Each node carries a value of type `T`, such as its address. Two rings are equal if their
-/// [`RingNode`]s are, so a restart makes them differ.
+/// [`RingNode`]s are equal. That includes the generation, so restarting a node changes the ring.
 #[derive(Clone, Debug)]
 pub struct Ring<T> {
-    /// Sorted by name.
+    /// The nodes of the ring, sorted by name.
     members: Vec<Member<T>>,
     zones: usize,
 }
@@ -67,10 +67,10 @@ impl<T> Ring<T> {
         owners.map(|owner| &owner.value).collect()
     }
 
-    /// Returns the owners of a key that lack its value, because they did not own it in `before` or
-    /// have restarted since.
+    /// Returns the owners of a key that lack the data stored under it, because they did not own the
+    /// key in the ring `before` or have restarted since.
     ///
-    /// A node that has the value should send it to them.
+    /// A node that has the data should send it to them.
     pub fn moved(&self, before: &Self, key: impl AsRef<[u8]>, count: usize) -> Vec<&T> {
         let key = key.as_ref();
         let had: Vec<_> = before.present(key, count).map(process).collect();
@@ -84,7 +84,7 @@ impl<T> Ring<T> {
         owners.filter(|owner| !owner.node.is_gone)
     }
 
-    /// Returns the owners of a key, including those that are gone.
+    /// Returns the owners of a key, including departed nodes.
     fn assigned(&self, key: u64, count: usize) -> Vec<&Member<T>> {
         let mut owners: Vec<&Member<T>> = Vec::new();
         for taken in 0..count.min(self.members.len()) {
@@ -102,7 +102,7 @@ impl<T> Ring<T> {
         owners
     }
 
-    /// Returns the eligible node with the lowest cost for a key.
+    /// Returns the eligible node with the lowest rendezvous hashing cost for a key.
     fn cheapest(&self, key: u64, is_eligible: impl Fn(&Member<T>) -> bool) -> Option<&Member<T>> {
         let mut least: Option<(f64, &Member<T>)> = None;
         for member in &self.members {
