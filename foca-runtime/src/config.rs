@@ -41,11 +41,13 @@ pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) config: Config,
     pub(crate) codec: C,
     pub(crate) envelope_config: EnvelopeConfig,
-    /// `None` draws a seed from the operating system at startup.
+    /// The seed of the random number generator. `None` draws one from the operating system at
+    /// startup.
     pub(crate) random_seed: Option<u64>,
     pub(crate) seeds: Vec<I::Addr>,
     pub(crate) seed_names: Vec<String>,
-    /// Converts resolved addresses. `Some` whenever there are `seed_names`.
+    /// Converts a resolved socket address to the identity's address type. `Some` whenever there are
+    /// `seed_names`.
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
     pub(crate) resolver: Resolver,
     pub(crate) seed_period: Duration,
@@ -57,8 +59,7 @@ pub(crate) struct CommonConfig<I: Identity, C> {
 }
 
 impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
-    /// Creates a configuration with no seeds, the default cluster tag and the [`Config::lan`]
-    /// preset.
+    /// Creates a configuration with no seeds, no cluster name and the [`Config::lan`] preset.
     pub fn new(identity: I, codec: C) -> Self {
         let common = CommonConfig {
             identity,

@@ -50,7 +50,7 @@ impl LogThrottle {
         std::mem::take(&mut self.suppressed)
     }
 
-    /// Returns the end of the latest window.
+    /// Returns the end of the most recent rate limit window, after which lines are admitted again.
     #[must_use]
     pub const fn window_end(&self) -> Instant {
         self.window_end

@@ -1,4 +1,5 @@
-//! Selection of the datagram envelope from the cluster name, secret and custom envelope settings.
+//! Selection of the envelope (the wrapper that protects each datagram) from the cluster name,
+//! secret and custom envelope settings.
 
 use foca_codec::{CheckedEnvelope, ClusterTag, Plaintext};
 use foca_core::{Accept, Config, Envelope, Instant, Wire};
@@ -11,9 +12,10 @@ use crate::crypto::error::SecretError;
 pub(crate) struct EnvelopeConfig {
     /// The cluster name, unless a later `envelope` call replaced it.
     cluster: Option<String>,
-    /// The custom envelope, unless a later `cluster` call replaced it.
+    /// The application's own datagram wrapper, unless a later `cluster` call replaced it.
     envelope: Option<Box<dyn Envelope>>,
-    /// The builder call that a later one overrode.
+    /// Which of the `cluster` and `envelope` builder calls has no effect, because the other came
+    /// later.
     unused: Option<Call>,
     pub(crate) secret: Option<Secret>,
     pub(crate) plaintext: Option<Plaintext>,
@@ -60,15 +62,15 @@ impl EnvelopeConfig {
         }
     }
 
-    /// Returns whether traffic is unprotected without an explicit opt-out. Always `false` for
-    /// `Wire::Foca2`, which cannot be encrypted.
+    /// Returns whether traffic is unencrypted although the application did not explicitly choose
+    /// that. Always `false` for `Wire::Foca2`, which cannot be encrypted.
     pub(crate) fn is_open(&self, config: &Config) -> bool {
         let is_chosen =
             self.secret.is_some() || self.envelope.is_some() || self.plaintext.is_some();
         !is_chosen && config.wire == Wire::Native
     }
 
-    /// Builds the envelope, and the state for replacing its keys later.
+    /// Builds the wrapper that protects each datagram, and the state for replacing its keys later.
     pub(crate) fn build(
         self,
         now: Instant,

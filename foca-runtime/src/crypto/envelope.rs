@@ -1,4 +1,4 @@
-//! The node's encrypting envelope, with support for key rotation and usage reports.
+//! The wrapper that encrypts the node's datagrams, with support for key rotation and usage reports.
 
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
@@ -11,18 +11,18 @@ use crate::notify::lock;
 
 /// The state needed to replace the keys of a running node.
 pub(crate) struct Encryption {
-    /// The cluster tag that keys are derived for.
+    /// The hash of the cluster name, which is an input to key derivation.
     pub(crate) cluster: ClusterTag,
-    /// Empty if the cluster is unnamed.
+    /// The cluster name. Empty if the cluster is unnamed.
     pub(crate) cluster_name: String,
     pub(crate) plaintext: Plaintext,
-    /// Whether the application supplied a custom envelope.
+    /// Whether the application supplied its own datagram wrapper with `NodeConfig::envelope`.
     pub(crate) is_custom: bool,
     pub(crate) sealed: Option<Arc<Mutex<SealedEnvelope>>>,
 }
 
 impl Encryption {
-    /// Creates an encrypting envelope with the given keys.
+    /// Creates a datagram wrapper that encrypts with the given keys.
     pub(crate) fn seal_with(
         &self,
         now: Instant,
@@ -37,7 +37,7 @@ impl Encryption {
         Ok(Arc::new(Mutex::new(sealed)))
     }
 
-    /// Installs a new envelope, carrying over the state of the previous one.
+    /// Installs a datagram wrapper with new keys, carrying over the state of the previous one.
     pub(crate) fn replace(&mut self, sealed: Arc<Mutex<SealedEnvelope>>) {
         if let Some(former) = &self.sealed {
             lock(&sealed).take_over(&mut lock(former));
@@ -58,10 +58,11 @@ impl Encryption {
     }
 }
 
-/// An [`Envelope`] that lets the protocol core share a `SealedEnvelope` with the node.
+/// An [`Envelope`] that lets the protocol core encrypt and decrypt datagrams with a
+/// `SealedEnvelope` to which the node keeps access, for key rotation and usage reports.
 pub(crate) struct SharedEnvelope {
     sealed: Arc<Mutex<SealedEnvelope>>,
-    /// A copy of the last decrypted payload, which must outlive the lock guard.
+    /// A copy of the most recently decrypted payload, which must outlive the lock guard.
     payload: Vec<u8>,
 }
 

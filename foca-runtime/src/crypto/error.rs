@@ -16,13 +16,14 @@ pub const PASSPHRASE_CHARS_MIN: usize = 12;
 pub enum SecretError {
     /// A passphrase has fewer than [`PASSPHRASE_CHARS_MIN`] characters.
     TooShort,
-    /// A line looks like a key but has this many characters instead of 64.
+    /// A line of the secret looks like a hexadecimal key but has this many characters instead
+    /// of 64.
     Damaged(usize),
     /// A key contains a character that is not a hexadecimal digit.
     NoDigit {
         /// The invalid character.
         char: char,
-        /// Its position in the line, starting at 1.
+        /// The position of the invalid character in the line, starting at 1.
         place: usize,
     },
     /// A key is wrapped across several lines.
@@ -33,7 +34,8 @@ pub enum SecretError {
     Keys(KeysError),
     /// The `plaintext` policy requires a secret, and none is set.
     Missing,
-    /// The node has a custom envelope, which excludes a secret.
+    /// A secret cannot be used, because the application set its own datagram wrapper with
+    /// `NodeConfig::envelope`.
     Envelope,
     /// The system's random source failed.
     Randomness,

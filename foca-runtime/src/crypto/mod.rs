@@ -1,4 +1,4 @@
-//! Encryption keys and datagram envelopes.
+//! Encryption keys, and envelopes: the wrappers that checksum or encrypt each datagram.
 //!
 //! Most applications only need a [`Secret`](crate::Secret), passed to
 //! [`NodeConfig::secret`](crate::NodeConfig::secret).

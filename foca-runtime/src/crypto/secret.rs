@@ -173,8 +173,9 @@ impl Secret {
             .take(KEYS_MAX + 1)
     }
 
-    /// Returns a warning for each passphrase next to a key, which may be an uncommented title. It
-    /// is not an error, because a rotation from a passphrase to a key looks the same.
+    /// Returns a warning for each passphrase in a secret that also has a key, because the
+    /// passphrase may be a title that lacks its `#`. This is not an error, because a rotation from
+    /// a passphrase to a key looks the same.
     fn title_warnings(&self) -> Vec<String> {
         let is_key = |line| parse_hex_key(line).is_some();
         if !self.entries().any(|(_, line)| is_key(line)) {

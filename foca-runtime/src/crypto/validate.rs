@@ -48,7 +48,7 @@ fn decorated_key(line: &str) -> Option<SecretError> {
         .then_some(SecretError::TrailingComment)
 }
 
-/// Returns whether consecutive lines add up to one key that was wrapped.
+/// Returns whether consecutive lines add up to one hexadecimal key that was split by line breaks.
 pub(crate) fn has_wrapped_key<'a>(lines: impl Iterator<Item = &'a str>) -> bool {
     // Running digit counts, one for each line at which the key could start.
     let mut digits: Vec<usize> = Vec::new();

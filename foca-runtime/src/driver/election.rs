@@ -11,7 +11,8 @@ use crate::election::stability::Stability;
 use crate::election::state::ElectionState;
 use crate::node::Node;
 
-/// Minimum delay at which elections treat the driver as stalled, however short the probe period.
+/// Minimum time by which the driver must be overdue before leader election treats it as stalled,
+/// however short the probe period is.
 const STALL_MIN: Duration = Duration::from_secs(1);
 
 impl<I, C, B> Shared<I, C, B>

@@ -117,8 +117,8 @@ impl<I> fmt::Debug for Events<I> {
     }
 }
 
-/// Logs the remedy for an [`Event::Conflict`]. With the `tracing`
-/// feature the core does that.
+/// Logs the remedy for an [`Event::Conflict`]. With the `tracing` feature, `foca-core` logs it
+/// instead.
 #[cfg(not(feature = "tracing"))]
 pub(crate) fn log_conflict<I: foca_core::Identity>(event: &Event<I>) {
     if let Event::Conflict(theirs) = event {

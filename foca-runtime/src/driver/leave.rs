@@ -8,11 +8,12 @@ use foca_meta::FlushError;
 
 use crate::macros::impl_error;
 
-/// Flush timeout of [`Handle::leave`](crate::Handle::leave), in probe periods.
+/// How long [`Handle::leave`](crate::Handle::leave) waits for peers to acknowledge recent user
+/// events and metadata, in probe periods.
 pub(crate) const FLUSH_PERIODS: u32 = 2;
 
-/// Returns the flush deadline for a leave that must finish within `timeout`. The last third is
-/// reserved for the leave notice.
+/// Returns until when a leave that must finish within `timeout` may wait for peers to acknowledge
+/// user events and metadata. The last third of `timeout` is reserved for the leave notice.
 pub(crate) fn flush_deadline(now: Instant, timeout: Duration) -> Instant {
     now + timeout / 3 * 2
 }

@@ -16,8 +16,9 @@ use crate::io::socket_error::SocketError;
 use crate::join::resolver::{Lookup, Resolver};
 use crate::log_throttle::LogThrottle;
 
-/// Maximum number of datagrams received before timers are handled, across polls. It exceeds a
-/// typical socket buffer, so that an ack that has arrived is handled before its timeout.
+/// Maximum number of datagrams that the driver receives before it handles timers, even if it yields
+/// in between. The limit exceeds a typical socket buffer, so that an ack that has arrived is
+/// handled before its timeout.
 pub const RECEIVES_PER_ROUND_MAX: usize = 4_096;
 
 /// Maximum number of datagrams sent before the socket is read again.
@@ -33,7 +34,7 @@ pub const RECEIVE_ERRORS_MAX: usize = 64;
 /// How long receiving pauses after [`RECEIVE_ERRORS_MAX`] consecutive errors.
 pub const RECEIVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// Minimum delay of the driver that is checked for a stall or system suspend.
+/// The driver checks for a process stall or system suspend only if it runs at least this late.
 const STALL_MIN: Duration = Duration::from_secs(1);
 
 /// Receive buffer size that fits any UDP datagram.
@@ -50,14 +51,14 @@ pub(crate) struct IoLoop<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) unsent: Option<(SocketAddr, usize)>,
     send_grace: SendGrace,
     receive_resume_at: Option<Instant>,
-    /// Datagrams received since timers were last handled, if the time budget ran out before the
-    /// socket was empty.
+    /// Datagrams received since timers were last handled. Nonzero only if the driver had to yield
+    /// before the socket was empty.
     read_before: usize,
     /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
-    /// The probe period when the timer was last set.
+    /// The probe period that was in effect when the timer was most recently set.
     probe_period: Duration,
-    /// The total system suspend time at the last check.
+    /// The total time that the machine had been suspended as of the previous check.
     suspended: Duration,
     lookup: Lookup,
 }
@@ -71,7 +72,7 @@ pub(crate) enum Work {
     Done,
     /// A limit was reached, and there is more to do.
     LimitReached,
-    /// The time budget ran out before the socket was drained, so timers must wait.
+    /// The driver must yield before the socket is drained, so timers wait for a later poll.
     TimeUp,
 }
 
@@ -117,8 +118,8 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
         Ok(work)
     }
 
-    /// Registers the waker after an idle round. Returns `false` if a handle used the node during
-    /// the round, so that another is needed.
+    /// Registers the driver's waker after an idle round of the I/O loop. Returns `false` if a
+    /// handle used the node meanwhile, in which case the loop must run again.
     pub(crate) fn park(&self, waker: &Waker) -> bool {
         let is_parked = self.shared.park(waker);
         if is_parked {

@@ -30,7 +30,7 @@ pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) watchdog: Watchdog,
     pub(crate) events: Arc<Watched<EventQueue<I>>>,
     pub(crate) user_events: Arc<Watched<EventLog<I>>>,
-    /// Wakes query streams. The value is whether the driver has stopped.
+    /// Wakes the streams of incoming queries. The flag is `true` once the driver has stopped.
     pub(crate) queries: Arc<Watched<bool>>,
     /// Whether the leave notice has been fully sent, or the driver has stopped.
     pub(crate) leave_done: Arc<Watched<bool>>,
@@ -51,15 +51,15 @@ pub(crate) struct LockedState<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
     /// notice is unsent.
     pub(crate) stop_by: Option<Instant>,
-    /// Created on the first request for a view.
+    /// Maintains the membership view. Created when a view is first requested.
     pub(crate) publisher: Option<Box<dyn Publish<I, C, B>>>,
     pub(crate) stability: Stability,
-    /// Whether the view may need publishing. Most rounds change nothing.
+    /// Whether the view may need publishing. Most rounds of the I/O loop change nothing.
     is_view_dirty: bool,
     was_ready: bool,
     /// The latest known time.
     now: Instant,
-    /// Whether a handle used the node since the driver's last round.
+    /// Whether a handle used the node since the latest round of the I/O loop began.
     touched: bool,
     driver: Option<Waker>,
     /// Membership events taken from the node and not yet published.
@@ -69,11 +69,11 @@ pub(crate) struct LockedState<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) pending_queries: PendingQueries,
     /// Number of live streams of incoming queries.
     pub(crate) query_streams: usize,
-    /// Whether the node has finished the leave of its current identity.
+    /// Whether the node has finished leaving the cluster under its current identity.
     has_left: bool,
-    /// Whether a graceful leave is waiting for its flush.
+    /// Whether a graceful leave is waiting for peers to acknowledge events and metadata.
     pub(crate) is_flushing: bool,
-    /// The error of the latest leave's flush, if it failed.
+    /// Set if peers did not acknowledge all events and metadata before the most recent leave.
     pub(crate) flush_error: Option<FlushError>,
 }
 
@@ -295,7 +295,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
         self.node.poll_transmit(now, out)
     }
 
-    /// Records that the last datagram was sent to `to`.
+    /// Records that the datagram from `next_datagram` was sent to `to`.
     pub(crate) fn sent(&mut self, to: SocketAddr) {
         self.stats.datagrams_sent += 1;
         if self.is_leave_notice {

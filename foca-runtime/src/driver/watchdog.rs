@@ -39,7 +39,7 @@ pub(crate) struct Watchdog {
 }
 
 struct State {
-    /// `None` while the driver is parked without a timer.
+    /// When the driver should run next. `None` while it waits for input without a timer.
     due: Option<Instant>,
     probe_period: Duration,
     driver: Option<Waker>,
@@ -60,7 +60,7 @@ impl Watchdog {
         }
     }
 
-    /// Records the start of a poll. The driver stays due until it parks.
+    /// Records the start of a poll. Until the driver goes idle, its delay is measured from `now`.
     pub(crate) fn on_poll(&self, now: Instant) {
         lock(&self.state).due = Some(now);
     }

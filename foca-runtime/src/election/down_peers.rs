@@ -12,15 +12,15 @@ const OUTAGE_GAP: Duration = Duration::from_secs(60);
 /// The election's record of a peer that was declared down.
 pub(crate) struct DownPeer {
     generation: u64,
-    /// The peer's rank, if it uses leader election.
+    /// The peer's rank in leader election (the lowest leads), if it takes part.
     pub(crate) rank: Option<u64>,
-    /// Number of active members before the outage.
+    /// Number of active members before the series of failures that included this peer.
     members_before: usize,
     /// Lowest number of active members while the peer was down.
     members_during: usize,
-    /// Whether this node, rather than the peer, was cut off from a cluster of more than two. An
-    /// isolated node is slow to declare peers down, and may reconnect before it has lost half of
-    /// them.
+    /// Whether this node, rather than the peer, was cut off from a cluster of more than two
+    /// members. The member counts alone can miss this, because an isolated node is slow to declare
+    /// peers down and may reconnect before it has lost half of them.
     pub(crate) was_isolated: bool,
 }
 
@@ -35,7 +35,8 @@ impl DownPeer {
 /// Peers that are currently down. Bounded by the size of the member table.
 pub(crate) struct DownPeers<I: Identity> {
     absent: BTreeMap<I::Addr, DownPeer>,
-    /// The time of the latest failure, and the number of active members before its outage began.
+    /// The time of the most recent peer failure, and the number of active members before that
+    /// series of failures began.
     outage: Option<(Instant, usize)>,
 }
 

@@ -20,6 +20,6 @@ pub(crate) mod stability;
 pub(crate) mod state;
 pub(crate) mod token;
 
-/// How long a candidate must be first in line before it leads, so that the previous leader has time
-/// to learn of the change.
+/// How long a candidate must be first in the line of succession before it becomes leader, so that
+/// the previous leader has time to learn of the change.
 pub(crate) const HANDOVER_DELAY: Duration = Duration::from_secs(2);

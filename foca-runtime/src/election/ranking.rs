@@ -7,7 +7,8 @@ use std::sync::Arc;
 use crate::election::record::Record;
 use crate::{MemberView, Peer, View};
 
-/// Position in the line of succession: the rank, then the address. The lowest leads.
+/// A member's place in the line of succession: its election rank, then its address. The candidate
+/// with the lowest one leads.
 pub(crate) type Position = (u64, SocketAddr);
 
 /// An active peer that has published an election record.
@@ -16,8 +17,8 @@ pub(crate) struct Participant<I> {
     pub(crate) id: I,
     pub(crate) record: Record,
     pub(crate) rank: u64,
-    /// The peer's view entry when it published its token. The tags in it determine which elections
-    /// the token belongs to.
+    /// The peer's view entry at the time that it published its fencing token. The peer's tags at
+    /// that time determine which elections the token belongs to.
     token_holder: MemberView<I>,
 }
 
@@ -54,7 +55,7 @@ impl<I: Peer> Records<I> {
         (published.max(member.id.generation()), addr)
     }
 
-    /// Iterates over all participants, including this node.
+    /// Iterates over the members that publish an election record, including this node.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Position, &Record)> {
         self.peers
             .iter()
@@ -62,11 +63,12 @@ impl<I: Peer> Records<I> {
             .chain([(self.own_position, &self.own)])
     }
 
-    /// Returns whether some peer has asked the participant at `position` to go to the back of the
-    /// line.
+    /// Returns whether some peer has demoted the member at `position`, that is, asked it to go to
+    /// the back of the line of succession.
     ///
-    /// The halves of an evenly split cluster demote each other. In that case only the senior member
-    /// yields, because the junior one led more recently.
+    /// After an even split of the cluster, members of the two halves demote each other. In that
+    /// case only the one that is further ahead in the line yields, because the other led more
+    /// recently.
     pub(crate) fn is_demoted(&self, position: Position) -> bool {
         let (rank, addr) = position;
         let record = match addr == self.own_position.1 {
@@ -88,24 +90,25 @@ impl<I: Peer> Records<I> {
 pub(crate) struct Standings<I: Peer> {
     pub(crate) view: View<I>,
     pub(crate) records: Arc<Records<I>>,
-    /// View entries that were replaced or removed within the handover delay.
+    /// View entries that were replaced or removed so recently that their members may still consider
+    /// themselves leader, with their places in the line of succession.
     pub(crate) recent: Vec<(Position, MemberView<I>)>,
-    /// [`Tally::legacy_successor`] of the last evaluation.
+    /// [`Tally::legacy_successor`] from the previous evaluation of an election.
     pub(crate) legacy_successor: Option<u64>,
     /// Peers whose election record may still be in flight.
     pub(crate) newcomers: BTreeSet<SocketAddr>,
-    /// Active peers that do not count towards a quorum.
+    /// Active peers that did not respond to a ping, and so do not count towards a quorum.
     pub(crate) unreachable: BTreeSet<SocketAddr>,
 }
 
 /// The result of applying a candidate filter to [`Standings`].
 pub(crate) struct Tally<I> {
     pub(crate) leader: Option<MemberView<I>>,
-    /// The greatest token that an active peer has published as a candidate.
+    /// The greatest fencing token that an active peer has published as a candidate.
     pub(crate) token_floor: u64,
     /// The generation of the next candidate behind this node that publishes no election record.
-    /// Such a peer runs version 0.1.0, ranks by generation, and defers to this node as long as ours
-    /// is lower.
+    /// Such a peer runs version 0.1.0 and orders candidates by generation alone, so it defers to
+    /// this node as long as this node's generation is lower.
     pub(crate) legacy_successor: Option<u64>,
 }
 
@@ -153,8 +156,8 @@ impl<I: Peer> Standings<I> {
         }
     }
 
-    /// Returns whether the member at `first` has been the first candidate for the whole handover
-    /// delay.
+    /// Returns whether the member at `first` has been the first candidate for all of
+    /// `HANDOVER_DELAY`, so that the previous leader has had time to stop.
     fn is_handover_done(
         &self,
         first: Position,

@@ -17,9 +17,10 @@ use crate::node::Node;
 pub(crate) struct ReachabilityCheck<I> {
     /// Pings in flight, by query ID.
     pending: BTreeMap<u32, I>,
-    /// Active participants that did not respond to their last ping.
+    /// Active election participants that did not respond to their most recent ping.
     pub(crate) unreachable: BTreeSet<SocketAddr>,
-    /// The node's total of failed probes when participants were last pinged.
+    /// The node's total of failed probes as of the most recent time that election participants were
+    /// pinged.
     probe_failures: u64,
 }
 
@@ -32,7 +33,8 @@ impl<I: Peer> ReachabilityCheck<I> {
         }
     }
 
-    /// Pings all participants if a probe has failed since the last call.
+    /// Pings all election participants if a failure detector probe has failed since the previous
+    /// call.
     pub(crate) fn run<'a, C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

@@ -3,17 +3,20 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-/// Maximum number of demotions in one record. The rest are published as earlier ones take effect.
+/// Maximum number of peers that one election record asks to go to the back of the line of
+/// succession. Further requests are published as earlier ones take effect.
 pub(crate) const DEMOTIONS_MAX: usize = 16;
 
 /// The published election state of one member. `docs/PROTOCOL.md` specifies the encoding.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Record {
-    /// The member's place in the line of succession, if greater than its generation.
+    /// The member's place in the line of succession, where the lowest leads. The member's
+    /// generation is used instead if that is greater.
     pub(crate) rank: u64,
-    /// The fencing token that successors must exceed. Zero until the participant has led.
+    /// The fencing token that later leaders must exceed. Zero until this member has led.
     pub(crate) token: u64,
-    /// Peers that returned after they were declared down, with the rank that they must give up.
+    /// Peers that must go to the back of the line of succession because they returned after being
+    /// declared down, each with the rank that it must give up.
     pub(crate) demotions: Vec<(SocketAddr, u64)>,
 }
 
@@ -34,7 +37,8 @@ impl Record {
         })
     }
 
-    /// Returns whether this record asks the member at `addr` to give up `rank`.
+    /// Returns whether this record asks the member at `addr`, whose election rank is `rank`, to go
+    /// to the back of the line of succession.
     pub(crate) fn demotes(&self, addr: SocketAddr, rank: u64) -> bool {
         self.demotions
             .iter()

@@ -1,7 +1,7 @@
-//! Tracking of how long the local view has been stable.
+//! Tracking of how long the local membership view has been stable.
 //!
-//! Every node tracks this from startup, so that its first election need not wait for the full
-//! handover delay.
+//! A node reports a leader only after its view has been stable for `HANDOVER_DELAY`. Every node
+//! tracks this from startup, so that its first election need not wait for the full delay.
 
 use foca_core::Instant;
 
@@ -11,8 +11,8 @@ pub(crate) struct Stability {
     initial_generation: u64,
     /// Start of the current period in which the node has been ready without stalling.
     pub(crate) ready_since: Option<Instant>,
-    /// Time of the last event that may have changed the leader without its knowledge: a peer was
-    /// declared down, or the local metadata changed.
+    /// Time of the most recent event that may have replaced a leader without that leader knowing: a
+    /// peer was declared down, or this node's metadata changed.
     pub(crate) changed_at: Instant,
     stalls: u64,
 }
@@ -32,16 +32,16 @@ impl Stability {
         self.changed_at = now;
     }
 
-    /// Records the current readiness. A change in `stalls`, the driver's counter, restarts the
-    /// stable period.
+    /// Records whether the node is ready. The stable period restarts if `stalls`, the driver's
+    /// count of process stalls, has changed.
     pub(crate) fn update(&mut self, now: Instant, is_ready: bool, stalls: u64) {
         let has_stalled = std::mem::replace(&mut self.stalls, stalls) != stalls;
         let since = self.ready_since.filter(|_| !has_stalled);
         self.ready_since = is_ready.then_some(since.unwrap_or(now));
     }
 
-    /// Estimates the wall clock in milliseconds from the initial generation and the elapsed time.
-    /// Reading the real clock would make simulations irreproducible.
+    /// Estimates the Unix time in milliseconds as the node's initial generation (its start time)
+    /// plus the elapsed time. Reading the real clock would make simulations irreproducible.
     pub(crate) fn clock_millis(&self, now: Instant) -> u64 {
         let elapsed = now.duration_since(self.started_at).as_millis() as u64;
         self.initial_generation.saturating_add(elapsed)

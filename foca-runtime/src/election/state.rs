@@ -21,51 +21,51 @@ use crate::{GoneReason, MemberView, Peer, View};
 /// Maximum number of membership changes remembered during the handover delay.
 pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
 
-/// Number of senior participants that demote a peer returning from a partition. Kept small because
-/// each demotion is gossiped to the whole cluster.
+/// Number of members, from the front of the line of succession, that demote a peer returning from a
+/// partition. Kept small because each demotion is gossiped to the whole cluster.
 const WITNESSES: usize = 3;
 
-/// Anti-entropy interval of an election participant, in probe periods. A lost record can leave an
-/// election without a leader, and repair takes ten seconds or more at the default interval.
+/// Anti-entropy interval of an election participant, in probe periods. It is short because a lost
+/// election record can leave no leader, and repair takes ten seconds or more by default.
 const ANTI_ENTROPY_PERIODS: u32 = 2;
 
-/// How long a node that appears to have been in a minority partition waits to be demoted by the
-/// majority. If no demotion arrives, the peers that it lost had crashed.
+/// How long a node that seems to have been on the minority side of a partition waits to be demoted
+/// by its returning peers. If it is not, it assumes that they had failed and demotes them.
 const MINORITY_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) struct ElectionState<I: Peer> {
     records: Arc<Records<I>>,
-    /// The local record as last written to the node's metadata.
+    /// This node's election record as most recently written to its metadata.
     published: Option<Record>,
     identity: I,
     token: Token,
     /// The greatest fencing token of any departed peer.
     departed_token: u64,
-    /// The active peers that this node sends to the back of the line, with their current ranks.
+    /// The active peers that this node asks to give up their election rank, with that rank.
     demotions: BTreeMap<SocketAddr, u64>,
-    /// Demotions that take effect at the given time, unless this node is demoted first.
+    /// Peers to demote at the given time, unless this node is demoted first.
     deferred: VecDeque<(Instant, Position)>,
     down_peers: DownPeers<I>,
-    /// Created once an election requires a quorum.
+    /// Tracks which peers respond to pings. Created once an election requires a quorum.
     reachability: Option<ReachabilityCheck<I>>,
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
     /// Peers that appeared within the handover delay, whose election record may still be in flight.
     newcomers: VecDeque<(Instant, SocketAddr)>,
-    /// The result of the last evaluation: see
+    /// The most recent value of
     /// [`Tally::legacy_successor`](crate::election::ranking::Tally::legacy_successor).
     legacy_successor: Option<u64>,
-    /// The earliest time from which the handover delay is measured.
+    /// No leader is reported until `HANDOVER_DELAY` after this time.
     restarted_at: Instant,
     /// The end of the current handover delay, if one is running.
     settles_at: Option<Instant>,
     is_settled: bool,
-    /// True until the first handover delay ends. Meanwhile this node yields to any existing leader.
+    /// True until this node can first tell who leads. Meanwhile it yields to any existing leader.
     is_newcomer: bool,
-    /// Whether records have changed since the last [`run`](Self::run).
+    /// Whether election records have changed since the previous [`run`](Self::run).
     is_dirty: bool,
     /// Incremented whenever the result of an election may have changed.
     pub(crate) version: u64,
-    /// Number of changes dropped because of [`RECENT_CHANGES_MAX`].
+    /// Number of membership changes dropped because of [`RECENT_CHANGES_MAX`].
     pub(crate) changes_forgotten: u64,
 }
 
@@ -234,10 +234,10 @@ impl<I: Peer> ElectionState<I> {
 
 /// The rank and fencing token of the local node.
 impl<I: Peer> ElectionState<I> {
-    /// Processes the changes since the last call and publishes the local record.
+    /// Processes the changes since the previous call and publishes this node's election record.
     ///
-    /// Returns a new identity to adopt if some peer cannot learn the rank from the record. Peers
-    /// see that as a restart.
+    /// Returns a new identity to adopt if some peer cannot read this node's rank from the record
+    /// and orders candidates by generation instead. Peers see the new identity as a restart.
     pub(crate) fn run<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -379,7 +379,7 @@ impl<I: Peer> ElectionState<I> {
         self.is_newcomer &= !is_settled;
     }
 
-    /// Copies the demotions of the most senior peers into the local record.
+    /// Copies pending demotions into this node's election record, lowest rank first, up to a limit.
     fn list_demotions(&mut self) {
         let mut demotions = Vec::from_iter(self.demotions.clone());
         demotions.sort_unstable_by_key(|(addr, rank)| (*rank, *addr));
@@ -389,7 +389,7 @@ impl<I: Peer> ElectionState<I> {
         }
     }
 
-    /// Moves this node behind every known member, with a rank above `floor`.
+    /// Moves this node to the back of the line of succession, with a rank above `floor`.
     fn move_to_back<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -425,8 +425,7 @@ impl<I: Peer> ElectionState<I> {
         self.is_dirty = true;
     }
 
-    /// Returns the fencing token for this node as leader, and publishes it so that successors
-    /// exceed it.
+    /// Returns this leader's fencing token, and publishes it so that later leaders exceed it.
     pub(crate) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
         self.token.raise_above(floor.max(self.departed_token));
         self.publish_token();
@@ -449,7 +448,7 @@ impl<I: Peer> ElectionState<I> {
         self.move_to_back(now, node, 0);
     }
 
-    /// Raises the fencing token after a rejection that did not reveal the store's token.
+    /// Raises the fencing token after an external store rejected it without revealing its own.
     pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
         self.token
             .raise_blindly(self.departed_token, stability.clock_millis(now));

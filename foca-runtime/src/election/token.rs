@@ -6,30 +6,32 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-/// Range of the jitter added when a token is raised, so that the two sides of a partition do not
-/// pick the same value.
+/// Range of the jitter added when a fencing token is raised, so that the two sides of a partition
+/// do not pick the same value.
 const SPREAD: u64 = 1 << 18;
 
-/// Maximum backoff of [`Token::raise_blindly`]: a day and a half in milliseconds. Without a limit,
-/// an application that steps down after every job would overflow its tokens.
+/// Maximum margin that [`Token::raise_blindly`] adds to a fencing token. Tokens are timestamps in
+/// milliseconds, so this is a day and a half. Without a limit, an application that steps down after
+/// every job would overflow its tokens.
 const BACKOFF_MAX: u64 = 1 << 27;
 
-/// A token that is still in use this long after its first use is assumed to be accepted by the
-/// store.
+/// A fencing token that the application still uses this long after its first use is assumed to have
+/// been accepted by the external store.
 const ACCEPTED_AFTER: Duration = Duration::from_secs(1);
 
 /// A monotonically increasing fencing token.
 pub(crate) struct Token {
     value: u64,
-    /// Distinguishes the jitter of this process from that of all others.
+    /// Seeds the jitter of token increases, so that it differs between nodes and between restarts.
     salt: (SocketAddr, u64),
     backoff: u64,
-    /// When `value` was first and last handed to the application.
+    /// When the current token was first and most recently handed to the application.
     used: Option<(Instant, Instant)>,
 }
 
 impl Token {
-    /// Creates the initial token, which equals the generation for compatibility with version 0.1.0.
+    /// Creates the initial fencing token, which equals the node's generation for compatibility with
+    /// version 0.1.0.
     pub(crate) const fn new(addr: SocketAddr, generation: u64) -> Self {
         Self {
             value: generation,
@@ -61,10 +63,12 @@ impl Token {
         true
     }
 
-    /// Raises the token after a rejection that did not reveal the store's token.
+    /// Raises the fencing token after an external store rejected it without revealing the token
+    /// that the store holds.
     ///
-    /// Jumping to the current time overtakes every writer with a correct clock. To overtake the
-    /// rest, the step doubles for as long as each new token is rejected on first use.
+    /// The token jumps to the current time in milliseconds, which overtakes every writer with a
+    /// correct clock. To overtake writers whose clocks are ahead, a margin is added that doubles
+    /// for as long as each new token is rejected on first use.
     pub(crate) fn raise_blindly(&mut self, floor: u64, clock_millis: u64) {
         self.backoff = match self.used {
             Some((first, last)) if last < first + ACCEPTED_AFTER => {

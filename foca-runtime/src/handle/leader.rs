@@ -12,14 +12,15 @@ use crate::notify::Watch;
 use crate::view::publisher::Latest;
 use crate::{Ended, Handle, MemberView, NodeId, Peer};
 
-/// The credentials of a leader, to pass to a store with every write.
+/// A leader's fencing token and identity. Pass them with every write to an external store, so that
+/// the store can reject writes from an outdated leader.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Leadership {
     /// The fencing token. It exceeds the token of every earlier leader known to this node, and has
     /// the same magnitude as the node's generation.
     pub token: u64,
-    /// Identifies this process, as `ADDRESS#GENERATION`.
+    /// Identifies the leader's process, as `ADDRESS#GENERATION`.
     pub holder: String,
 }
 
@@ -49,13 +50,14 @@ pub struct Election<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts
     is_candidate: Arc<Filter<I>>,
     quorum: usize,
     latest: Watch<Latest<I>>,
-    /// The leader and the local credentials as last reported by [`changed`](Self::changed).
+    /// The leader, and this node's fencing token if it leads, as most recently reported by
+    /// [`changed`](Self::changed).
     seen: (Option<I>, Option<Leadership>),
 }
 
 type Filter<I> = dyn Fn(&MemberView<I>) -> bool + Send + Sync;
 
-/// The current leader, and its credentials if it is this node.
+/// The current leader, and the fencing token if the leader is this node.
 type Outcome<I> = (Option<MemberView<I>>, Option<Leadership>);
 
 impl<I, C, B> Election<I, C, B>
@@ -85,7 +87,8 @@ where
         self.evaluate().0
     }
 
-    /// Returns the fencing credentials if this node is the leader. Call it before every write.
+    /// Returns this node's fencing token and identity if it is the leader. Call it before every
+    /// write to the store that the token protects.
     #[must_use]
     pub fn leadership(&self) -> Option<Leadership> {
         self.evaluate().1
@@ -115,7 +118,8 @@ where
         self.wait_for(|(_, leadership)| leadership).await
     }
 
-    /// Reports that the store rejected a write because it holds `stored_token`.
+    /// Reports that the external store rejected a write because it has seen the fencing token
+    /// `stored_token`.
     ///
     /// This node pauses its leadership for two seconds to learn whether another member has taken
     /// over. If none has, it leads again with a greater token. A `stored_token` below the current
@@ -126,8 +130,8 @@ where
             .elect(|election_state, now, _, _| election_state.on_rejected(now, stored_token));
     }
 
-    /// Moves this node to the back of the line in all its elections, so that the next candidate
-    /// leads.
+    /// Moves this node to the back of the line of succession in all its elections, so that the next
+    /// candidate leads.
     pub fn step_down(&self) {
         // Determines whether the next candidate is a version that cannot read our rank.
         self.evaluate();
@@ -220,12 +224,12 @@ where
         leadership.map(|leadership| leadership.token)
     }
 
-    /// Reports that the store rejected the token from [`leading`](Self::leading), and hands
-    /// leadership to the next candidate.
+    /// Reports that the external store rejected the fencing token from [`leading`](Self::leading),
+    /// and hands leadership to the next candidate.
     ///
-    /// The stored token is unknown, so the next one is a guess: the current time plus a margin that
-    /// grows with each consecutive rejection. Prefer [`Election::rejected`], or
-    /// [`Election::step_down`] for a planned handover.
+    /// The token that the store holds is unknown, so this node's next token is a guess: the current
+    /// time plus a margin that grows with each consecutive rejection. Prefer
+    /// [`Election::rejected`], or [`Election::step_down`] for a planned handover.
     pub fn step_down(&self) {
         self.shared().elect(|election_state, now, node, stability| {
             election_state.step_down(now, node);

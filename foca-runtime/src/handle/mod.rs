@@ -101,8 +101,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         poll_fn(|cx| watch.poll(cx, is_over)).await;
     }
 
-    /// Returns the number of peers that the leave notice was sent to. If it is zero although there
-    /// were peers, they will report this node as failed.
+    /// Returns the number of peers that the leave notice was sent to. If it is zero although the
+    /// node had peers, those peers will report the node as failed.
     #[must_use]
     pub fn leave_recipients(&self) -> usize {
         self.0.lock().leave_recipients.len()
@@ -153,7 +153,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 
     /// Returns the keys of the [`secret`](crate::NodeConfig::secret) in order, each with the number
-    /// of datagrams received under it. If plaintext is accepted, a last entry counts it.
+    /// of datagrams received under it. If unencrypted datagrams are accepted, a final entry counts
+    /// them.
     #[must_use]
     pub fn keys(&self) -> Vec<KeyUse> {
         self.0.command(|state, now| state.node.keys(now))
@@ -351,11 +352,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         })
     }
 
-    /// Returns the seeds as long as no peer has responded, and an empty list after that. A node
-    /// without seeds lists the addresses of its saved members.
+    /// Returns the configured seeds as long as no peer has responded, and an empty list after that.
+    /// A node without seeds lists the addresses of its saved members.
     ///
-    /// If the list is not empty although the node is [`ready`](Self::ready), the node is the first
-    /// member or is cut off from the cluster.
+    /// If the node is [`ready`](Self::ready) and still lists addresses here, it is the first member
+    /// or is cut off from the cluster.
     #[must_use]
     pub fn unreachable_seeds(&self) -> Vec<String> {
         self.0

@@ -10,8 +10,8 @@ use crate::metrics::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
 use crate::{Handle, MemberView, Peer, View};
 
-/// Maximum number of gracefully departed members that get their own series, most recent first.
-/// Failed members are all listed, because alerts name them.
+/// Maximum number of members that left gracefully to get their own Prometheus series; the most
+/// recent are chosen. Every failed member gets one, because alerts need its name.
 const LEFT_LISTED_MAX: usize = 50;
 
 impl<I, C, B> Handle<I, C, B>

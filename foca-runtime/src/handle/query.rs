@@ -241,7 +241,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Query<I, C, B> {
 /// Sends the response to a query, or declines the query when dropped.
 struct Reply<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
-    /// `None` once a response has been sent.
+    /// The query to respond to. `None` once a response has been sent.
     query: Option<foca_meta::UserQuery<I>>,
 }
 

@@ -63,13 +63,14 @@ where
             .command(|state, _| state.departed().is_some_and(|members| members.forget(gone)))
     }
 
-    /// Applies another node's decision to forget the member that it lists as `name` and `id`.
-    /// Returns the removed entries.
+    /// Removes a departed member from this node's view because another node has forgotten it.
+    /// `name` and `id` are the member's name and identity as the other node lists them. Returns the
+    /// removed entries.
     ///
-    /// Unlike [`forget`](Self::forget), this works when the other node is ahead of this one: it
-    /// also covers earlier processes of the member, and one whose failure this node detects within
-    /// the next two minutes. To forget a member cluster-wide, send `name` and `id` in a [user
-    /// event](Self::send_event) and call this on each receiver.
+    /// Unlike [`forget`](Self::forget), this works when the other node has newer information: it
+    /// also removes earlier generations of the member, and still applies if this node only detects
+    /// the failure within the next two minutes. To forget a member cluster-wide, send `name` and
+    /// `id` in a [user event](Self::send_event) and call this on each receiver.
     pub fn forget_member(&self, name: &str, id: &I) -> Vec<Arc<MemberView<I>>> {
         let is_meant = |member: &MemberView<I>| {
             let is_same = match member.name() {

@@ -42,8 +42,8 @@ mod system {
     use nix::sys::socket::sockopt::{Ipv4RecvErr, Ipv6RecvErr};
     use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt};
 
-    /// Maximum attempts per operation. Each pending ICMP error fails one, and more can arrive at
-    /// any time.
+    /// Maximum attempts per socket operation. Each pending ICMP error makes one attempt fail, and
+    /// more errors can arrive at any time.
     const ATTEMPTS_MAX: usize = 4;
 
     pub(super) fn enable(socket: &UdpSocket) {

@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use foca_core::Instant;
 
-/// Length of the grace period, in probe periods.
+/// How long local send errors may persist before they count as packet loss, in probe periods.
 const GRACE_PERIODS: u32 = 10;
 
-/// Probe periods without an error after which the next one starts a new grace period.
+/// Number of probe periods without a local send error after which the next error starts a new grace
+/// period.
 ///
-/// A successful send cannot end a burst, because a filter may affect only some destinations. This
-/// is far longer than the time between two probes of a node with poor local health.
+/// A successful send does not reset the grace period, because a packet filter may affect only some
+/// destinations. The value far exceeds the time between two probes, even on a node that has slowed
+/// its probing because of poor local health, so a persistent error causes no reset.
 const RESET_PERIODS: u32 = 60;
 
 /// Tracks the current burst of local send errors.
@@ -30,7 +32,8 @@ struct Burst {
 }
 
 impl SendGrace {
-    /// Records an error. Returns whether it falls within the grace period.
+    /// Records a local send error. Returns whether it falls within the grace period, in which it
+    /// must not count as packet loss.
     pub(crate) fn on_error(&mut self, now: Instant, probe_period: Duration) -> bool {
         let reset = probe_period.saturating_mul(RESET_PERIODS);
         let first = match &self.burst {

@@ -64,8 +64,8 @@ pub trait Io {
         Duration::ZERO
     }
 
-    /// Returns the local address of the socket, if known. [`start`](crate::start) checks the
-    /// identity against it.
+    /// Returns the local address of the socket, if known. [`start`](crate::start) checks that the
+    /// socket can receive from the IP family of the node's advertised address.
     fn bound_to(&self) -> Option<SocketAddr> {
         None
     }
@@ -80,7 +80,7 @@ pub trait Io {
 
     /// Returns the clock behind [`now`](Self::now), for use by handles on other threads.
     ///
-    /// Without one, commands use the time of the driver's last round, and
+    /// Without one, `Handle` methods use the time at which the driver most recently ran, and
     /// [`Handle::liveness`](crate::Handle::liveness) cannot detect a stall.
     fn clock(&self) -> Option<Clock> {
         None

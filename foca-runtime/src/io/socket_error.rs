@@ -142,7 +142,8 @@ const ERROR_KINDS: [(ErrorKind, SocketError); 12] = [
 
 /// OS error codes that mean that the socket is unusable.
 ///
-/// No code that an ICMP message can produce may be listed, or any router could stop the driver.
+/// Never add a code that an ICMP message can produce, because any router could then stop the
+/// driver.
 #[cfg(unix)]
 const FATAL_CODES: [i32; 6] = [
     libc::EBADF,

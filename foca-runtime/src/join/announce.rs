@@ -9,8 +9,9 @@ use crate::Peer;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::node::Node;
 
-/// Number of peers that a joining node asks per round whether they have found the cluster. More
-/// than one, because saved members may no longer exist.
+/// Number of peers that a joining node asks, with each round of join requests, whether they have
+/// found the cluster. It asks more than one, because members saved before a restart may no longer
+/// exist.
 const PEERS_PER_ROUND: usize = 2;
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
@@ -70,8 +71,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Marks seeds that have become members as responsive. Stops at the first that has not, which
-    /// keeps the cost per datagram constant.
+    /// Marks seeds that have become members as responsive. Stops at the first seed that is not a
+    /// member, which keeps the cost per datagram constant.
     pub(crate) fn mark_responsive_seeds(&mut self, now: Instant) {
         if !self.seeds.is_retrying() && !self.joining.is_newcomer() {
             return;
@@ -91,9 +92,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Ends the wait for seeds once all of them are members.
     ///
-    /// A seed becomes a member halfway through the handshake, before it has sent its peers. Two
-    /// joining nodes could agree on a list that lacks those, so the `Feed` gets one probe timeout
-    /// to arrive. After that, anti-entropy replaces it.
+    /// A seed becomes a member halfway through the join handshake, before it has sent its member
+    /// list (the `Feed` message). Two joining nodes could agree on a list that lacks the seed's
+    /// peers, so this node waits one probe timeout for the `Feed`. After that, it fetches the list
+    /// through anti-entropy.
     fn finish_handshakes(&mut self, now: Instant) {
         let Some(addr) = self.seeds.first_unconfirmed(self.foca.identity().addr()) else {
             return self.establish(now, None);
@@ -123,7 +125,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             && member.is_some_and(|member| member.state.is_active())
     }
 
-    /// Returns whether a seed leads to an active member or to this node.
+    /// Returns whether a seed address belongs to an active member or to this node, possibly as an
+    /// alias.
     fn has_responded(&self, seed: &I::Addr) -> bool {
         let addr = self.seeds.resolve(seed);
         addr == self.foca.identity().addr() || self.is_active(addr) || self.is_active(seed)
@@ -141,7 +144,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Requests a `Feed` from a few peers, which reveals whether they are still joining.
+    /// Sends join requests to a few peers, because each response says whether that peer is itself
+    /// still joining.
     fn poll_peers(&mut self, now: Instant) {
         let members = self.foca.members();
         let spare = members.len().saturating_sub(PEERS_PER_ROUND);

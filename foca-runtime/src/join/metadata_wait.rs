@@ -9,31 +9,34 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 use foca_meta::Meta;
 
-/// Minimum wait for a member without metadata, which may be about to publish some.
+/// Minimum time that readiness waits for a member without metadata, which may be about to publish
+/// some.
 pub(crate) const META_WAIT: Duration = Duration::from_secs(1);
 
-/// Interval between metadata sync checks, and from the last new value to the first check.
+/// Interval between comparisons of our metadata with a peer's while the node waits to become ready.
+/// The first comparison comes this long after the most recent new value.
 const CHECK_PERIOD: Duration = Duration::from_millis(200);
 
-/// Number of sync checks without a new value after which the node stops waiting, because digests
-/// may never match under constant updates. Counting checks instead of time keeps a stall from using
-/// up the wait.
+/// Number of metadata comparisons without a new value after which the node stops waiting to become
+/// ready, because digests may never match under constant updates. Counting comparisons instead of
+/// time keeps a process stall from using up the wait.
 const CHECKS_MAX: usize = 25;
 
 /// Replaces [`CHECKS_MAX`] while no peer is known to support metadata.
 const CHECKS_WITHOUT_PEER_MAX: usize = 4;
 
-/// Number of peers asked per sync check whether they support metadata.
+/// Number of peers that are asked whether they support metadata each time that a joining node
+/// checks for missing values.
 const GREETINGS_PER_CHECK: usize = 8;
 
 pub(crate) struct MetadataWait {
     started: Instant,
-    /// The lowest number of missing values so far. Only a new minimum is progress, so churn cannot
-    /// prolong the wait forever.
+    /// The lowest number of peers with missing metadata so far. Only a new minimum counts as
+    /// progress, so that membership churn cannot prolong the wait forever.
     fewest_missing: usize,
     progress_at: Instant,
     check_at: Instant,
-    /// Checks since the last progress.
+    /// Number of sync checks since `fewest_missing` most recently decreased.
     checks: usize,
     has_peer: bool,
     /// Whether the wait ended at [`CHECKS_MAX`].
@@ -53,7 +56,8 @@ impl MetadataWait {
         }
     }
 
-    /// Returns whether the wait is over, and sends a sync check if one is due.
+    /// Returns whether the wait for peers' metadata is over, and requests a peer's digests if a
+    /// comparison is due.
     pub(crate) fn poll<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

@@ -23,12 +23,13 @@ pub(crate) struct JoinProgress {
     pub(crate) seeds: Vec<String>,
     /// The addresses of the active saved members, if there are no seeds.
     pub(super) saved: Vec<String>,
-    /// The join timeout. It is also the delay of the first warning, which then doubles.
+    /// How long to wait for unresponsive seeds. The first warning about them comes after the same
+    /// time, and the interval between warnings then doubles.
     pub(super) join_timeout: Duration,
     pub(super) status: Status,
-    /// Time of the last status change.
+    /// When the node's membership status most recently changed.
     pub(super) since: Instant,
-    /// When the next warning is due.
+    /// When the next warning about unresponsive seeds is due.
     due: Option<Instant>,
     /// Whether to log the next join. Only the first join and those after a warning are logged,
     /// because unauthenticated senders can fake members that come and go.
@@ -41,17 +42,17 @@ pub(crate) struct JoinProgress {
     /// Deadline for the remaining join handshakes once all seeds have responded. It is polled by
     /// the periodic readiness check.
     pub(super) handshakes_until: Option<Instant>,
-    /// Once set, stays set until the node leaves.
+    /// Whether the node is ready. Once set, it stays set until the node leaves.
     pub(super) is_ready: bool,
     /// When the node found the cluster or, before that, its first peer.
     pub(super) contacted_at: Option<Instant>,
     /// Number of anti-entropy rounds that found a peer with the same member list.
     equal: u64,
-    /// Time of the latest such round.
+    /// When an anti-entropy round most recently found a peer with the same member list.
     pub(super) agreed: Option<Instant>,
-    /// Whether such a round happened since the node found the cluster.
+    /// Whether a peer has had the same member list since this node found the cluster.
     pub(super) has_agreed: bool,
-    /// Present while metadata is all that readiness still waits for.
+    /// The wait for peers' metadata. Present only while all other conditions for readiness are met.
     pub(super) metadata: Option<MetadataWait>,
     pub(crate) metadata_timeouts: u64,
     /// Time of the next readiness check.

@@ -33,7 +33,8 @@ pub enum Readiness {
     },
     /// Only peers that are themselves still joining have responded.
     AwaitingSeeds {
-        /// The seeds that have not responded. Empty if only a seed's member list is outstanding.
+        /// The seeds that have not responded. Empty if all have, but one has yet to send its member
+        /// list.
         seeds: Vec<String>,
     },
     /// No anti-entropy round has found a peer with the same member list yet.
@@ -131,7 +132,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Returns the seeds, or else the saved members, as long as no peer has responded.
+    /// Returns the addresses that the node tries to join through (its seeds, or else its saved
+    /// members) as long as no peer has responded.
     pub(crate) fn unreachable_seeds(&mut self, now: Instant) -> Vec<String> {
         self.sync_status(now);
         let joining = &self.joining;

@@ -1,4 +1,5 @@
-//! Tracking of redirected join requests.
+//! Tracking of join redirects, with which a member that was contacted at another address names its
+//! advertised one.
 
 use std::collections::VecDeque;
 
@@ -7,11 +8,13 @@ use foca_core::Instant;
 use crate::join::schedule::SEEDS_PER_ROUND_MAX;
 use crate::log_throttle::LogThrottle;
 
-/// The state for following redirects, and for noticing peers that do not follow ours.
+/// The state for following join redirects, and for noticing peers that ignore this node's
+/// redirects.
 pub(crate) struct Redirects<A> {
     /// Targets of recent explicit join requests, from which a redirect is accepted.
     pub(super) joins: VecDeque<A>,
-    /// A peer that announces to an alias of this node, and when it first did.
+    /// A peer that sends join requests to an address of this node other than the advertised one,
+    /// and when it first did.
     pub(super) watched: Option<(A, Instant)>,
     pub(super) throttle: LogThrottle,
 }

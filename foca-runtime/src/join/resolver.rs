@@ -63,8 +63,8 @@ impl Lookup {
         }
     }
 
-    /// Starts resolving the names that are not already in progress. Returns the number of queued
-    /// names.
+    /// Starts resolving the names that are not already in progress. Returns the number of names
+    /// that have to wait because `LOOKUPS_MAX` lookups are running.
     pub(crate) fn start(&mut self, names: Vec<String>) -> usize {
         for name in names {
             if !self.running.contains(&name) && !self.waiting.contains(&name) {

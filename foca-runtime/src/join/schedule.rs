@@ -26,17 +26,18 @@ pub(crate) struct Seeds<A> {
     /// Seeds without a completed join handshake in either direction since the node started or
     /// rejoined.
     unconfirmed: BTreeSet<A>,
-    /// The advertised address behind each seed that is an alias.
+    /// The advertised address of each seed that is configured under a different address.
     aliases: BTreeMap<A, A>,
-    /// Whether the next round is an early retry of the unresponsive seeds.
+    /// Whether the next round of join requests is an early retry, sent only to unresponsive seeds.
     is_retrying: bool,
-    /// Whether the names are due for resolution.
+    /// Whether the seed host names are due for resolution.
     is_lookup_due: bool,
-    /// Index of the first seed of the next round.
+    /// Index of the seed with which the next round of join requests starts.
     cursor: usize,
     due: Option<Instant>,
     status: Status,
-    /// Number of rounds since the status changed, which determines the backoff.
+    /// Number of rounds of join requests since the node's status changed, which determines the
+    /// backoff.
     attempts: u32,
     period: Duration,
     random: u64,
@@ -44,9 +45,9 @@ pub(crate) struct Seeds<A> {
 
 /// The resolution state of a seed host name.
 struct Name<A> {
-    /// The addresses of the last successful lookup.
+    /// The addresses from the most recent successful lookup.
     addrs: Vec<A>,
-    /// Whether the last lookup found no usable address.
+    /// Whether the most recent lookup found no usable address.
     is_missing: bool,
 }
 
@@ -85,7 +86,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.due
     }
 
-    /// Reschedules the next round if the status of the node has changed.
+    /// Reschedules the next round of join requests if the status of the node has changed.
     pub(crate) fn observe(&mut self, now: Instant, status: Status, config: &Config) {
         if status == self.status || (self.addrs.is_empty() && self.names.is_empty()) {
             return;
@@ -99,7 +100,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.schedule(now, config);
     }
 
-    /// Returns the seeds to contact now, or none if no round is due.
+    /// Returns the seeds to send join requests to now, which is none before the next round is due.
     pub(crate) fn handle_timeout(&mut self, now: Instant, config: &Config) -> Vec<A> {
         if self.due.is_none_or(|due| now < due) {
             return Vec::new();
@@ -189,8 +190,8 @@ impl<A: Clone + Ord> Seeds<A> {
         self.aliases.iter()
     }
 
-    /// Records the advertised address behind `alias`. Only seeds are recorded, which bounds the
-    /// map.
+    /// Records that the member reached at `alias` advertises another address. Only seeds are
+    /// recorded, which bounds the size of the map.
     pub(crate) fn set_alias(&mut self, alias: &A, advertised: A) {
         if *alias != advertised && self.iter().any(|seed| seed == alias) {
             self.aliases.insert(alias.clone(), advertised);
@@ -201,7 +202,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.aliases.remove(alias);
     }
 
-    /// Returns the names to resolve, once per round.
+    /// Returns the seed host names to resolve, once per round of join requests.
     pub(crate) fn poll_lookup(&mut self) -> Option<Vec<String>> {
         std::mem::take(&mut self.is_lookup_due).then(|| self.names.keys().cloned().collect())
     }
@@ -226,8 +227,8 @@ impl<A: Clone + Ord> Seeds<A> {
         new
     }
 
-    /// Records a failed lookup, keeping the name's previous addresses. Returns `true` unless the
-    /// previous lookup failed too.
+    /// Records a failed lookup, keeping the name's previous addresses. Returns `true` for the first
+    /// failure in a row, which should be logged.
     pub(crate) fn lookup_failed(&mut self, name: &str) -> bool {
         let known = self.names.get_mut(name);
         known.is_some_and(|known| !std::mem::replace(&mut known.is_missing, true))

@@ -10,8 +10,8 @@ use crate::join::schedule::SEEDS_PER_ROUND_MAX;
 use crate::log_throttle::LOG_INTERVAL;
 use crate::node::Node;
 
-/// How long a peer must keep sending join requests to an alias of this node before a warning is
-/// logged.
+/// How long a peer must keep sending join requests to an address of this node other than the
+/// advertised one before a warning is logged.
 const REDIRECT_GRACE: Duration = Duration::from_secs(2);
 
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
@@ -31,8 +31,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Returns whether a seed is certainly this node. A non-loopback alias may be a load balancer,
-    /// which can pick another member next time.
+    /// Returns whether a seed is certainly this node. A non-loopback address that has reached this
+    /// node does not count, because it may be a load balancer that picks another member next time.
     pub(crate) fn is_self(&self, seed: &I::Addr) -> bool {
         let own = self.foca.identity().addr();
         let ip = || seed.clone().into().ip().to_canonical();
@@ -53,8 +53,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Announces to `advertised` if the redirect matches a pending join request. Any other redirect
-    /// may stem from an `Announce` that was replayed to another node.
+    /// Sends a join request to `advertised` if the redirect that names it matches a pending join
+    /// request. Any other redirect is ignored, because it may stem from an `Announce` that was
+    /// replayed to another node.
     fn follow_redirect(&mut self, now: Instant, advertised: &I::Addr, nonce: u32) {
         let Some(alias) = self.pending_attempt(now, nonce).cloned() else {
             return;
@@ -69,7 +70,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Returns the address that `nonce` was sent to, unless it already leads to an active member.
+    /// Returns the address to which the join request with `nonce` was sent, unless that address
+    /// already leads to an active member.
     fn pending_attempt(&self, now: Instant, nonce: u32) -> Option<&I::Addr> {
         self.seeds.iter().chain(&self.redirects.joins).find(|addr| {
             !self.is_active(addr)
@@ -90,8 +92,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Warns about a peer that keeps announcing to an alias of this node instead of following the
-    /// redirect.
+    /// Warns about a peer that keeps sending join requests to `alias` instead of following the
+    /// redirect to this node's advertised address.
     fn watch_joiner(&mut self, now: Instant, joiner: &I::Addr, alias: I::Addr) {
         if self.is_active(joiner) {
             return;

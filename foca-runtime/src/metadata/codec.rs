@@ -32,15 +32,17 @@ impl Encoded {
 /// do not round-trip.
 #[derive(Default)]
 pub(crate) struct ValueDecoder {
-    /// The last value sent by this node, kept until its type is first decoded.
+    /// The value that this node sent most recently, kept to check that it decodes once the
+    /// application reads a value of the same type.
     sent: Mutex<Option<Encoded>>,
     is_reported: AtomicBool,
     undecodable: AtomicU64,
 }
 
 impl ValueDecoder {
-    /// Keeps an outgoing value for a round-trip check. The check has to wait for a reader, because
-    /// only readers have a `Deserialize` bound.
+    /// Keeps an outgoing value in order to check later that it can be decoded. The check has to
+    /// wait until the application reads that type, because only then is there a `Deserialize`
+    /// bound.
     pub(crate) fn send(&self, value: Encoded) {
         *lock(&self.sent) = Some(value);
     }

@@ -19,10 +19,11 @@ pub(crate) const NAME: &str = "name";
 /// The key of the tag that holds the election record. It is always encoded last.
 const ELECTION: &str = "_election";
 
-/// Suffix of a value that has tags. No string ends like this, because `FF` never occurs in UTF-8.
+/// The final bytes of a metadata value that includes tags. No string ends like this, because `FF`
+/// never occurs in UTF-8.
 const MARK: [u8; 4] = [0xFF, 0xF0, 0xCA, 0x01];
 
-/// Size of the trailer: the length of the tags, then [`MARK`].
+/// Size of the trailer that follows the tags in a metadata value: their length, then [`MARK`].
 const TRAILER_BYTES: usize = 2 + MARK.len();
 
 /// The metadata that the local node publishes.
@@ -30,7 +31,7 @@ const TRAILER_BYTES: usize = 2 + MARK.len();
 pub(crate) struct LocalMetadata {
     /// The application's typed metadata, encoded.
     pub(crate) typed: Vec<u8>,
-    /// Kept apart from `tags`, so that replacing them keeps the name.
+    /// The member name. Kept apart from `tags`, so that replacing the tags keeps the name.
     pub(crate) name: Option<String>,
     pub(crate) tags: Tags,
     /// The election record, once the node uses elections.
@@ -81,8 +82,8 @@ fn join(typed: &[u8], tags: &[(&str, &str)]) -> Result<Vec<u8>, MetaError> {
     }
 }
 
-/// Splits the election record off a value, so that a change of leader does not appear as a metadata
-/// change.
+/// Splits the election record off a metadata value, so that a change of leader does not appear as a
+/// metadata change.
 pub(crate) fn split_election(value: &[u8]) -> Option<(Vec<u8>, &str)> {
     let (typed, tags) = split(value)?;
     let tags: Vec<(&str, &str)> = postcard::from_bytes(tags).ok()?;

@@ -48,7 +48,7 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) own: Box<LocalMetadata>,
     pub(crate) meta_decoder: Arc<ValueDecoder>,
     pub(crate) event_decoder: Arc<ValueDecoder>,
-    /// The time of the last input.
+    /// The `now` of the most recent input.
     pub(crate) now: Instant,
     pub(crate) isolation: IsolationDetector,
     pub(crate) retention: Retention,
@@ -63,7 +63,7 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     reject_log: RejectLog,
     /// Throttles the warning that peers suspected this node.
     suspicion_log: LogThrottle,
-    /// The last seen value of `Stats::refutations`.
+    /// The most recently seen value of `Stats::refutations`, kept to notice new suspicions.
     refutations: u64,
     pub(crate) sealing: Encryption,
 }

@@ -10,8 +10,9 @@ use crate::log_throttle::LOG_INTERVAL;
 use crate::metadata::tags::{NAME, tags};
 use crate::text::sanitize;
 
-/// How long two members may share a name without a conflict. A member that restarts at another
-/// address appears before its old process is declared down.
+/// How long two members may share a name before that counts as a conflict. Some overlap is normal,
+/// because a member that restarts at another address appears before its old identity is declared
+/// down.
 pub(crate) const NAME_OVERLAP_MAX: Duration = Duration::from_secs(30);
 
 /// Interval between name conflict checks.

@@ -2,8 +2,8 @@
 
 use std::time::SystemTime;
 
-/// Maximum number of peers whose failed probes are tracked. The least recently failed is evicted
-/// first.
+/// Maximum number of peers whose failed probes are tracked. The peer whose most recent failure is
+/// oldest is evicted first.
 pub const PROBE_FAILURES_MAX: usize = 256;
 
 /// The probes from this node that one peer did not acknowledge.

@@ -19,7 +19,8 @@ pub(crate) struct RejectLog {
     throttle: LogThrottle,
 }
 
-/// The number of datagrams rejected for one reason, with the sender and key of the latest.
+/// The number of datagrams rejected for one reason, with the sender and encryption key ID of the
+/// most recent one.
 #[derive(Default)]
 struct Rejected {
     datagrams: u64,

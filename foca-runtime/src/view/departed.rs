@@ -10,21 +10,22 @@ use crate::node::name_conflict::NAME_OVERLAP_MAX;
 use crate::view::treap::{self, Tree};
 use crate::{GoneReason, MemberView, View};
 
-/// Maximum number of departed members in [`View::gone`](crate::View::gone). Members that left are
-/// evicted before failed ones, oldest first.
+/// Maximum number of departed members in [`View::gone`](crate::View::gone). Members that left
+/// gracefully are evicted before failed ones, oldest first.
 pub const GONE_MAX: usize = 1_024;
 
-/// Maximum total size of the metadata in [`View::gone`](crate::View::gone). Members are evicted in
-/// the same order as for [`GONE_MAX`].
+/// Maximum total size of the metadata in [`View::gone`](crate::View::gone), in bytes. Members are
+/// evicted in the same order as for [`GONE_MAX`].
 pub const GONE_BYTES_MAX: usize = 4_194_304;
 
-/// Maximum number of recently named members tracked to recognise that a departing member was
-/// replaced.
+/// Maximum number of members remembered as having recently acquired a name. They are tracked to
+/// recognise when a departing member's name has been taken over by a replacement.
 const NAMED_MAX: usize = 1_024;
 
-/// How long a forgotten process is kept out of the departed list. This node may not have detected
-/// its failure yet, or a partitioned peer may briefly revive it. If it departs after that, it was
-/// evidently alive.
+/// How long a member that the application has forgotten is kept out of the list of departed
+/// members. The delay is needed because this node may not have detected the failure yet, or a
+/// partitioned peer may briefly revive the member. A member that departs later than this was
+/// evidently alive, and is listed.
 const FORGET_WINDOW: Duration = Duration::from_secs(120);
 
 /// How long departed members are retained.
@@ -39,14 +40,15 @@ type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
 
 pub(crate) struct Departed<I: Identity> {
     retention: Retention,
-    /// The members of both queues, indexed by address for views.
+    /// The members in `failed` and `left`, indexed by address for views.
     members: Tree<I>,
     failed: Queue<I>,
     left: Queue<I>,
     meta_bytes: usize,
     /// Active members that recently acquired a name, and when.
     named: VecDeque<(Instant, I)>,
-    /// Processes forgotten within [`FORGET_WINDOW`], and when. At most [`GONE_MAX`].
+    /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
+    /// [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,
     /// Number of members evicted before their retention time.
     pub(crate) dropped: u64,
@@ -120,8 +122,8 @@ impl<I: Identity> Departed<I> {
         }
     }
 
-    /// Removes the departed entries that an active member succeeds, now that its name is known.
-    /// `before` is the roster's previous entry at its address.
+    /// Removes the entries of departed members that the active `member` replaces, now that its name
+    /// is known. `before` is the entry previously listed at its address.
     pub(crate) fn on_identified(
         &mut self,
         now: Instant,
@@ -175,7 +177,8 @@ impl<I: Identity> Departed<I> {
         !self.remove_if(|member| member.id == *id).is_empty()
     }
 
-    /// Prevents this process from being retained if it departs within [`FORGET_WINDOW`].
+    /// Keeps the member with this identity out of the departed list if it departs within
+    /// [`FORGET_WINDOW`].
     pub(crate) fn forget_on_departure(&mut self, now: Instant, id: &I) {
         self.names_forgotten += push_recent(&mut self.forgotten, now, id, FORGET_WINDOW, GONE_MAX);
     }
@@ -221,8 +224,8 @@ impl<I: Identity> Departed<I> {
     }
 }
 
-/// Returns whether `id` started after `other`, and so can be its successor rather than a duplicate
-/// of its name.
+/// Returns whether `id` started after `other`. If the two share a name, only then can `id` be a
+/// replacement for `other`.
 fn is_later<I: Identity>(id: &I, other: &I) -> bool {
     (id.generation(), id.addr()) > (other.generation(), other.addr())
 }

@@ -27,8 +27,8 @@ pub enum GoneReason {
     Down,
     /// The member left gracefully. On `Wire::Foca2` this is reported as `Down`.
     Left,
-    /// A later generation is active at its address, after a restart or a rejoin, or a newer member
-    /// has taken its name.
+    /// A later generation is active at the member's address, after a restart or a rejoin, or a
+    /// newer member has taken the member's name.
     Replaced,
 }
 
@@ -48,15 +48,16 @@ pub struct MemberView<I = NodeId> {
     end: Arc<Mutex<GoneReason>>,
     since: SystemTime,
     meta: MetaState<I>,
-    /// Marks the departed entry of a process whose successor's metadata is pending. The roster
-    /// omits it, because the member may only have restarted.
+    /// Whether this is the departed entry of a generation that was replaced by one whose metadata
+    /// has not arrived yet. The roster omits such an entry, because the member may only have
+    /// restarted.
     pub(crate) is_provisional: bool,
 }
 
 #[derive(Clone)]
 enum MetaState<I> {
-    /// The metadata has not arrived. Holds the entry of the previous process at this address, which
-    /// the roster lists meanwhile.
+    /// The metadata has not arrived. Holds the entry of the previous generation at this address,
+    /// which the roster lists meanwhile.
     Pending(Option<Arc<MemberView<I>>>),
     Absent,
     Present(Arc<Metadata>),
@@ -131,7 +132,8 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// Returns the entry that represents this one in roster changes, if any.
+    /// Returns the entry that roster changes report in place of this one: that of the previous
+    /// generation, if any, while the metadata is pending, and `None` for a provisional entry.
     pub(crate) fn listed(self: &Arc<Self>) -> Option<Arc<Self>> {
         match &self.meta {
             MetaState::Pending(previous) => previous.clone(),

@@ -13,19 +13,20 @@ use crate::node::Node;
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 
-/// Minimum number of checks before a member is assumed to have no metadata.
+/// Number of periodic checks after which a member is assumed to have no metadata, if none is
+/// expected from it.
 const CHECKS_MIN: u8 = 2;
 
-/// Number of checks after which a member is assumed to have no metadata. Counting checks instead of
-/// time keeps a stall from using up the wait.
+/// Number of periodic checks after which a member is assumed to have no metadata, although some was
+/// expected. Counting checks instead of time keeps a process stall from using up the wait.
 const CHECKS_MAX: u8 = 30;
 
 pub(crate) struct Pending<I: Peer> {
-    /// The number of checks so far, for each active member that is pending.
+    /// The number of periodic checks so far, for each active member whose metadata has not arrived.
     checks: BTreeMap<I::Addr, u8>,
     check_at: Instant,
     was_ready: bool,
-    /// Number of members that reached [`CHECKS_MAX`].
+    /// Number of members whose metadata had not arrived after [`CHECKS_MAX`] checks.
     pub(crate) timeouts: u64,
 }
 

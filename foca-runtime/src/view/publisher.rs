@@ -40,7 +40,7 @@ pub(crate) trait Publish<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
 
     fn pending(&self) -> &Pending<I>;
 
-    /// Returns the next deadline for expiring departed members or checking pending ones.
+    /// Returns when a departed member next expires, or the next check for missing metadata is due.
     fn poll_timeout(&self) -> Option<Instant>;
 
     /// Returns the working view, including unpublished changes.
@@ -62,10 +62,10 @@ pub(crate) struct Publisher<I: Peer> {
     view: View<I>,
     departed: Departed<I>,
     pending: Pending<I>,
-    /// Whether a new member without metadata is pending.
+    /// Whether to mark a new member as pending until its metadata arrives.
     awaits_metadata: bool,
     election_state: Option<Box<ElectionState<I>>>,
-    /// The version of the election state at the last publication.
+    /// The version of the election state when the view was most recently published.
     election_version: u64,
     latest: Arc<Watched<Latest<I>>>,
 }
@@ -93,7 +93,8 @@ impl<I: Peer> Publisher<I> {
         publisher
     }
 
-    /// Handles a change of the local address, whose old entry is removed or now belongs to a peer.
+    /// Handles a change of this node's address. The view entry at the old address is removed,
+    /// unless a peer now has that address.
     fn sync_own_addr<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>) {
         if let Some(earlier) = self.view.set_own_addr(node.identity().addr()) {
             self.update(node, &earlier);

@@ -32,20 +32,23 @@ pub struct RosterChange<I = NodeId> {
 pub enum ChangeKind {
     /// The member is new, has returned after it departed, or has started to match the filter.
     Joined,
-    /// The member's metadata changed, or it became suspected or was cleared.
+    /// The member's metadata changed, it became suspected, or it refuted a suspicion.
     Updated,
     /// The member restarted at the same address.
     Restarted,
     /// The member restarted at another address.
     Moved,
-    /// The process departed, and another member that has already `Joined` has its name.
+    /// The member departed, and its name now belongs to another member, which was already reported
+    /// as `Joined`.
     Replaced,
-    /// The member was declared down. If `before` is not active, the subscriber never saw it
-    /// running.
+    /// The member was declared down. If `before` is absent or departed, the subscriber never saw
+    /// the member running.
     Failed,
-    /// The member left gracefully. If `before` is not active, the subscriber never saw it running.
+    /// The member left gracefully. If `before` is absent or departed, the subscriber never saw the
+    /// member running.
     Left,
-    /// A departed member has expired, or was forgotten or evicted.
+    /// A departed member is no longer listed, because its retention time ended, the application
+    /// forgot it, or it was evicted to make room.
     Forgotten,
     /// The member no longer matches the filter.
     Unmatched,
@@ -144,7 +147,8 @@ impl<I: Identity> View<I> {
         changes
     }
 
-    /// Returns the names of vanished roster entries that an active member still has.
+    /// Returns the names of members that have vanished from the roster, limited to the names that
+    /// some active member now has.
     fn live_names(
         &self,
         pairs: &[Pair<I>],

@@ -23,7 +23,7 @@ pub enum Change<I = NodeId> {
     ///
     /// If the member departed more than once between the views, the first reason is reported.
     Gone(Arc<MemberView<I>>, GoneReason),
-    /// A member became suspected or was cleared, its metadata changed, or both.
+    /// A member became suspected or refuted a suspicion, its metadata changed, or both.
     Changed {
         /// The earlier entry.
         from: Arc<MemberView<I>>,
@@ -115,8 +115,8 @@ impl<I: Identity> View<I> {
         view
     }
 
-    /// Returns the entry of the local node. Returns `None` after it has left or was permanently
-    /// declared down, from when on the view is no longer updated.
+    /// Returns the entry of the local node, or `None` once the node has left or was permanently
+    /// declared down. From then on the view is no longer updated.
     #[must_use]
     pub fn me(&self) -> Option<&MemberView<I>> {
         self.get(self.own_addr.as_ref()?)

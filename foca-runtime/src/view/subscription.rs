@@ -20,8 +20,9 @@ pub struct Update<I: Peer = NodeId> {
     pub view: View<I>,
     /// The changes since the previous update. In the first update every member is `Up`.
     ///
-    /// It is empty if only [`View::gone`] changed, because a member joined and departed in between,
-    /// or if a pending member turned out to have no metadata.
+    /// The list can be empty. That happens when a member joined and departed between two updates,
+    /// so that only [`View::gone`] changed, and when a pending member turned out to have no
+    /// metadata.
     pub changes: Vec<Change<I>>,
     earlier: View<I>,
 }
@@ -60,8 +61,8 @@ impl<I: Peer> Update<I> {
 /// every transition.
 pub struct Updates<I: Peer = NodeId> {
     latest: Watch<Latest<I>>,
-    /// The last view returned. `None` before the first update, which is delivered even if the view
-    /// is empty.
+    /// The most recently returned view. `None` before the first update, which is delivered even if
+    /// the view is empty.
     seen: Option<View<I>>,
 }
 
@@ -132,7 +133,8 @@ impl<I: Peer> Updates<I> {
     }
 }
 
-/// The clone is an independent subscription that starts from the same position.
+/// The clone is an independent subscription. Its next update starts from the same view as the
+/// original's.
 impl<I: Peer> Clone for Updates<I> {
     fn clone(&self) -> Self {
         Self {

@@ -12,7 +12,8 @@ use foca_core::Identity;
 
 use crate::MemberView;
 
-/// Randomly keyed, so that peers cannot unbalance the tree by choosing addresses.
+/// The hasher for treap priorities. It is randomly keyed, so that peers cannot unbalance the tree
+/// by choosing addresses.
 static HASHES: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 pub(crate) type Tree<I> = Option<Arc<Node<I>>>;
@@ -60,7 +61,7 @@ impl<I: Identity> Node<I> {
         key(&self.member)
     }
 
-    /// Returns whether this node has a higher heap priority than `other`.
+    /// Returns whether this tree node has a higher heap priority than `other`.
     fn outranks(&self, other: &Self) -> bool {
         (self.rank, self.key()) > (other.rank, other.key())
     }
@@ -108,7 +109,8 @@ fn insert_node<I: Identity>(tree: &mut Tree<I>, mut new: Node<I>) -> bool {
     }
 }
 
-/// Removes the member with this key, and returns whether it existed. The path is copied either way.
+/// Removes the member with this key, and returns whether it existed. Shared tree nodes on the
+/// search path are copied either way.
 pub(crate) fn remove<I: Identity>(tree: &mut Tree<I>, key: Key<'_, I>) -> bool {
     let Some(node) = tree else {
         return false;
@@ -173,8 +175,8 @@ pub(crate) type Difference<'a, I> = (
     Option<&'a Arc<MemberView<I>>>,
 );
 
-/// Calls `visit` in address order for each entry that the trees do not share. The entries may still
-/// be equal.
+/// Calls `tell` in address order for each entry that is not the same allocation in both trees. The
+/// two entries that it receives may still compare equal.
 pub(crate) fn compare<I: Identity>(
     old: &Tree<I>,
     new: &Tree<I>,
