@@ -13,7 +13,7 @@ pub const EVENT_BYTES_MAX: usize = 1_024;
 /// evicted first.
 pub const EVENTS_MAX: usize = 512;
 
-/// Maximum number of user events sent by this node that can be waiting for gossip at once.
+/// Maximum number of user events that a node has sent but not yet finished gossiping.
 pub const EVENTS_PENDING_MAX: usize = 64;
 
 /// Maximum size of a query's name and payload together, in bytes. A query must also fit into one
