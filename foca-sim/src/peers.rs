@@ -15,15 +15,16 @@ use rand_chacha::rand_core::Rng;
 
 use crate::Machine;
 
-/// A `foca` 2.0.0 instance with the timer queue that the crate leaves to its caller.
+/// An instance of `foca` 2.0.0, together with the timer queue that `foca` expects its caller to
+/// provide.
 ///
-/// It is driven like the crate's own example, and simultaneous timers fire in the crate's order.
-/// Errors are ignored, because normal operation causes some, such as a datagram addressed to an
-/// earlier generation.
+/// The instance is driven as in the example of `foca` 2.0.0, and simultaneous timers fire in the
+/// order that its `Timer` type defines. Errors are ignored, because normal operation causes some,
+/// such as a datagram addressed to an earlier generation.
 pub struct Published<I: Identity, C = PostcardCodec, R = ChaCha8Rng> {
     foca: Foca<I, C, R, NoCustomBroadcast>,
     runtime: AccumulatingRuntime<I>,
-    /// Pending timers, ordered by deadline, then by the crate's timer order, then by insertion.
+    /// Pending timers, ordered by deadline, then by the ordering of `Timer`, then by insertion.
     timers: BTreeMap<(Instant, Timer<I>, u64), ()>,
     timers_scheduled: u64,
 }
@@ -70,8 +71,8 @@ impl<I: Identity, C: Codec<I, Error: Error>, R: Rng> Published<I, C, R> {
         self.runtime.to_notify()
     }
 
-    /// Schedules the timers requested by the last call. Datagrams and notifications stay queued
-    /// until polled.
+    /// Schedules the timers that the most recent call into `foca` requested. Datagrams and
+    /// notifications stay queued until polled.
     fn collect(&mut self, now: Instant) {
         while let Some((delay, timer)) = self.runtime.to_schedule() {
             self.timers_scheduled += 1;

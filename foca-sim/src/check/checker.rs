@@ -28,7 +28,7 @@ rules! {
     Views => "views";
     /// Stale updates never bring a dead member back.
     Resurrection => "resurrection";
-    /// A member's incarnation never decreases within one generation.
+    /// A member's incarnation number never decreases while the member keeps the same generation.
     Incarnation => "incarnation";
     /// Events about a member arrive in a valid order and agree with the member table.
     Alternation => "alternation";
@@ -38,7 +38,7 @@ rules! {
     Goodbye => "goodbye";
     /// Runs with the same seed are identical.
     Replay => "replay";
-    /// Views converge after all processes restart at once.
+    /// Membership views converge again after all processes restart at once.
     Restart => "restart";
     /// No member panics or busy-loops.
     Panic => "panic";

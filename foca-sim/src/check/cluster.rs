@@ -33,11 +33,11 @@ pub(crate) struct Cluster<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) network: Network<TracedNode>,
     pub(crate) trace: Ledger,
-    /// Blocked paths as (source, destinations), by fault index.
+    /// The network paths that each fault blocks, as (source, destinations), keyed by fault index.
     cuts: BTreeMap<usize, Vec<(u16, Vec<u16>)>>,
     /// The current address of members that have moved.
     moved: BTreeMap<u16, u16>,
-    /// Number of processes so far at each address.
+    /// Number of processes that have been started at each address.
     runs: BTreeMap<u16, u32>,
     processes_started: u32,
     /// Coverage counters of processes that have exited.
@@ -142,8 +142,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Returns the configuration for a new process. During a migration each picks a wire format at
-    /// random.
+    /// Returns the configuration for a new process. If the run simulates a wire format migration,
+    /// each process picks its format at random.
     fn config_of(&self, birth: u32) -> Config {
         let config = &self.plan.config;
         let mut rng = Dice::new(self.plan.seed ^ u64::from(birth) << 32);
@@ -243,13 +243,13 @@ impl<'a> Cluster<'a> {
         true
     }
 
-    /// Makes every member announce itself to the seeds that it does not list as active.
+    /// Makes every member send a join request to each seed that the member does not list as active.
     pub(crate) fn announce_all(&mut self) {
         let addrs: Vec<u16> = self.network.machines().map(|(addr, _)| *addr).collect();
         for addr in addrs {
             let once = self.plan.has(Feature::SeedsOnce);
-            // Stop only once a seed is known. Stopping at any peer could leave two halves of the
-            // cluster apart.
+            // Keep announcing until a seed is known. Stopping as soon as any peer is known could
+            // leave the cluster split in two.
             let found = self.network.machine(&addr).is_some_and(|node| {
                 let mut members = node.foca().all_members();
                 members.any(|member| member.id.addr < SEEDS)

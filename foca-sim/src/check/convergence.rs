@@ -53,9 +53,9 @@ fn suspicion(cluster: &Cluster<'_>) -> Option<Violation> {
     })
 }
 
-/// Finds a member that a peer lists at a higher incarnation than its own, so that its updates and
-/// leave notice would be ignored. Only applies to the native rules; the others accept a leave at
-/// any incarnation.
+/// Finds a member that some peer lists at a higher incarnation than the member really has. That
+/// peer would ignore the member's updates and leave notice. Only applies to the native protocol
+/// rules, because the `foca` 2.0.0 rules accept a leave at any incarnation.
 fn incarnation_ahead(cluster: &Cluster<'_>) -> Option<Violation> {
     if cluster.plan.config.rules != Rules::Native {
         return None;

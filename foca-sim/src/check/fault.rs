@@ -11,7 +11,7 @@ use crate::Access;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Group {
     pub(crate) salt: u64,
-    /// Approximate fraction of the members that it includes, in thousandths.
+    /// Approximate fraction of the members that are in the group, in thousandths.
     pub(crate) per_mille: u16,
 }
 
@@ -61,11 +61,12 @@ impl Narrow {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[doc(alias = "Generation")]
 pub enum Life {
-    /// The generation that it had before.
+    /// The member keeps its previous generation.
     Same,
-    /// The next generation.
+    /// The member increments its generation.
     Next,
-    /// The initial generation, which is a step back if the member has renewed its identity since.
+    /// The member returns to generation 0, which is a step back if it has ever renewed its
+    /// identity.
     First,
 }
 
@@ -84,7 +85,7 @@ pub enum Fault {
     Leave { who: u16 },
     /// A member leaves gracefully and rejoins when the fault ends.
     Return { who: u16, life: Life },
-    /// A member changes to its next generation.
+    /// A running member replaces its identity with the next generation at the same address.
     Rename { who: u16 },
     /// A member moves to another address.
     Move { who: u16 },
@@ -108,7 +109,8 @@ pub enum Fault {
     Jump { who: u16, by: Duration },
     /// A member receives `count` corrupted datagrams.
     Garbage { who: u16, count: u16 },
-    /// Captured datagrams are delivered again, to their original destination or to this member.
+    /// Previously sent datagrams are delivered again, either to their original destination or to
+    /// the member `who`.
     Replay { who: u16, count: u16 },
     /// Unknown peers flood a member with requests.
     Flood { who: u16, per_second: u16 },
@@ -121,7 +123,8 @@ pub enum Fault {
 /// A fault and its schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Planned {
-    /// The fault's index in the full plan of its seed, as used by `--keep`.
+    /// The fault's index among all faults generated from the seed. `--keep` selects faults by this
+    /// index.
     pub index: usize,
     /// Start time, relative to the start of the run.
     pub at: Duration,
@@ -214,11 +217,12 @@ impl fmt::Display for Described<'_> {
     }
 }
 
-/// Number of seed members. They never crash permanently, because two parts of a cluster need a
-/// common running seed to merge.
+/// Number of seed members, through which the others join. Seeds never crash permanently, because
+/// two parts of a cluster need a common running seed to merge.
 pub(crate) const SEEDS: u16 = 2;
 
-/// Maps `who` to a non-seed member, the target of a permanent fault.
+/// Maps the index `who` to a member that is not a seed, because permanent faults must spare the
+/// seeds.
 pub(crate) fn non_seed(who: u16, nodes: u16) -> u16 {
     SEEDS + who % nodes.saturating_sub(SEEDS).max(1)
 }

@@ -8,13 +8,13 @@ use std::str::FromStr;
 
 macro_rules! features {
     ($($(#[$doc:meta])* $variant:ident => $name:literal, $percent:literal;)+) => {
-        /// A kind of fault or configuration that each seed enables at random. `--without` takes its
-        /// [`Display`](fmt::Display) form.
+        /// A kind of fault or configuration that a randomized check enables or disables depending
+        /// on its RNG seed. `--without` takes the feature's [`Display`](fmt::Display) form.
         #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
         pub enum Feature { $($(#[$doc])* $variant,)+ }
 
         impl Feature {
-            /// All features, each with the percentage of seeds that enable it.
+            /// All features, each with the percentage of randomized runs that enable it.
             pub const ALL: &[(Self, u64)] = &[$((Self::$variant, $percent),)+];
         }
 
@@ -27,7 +27,8 @@ macro_rules! features {
 }
 
 features! {
-    /// Members use the wire format and rules of `foca` 2.0.0. `Migration` overrides the format.
+    /// Members use the wire format and rules of `foca` 2.0.0. If `Migration` is also enabled, some
+    /// members send the native format instead.
     Foca2 => "foca2", 25;
     /// Protocol settings deviate randomly from the preset.
     Settings => "settings", 50;
@@ -37,7 +38,7 @@ features! {
     Bounds => "bounds", 30;
     /// Tombstones of dead members expire quickly.
     Forgetful => "forgetful", 15;
-    /// Members stop announcing to their seeds once they know one.
+    /// Members stop sending join requests to the seed members as soon as they know any seed.
     SeedsOnce => "seeds-once", 25;
     /// Datagrams are lost independently.
     Loss => "loss", 50;
@@ -53,7 +54,7 @@ features! {
     Restarts => "restarts", 50;
     /// Members leave gracefully, and some rejoin.
     Leaves => "leaves", 50;
-    /// Members change to a later generation.
+    /// Running members replace their identity with a later generation at the same address.
     Renames => "renames", 30;
     /// Settings change at run time.
     Changes => "changes", 25;
@@ -89,7 +90,7 @@ features! {
     Insiders => "insiders", 20;
     /// Members use different wire formats and accept both.
     Migration => "migration", 15;
-    /// The cluster is larger than usual, to reach limits that depend on its size.
+    /// The cluster is larger than usual, to reach protocol limits that only large clusters hit.
     Crowds => "crowds", 6;
 }
 

@@ -32,7 +32,8 @@ struct Sender {
     to: u16,
     per_second: u16,
     rng: Dice,
-    /// Whether the sender has the cluster key and forges updates, or is merely an unknown peer.
+    /// Whether the sender is an attacker that forges updates with the cluster key. Otherwise it is
+    /// an unknown peer that floods requests.
     is_insider: bool,
 }
 
@@ -153,7 +154,8 @@ impl FaultInjector {
         }
     }
 
-    /// Injects the flood and insider datagrams that are due in an interval of length `time`.
+    /// Injects the datagrams that flooding peers and attackers send in an interval of length
+    /// `time`.
     pub(crate) fn send(&mut self, cluster: &mut Cluster<'_>, time: Duration) {
         let wire = cluster.plan.config.wire;
         for sender in self.senders.values_mut() {

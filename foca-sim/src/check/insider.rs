@@ -15,8 +15,9 @@ use foca_sim_network::random::Dice;
 /// Maximum number of updates per datagram.
 const UPDATES_MAX: u64 = 10;
 
-/// Percentage of forged identities that never existed. They reuse the addresses of the unknown
-/// peers, which bounds the number of dead members that views must drop.
+/// Percentage of forged identities that name a member that never existed. These identities share a
+/// small pool of addresses with the simulated unknown peers, which bounds the number of fake
+/// members that the cluster must detect as dead.
 const FAKE_IDENTITY_PERCENT: u64 = 20;
 
 /// A membership update: state, incarnation, identity.
@@ -135,8 +136,8 @@ impl Forger<'_> {
         }
     }
 
-    /// Appends a bogus anti-entropy body: a root digest, a range request, or records for the full
-    /// range.
+    /// Appends a bogus anti-entropy body: a root digest, a request for a range of the hash space,
+    /// or member records for the whole hash space.
     fn put_anti_entropy(&mut self, bytes: &mut Vec<u8>, kind: u8) {
         bytes.push(0);
         if kind == 13 {
@@ -183,7 +184,8 @@ impl Forger<'_> {
         (state, incarnation.min(self.incarnation_max), id)
     }
 
-    /// Picks a running member and its incarnation, or sometimes one that never existed.
+    /// Returns the identity and incarnation of a random running member, or sometimes of a member
+    /// that never existed.
     fn random_member(&mut self) -> (Id, u32) {
         let choice = self.rng.below(u64::MAX) as usize;
         if self.active_ids.is_empty() || self.rng.below(100) < FAKE_IDENTITY_PERCENT {

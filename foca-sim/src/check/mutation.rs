@@ -6,7 +6,7 @@ use foca_core::{Event, Foca, Instant};
 use super::broadcasts::Numbered;
 use super::identity::Id;
 
-/// The protocol instance that checks run.
+/// The type of the protocol instance that each simulated member runs in a randomized check.
 pub type CheckedFoca = Foca<Id, PostcardCodec, Numbered>;
 
 /// Intercepts a member's clock, input and output. The default methods change nothing.
@@ -44,9 +44,11 @@ pub trait Mutation {
     }
 }
 
-/// A factory that returns the [`Mutation`] for each new process, or `None` for a correct one.
+/// A factory that returns the [`Mutation`] (an injected bug) for each new process, or `None` to
+/// leave the process unchanged.
 ///
-/// Its arguments are the address and the number of processes that ran there before.
+/// Its arguments are the process's address and the number of processes that ran at that address
+/// before.
 pub type Mutate = dyn Fn(u16, u32) -> Option<Box<dyn Mutation>> + Sync;
 
 /// A [`Mutate`] function that mutates no process.

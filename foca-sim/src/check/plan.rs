@@ -11,15 +11,16 @@ use super::settings;
 use crate::Link;
 use foca_sim_network::random::Dice;
 
-/// Overrides applied to a seed's plan, used for shrinking and reproducing failures.
+/// Overrides applied to a randomly generated test plan, used for shrinking and reproducing
+/// failures.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Selection {
     /// Overrides the randomly chosen cluster size.
     pub nodes: Option<u16>,
     /// Features to disable even if the seed enables them.
     pub without: BTreeSet<Feature>,
-    /// If set, keeps only these faults. Maps each fault index to a divisor for its duration and
-    /// intensity.
+    /// If set, only the faults with these indices are injected. Each index maps to a number by
+    /// which the fault's duration and intensity are divided.
     pub keep: Option<BTreeMap<usize, u32>>,
 }
 
@@ -50,8 +51,8 @@ pub const NODES_MIN: u16 = 3;
 /// Default maximum cluster size without [`Feature::Crowds`].
 pub const NODES_MAX: u16 = 40;
 
-/// Factor by which [`Feature::Crowds`] raises the maximum cluster size. Larger clusters matter
-/// because the updates of 40 members always fit in one datagram.
+/// Factor by which [`Feature::Crowds`] raises the maximum cluster size. Larger clusters test
+/// updates that overflow a datagram, which the updates of 40 members never do.
 pub const CROWD_TIMES: u16 = 4;
 
 impl Plan {
@@ -181,7 +182,8 @@ fn keep(planned: Planned, keep: Option<&BTreeMap<usize, u32>>) -> Option<Planned
     })
 }
 
-/// Generates a random fault. Every kind consumes the same number of random values.
+/// Generates a random fault. Every kind of fault consumes the same number of random values, so that
+/// the kind does not affect later faults.
 fn draw_fault(rng: &mut Dice, index: usize, period: Duration, calm_at: Duration) -> Planned {
     let milli = |rng: &mut Dice, least: u64, most: u64| least + rng.below(most - least);
     let at = calm_at * milli(rng, 60, 1_000) as u32 / 1_000;

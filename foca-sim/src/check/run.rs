@@ -91,7 +91,7 @@ pub fn run(plan: &Plan, mutate: &Mutate) -> Outcome {
 /// Interval at which checkers inspect the cluster and flood faults inject datagrams.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Number of ticks between announces to the seeds.
+/// Number of simulation ticks between a member's join requests to the seeds.
 const ANNOUNCE_TICKS: u64 = 16;
 
 struct Run<'a> {
@@ -171,8 +171,8 @@ impl<'a> Run<'a> {
 
     /// Runs until views converge and stay stable, and returns the time to convergence.
     ///
-    /// Exceeding `limit` is recorded as a violation of `rule`, or by default of the rule that
-    /// matches the remaining difference.
+    /// If that takes longer than `limit`, records a violation of `rule`. If `rule` is `None`, the
+    /// rule is chosen by the way in which the views are still wrong.
     fn await_convergence(&mut self, limit: Duration, rule: Option<Rule>) -> Option<Duration> {
         let started = self.cluster.network.now();
         let stays = time_limits::settles_within(&self.plan.config);
@@ -219,7 +219,8 @@ impl<'a> Run<'a> {
         self.cluster.crash(leaver.addr);
     }
 
-    /// Picks the member that leaves: the last one, provided that at least two peers remain.
+    /// Picks the member that leaves: the one with the highest address, provided that at least two
+    /// peers remain.
     fn leaver(&self) -> Option<Id> {
         let active_ids = self.cluster.active_ids();
         active_ids.last().copied().filter(|_| active_ids.len() >= 3)
@@ -288,7 +289,8 @@ impl<'a> Run<'a> {
             .for_each(|violation| self.violate(violation));
     }
 
-    /// Checks that a fault-free cluster declares neither a running nor a leaving member down.
+    /// Records a violation if `event` reports a running or gracefully leaving member as down while
+    /// no fault is active.
     fn check_down_event(&mut self, at: Instant, observer: u16, event: &Event<Id>) {
         let Event::MemberDown(id) = event else {
             return;
@@ -309,7 +311,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Records a violation, unless its rule already has one.
+    /// Records a violation, unless one was already recorded for the same rule.
     fn violate(&mut self, violation: Violation) {
         if self
             .violations

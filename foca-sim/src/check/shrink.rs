@@ -11,7 +11,7 @@ use super::run::{check_mutated, run};
 /// The smallest failing plan that [`shrink`] found.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// The overrides that turn the seed's plan into this one.
+    /// The overrides that turn the plan generated from the seed into the shrunk plan.
     pub selection: Selection,
     /// The shrunk plan.
     pub plan: Plan,
@@ -114,7 +114,8 @@ impl<V> Search<'_, V> {
         (self.fails)(self.runs, &(self.plan_of)(selection))
     }
 
-    /// Replaces `best` with `shorter` if that fails too. Returns whether it did.
+    /// Replaces `best` with `shorter` if `shorter` also produces the violation. Returns whether
+    /// `best` was replaced.
     fn try_candidate(&mut self, best: &mut Best<V>, shorter: Selection) -> bool {
         if shorter == best.selection {
             return false;

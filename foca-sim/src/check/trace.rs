@@ -21,10 +21,11 @@ pub struct Process {
 /// An entry in the trace.
 #[derive(Clone, Debug)]
 pub(crate) enum TraceEvent {
-    /// A process assumed this identity by starting, renewing, changing its identity or rejoining.
+    /// A process took the identity `id` when it started, rejoined, or renewed or changed its
+    /// identity.
     IdentityAcquired { process: Process, id: Id },
-    /// A process gave up this identity by exiting, leaving, renewing or changing it. `incarnation`
-    /// is the last one it had.
+    /// A process gave up the identity `id` when it exited, left, or renewed or changed its
+    /// identity. `incarnation` is its final incarnation under `id`.
     IdentityReleased {
         process: Process,
         id: Id,
@@ -32,7 +33,7 @@ pub(crate) enum TraceEvent {
     },
     /// The clock of a process jumped ahead.
     ClockJumped { process: Process },
-    /// The application issued a command that may send: leave, broadcast or announce.
+    /// The application issued a command that may send datagrams: leave, broadcast or announce.
     Commanded { process: Process },
     /// A process emitted a membership event.
     Reported { process: Process, event: Event<Id> },
@@ -46,7 +47,8 @@ pub(crate) enum TraceEvent {
     Received { process: Process },
     /// A process accepted a leave notice from a member that it listed as active.
     LeaveReceived { process: Process, leaver: Id },
-    /// The number of events drained after one call, or of datagrams drained in a row.
+    /// A process emptied its queues. Records the number of events queued by one call, or of
+    /// datagrams sent in a row, to check the queue limits.
     Drained {
         process: Process,
         events: usize,
@@ -69,7 +71,7 @@ struct Trace {
 /// Maximum number of datagrams kept for replay faults.
 const CAPTURED_MAX: usize = 400;
 
-/// One in this many datagrams is captured.
+/// One in this many sent datagrams is kept for replay faults.
 const CAPTURED_ONE_IN: u64 = 13;
 
 impl Ledger {
@@ -93,7 +95,8 @@ impl Ledger {
         }
     }
 
-    /// Returns a captured datagram and its destination. `choice` is reduced modulo their number.
+    /// Returns one of the datagrams kept for replay, and its destination. `choice` selects it,
+    /// modulo the number of datagrams kept.
     pub(crate) fn captured(&self, choice: u64) -> Option<(u16, Box<[u8]>)> {
         let trace = self.0.borrow();
         let index = choice.checked_rem(trace.captured.len() as u64)?;

@@ -6,9 +6,9 @@ use foca_core::MAGIC;
 
 use super::identity::Id;
 
-/// Size of the envelope header that precedes the payload.
+/// Size in bytes of the header that precedes the payload of a native datagram.
 pub(crate) const HEADER_BYTES: usize = 7;
-/// Size of the checksum that follows the payload.
+/// Size in bytes of the checksum that follows the payload of a native datagram.
 pub(crate) const TRAILER_BYTES: usize = 4;
 
 /// Returns a datagram's sender and incarnation, or `None` if it is malformed.

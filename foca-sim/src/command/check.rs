@@ -65,7 +65,8 @@ pub(crate) struct Args {
     reports: bool,
 }
 
-/// The value of `--keep`: a divisor for each kept fault index.
+/// The value of `--keep`. Maps the index of each fault to keep to a number by which its duration
+/// and intensity are divided.
 #[derive(Clone, Debug, Eq, PartialEq)]
 struct Keep(BTreeMap<usize, u32>);
 
@@ -209,8 +210,8 @@ impl Args {
         exit_code(&results)
     }
 
-    /// Rejects `--keep` indices that are not in the plan, because the run would not reproduce
-    /// anything.
+    /// Rejects `--keep` indices that name no fault of the plan, because such a run would not
+    /// reproduce the original failure.
     fn validate_kept_faults(&self, selection: &Selection) -> Result<(), String> {
         let (Some(seed), Some(keep)) = (self.seed, &selection.keep) else {
             return Ok(());
@@ -225,7 +226,8 @@ impl Args {
         }
     }
 
-    /// Prints how many seeds enabled each feature, and how many faults it caused.
+    /// Prints, for each feature, how many runs enabled it and how many faults of that feature were
+    /// planned.
     fn print_feature_coverage(&self, seeds: &[u64], selection: &Selection) {
         let mut counts: BTreeMap<Feature, (u64, u64)> = BTreeMap::new();
         let mut members = 0;

@@ -189,7 +189,8 @@ fn quiet_rows(outcomes: &[Outcome], node_hours: f64, formulas: &Formulas) -> [Ro
     ]
 }
 
-/// Returns the number of fault-free runs. Rare events need many, but only small clusters are cheap.
+/// Returns how many fault-free runs to simulate. Observing rare false positives takes many runs,
+/// but large clusters are slow to simulate and therefore get fewer.
 fn quiet_runs(nodes: usize) -> u64 {
     (QUIET_MEMBERS / nodes.max(1) as u64).clamp(2, 10)
 }
@@ -263,10 +264,11 @@ impl Formulas {
     }
 }
 
-/// Approximate total number of members across all fault-free runs.
+/// The number of fault-free runs is chosen to simulate about this many members in total.
 const QUIET_MEMBERS: u64 = 640;
 
-/// Minimum sample size for a 99th percentile; below it, that is just the maximum.
+/// Minimum number of crashes for reporting a 99th percentile. With fewer, that percentile equals
+/// the maximum.
 const PERCENTILE_CRASHES_MIN: usize = 100;
 
 #[cfg(test)]

@@ -33,8 +33,9 @@ pub(super) fn mean_and_worst(runs: &[Outcome], value: fn(&Sample) -> f64) -> Vec
     lines
 }
 
-/// Returns the mean of a rate until the first run ends, because the longer runs are the busier ones
-/// and would bias it. Skips the first sample, since a rate needs a preceding one.
+/// Returns the mean of a traffic rate over all runs at each sample time. The series stops when the
+/// shortest run ends, because the longer runs are the busier ones and would bias the mean. It skips
+/// the first sample, because a rate needs a preceding sample.
 pub(super) fn mean_rate(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec<(f64, f64)> {
     let mut points = over_time(runs, |samples| {
         samples.iter().map(|sample| value(sample)).sum::<f64>() / samples.len() as f64

@@ -112,7 +112,7 @@ fn news(notification: OwnedNotification<Id>) -> Option<News> {
 ///
 /// # Errors
 ///
-/// Fails if that crate has no equivalent preset.
+/// Fails if `foca` 2.0.0 has no equivalent preset.
 pub(super) fn recipe(scenario: &Scenario) -> Result<Config, ScenarioError> {
     let members = u32::try_from(scenario.nodes).ok().and_then(NonZeroU32::new);
     match (scenario.preset, members) {

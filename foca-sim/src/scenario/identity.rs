@@ -99,7 +99,8 @@ pub fn number(addr: &SocketAddr) -> Option<usize> {
 /// Exclusive upper bound on member indices: the size of 10.0.0.0/8.
 pub const NUMBERS_MAX: usize = 1 << 24;
 
-/// Encodes to two bytes in postcard, which makes an identity eight bytes long.
+/// The port of every simulated member. It encodes to two bytes in postcard, which makes an identity
+/// eight bytes long.
 const PORT: u16 = 7_000;
 
 #[cfg(test)]

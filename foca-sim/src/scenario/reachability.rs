@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The active cuts, partitions and isolations, by occurrence token.
+/// The active one-way cuts, partitions and isolations, keyed by the ID of the fault occurrence that
+/// caused each.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reachability {
     barriers: BTreeMap<u64, Barrier>,

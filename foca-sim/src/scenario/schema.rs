@@ -15,7 +15,8 @@ pub struct Scenario {
     pub description: String,
     /// Initial cluster size, from 2 to [`MEMBERS_MAX`](super::MEMBERS_MAX).
     pub nodes: usize,
-    /// Time before measurement starts. All other times are relative to its end.
+    /// Length of the warm-up, during which nothing is measured. All other times are relative to the
+    /// end of the warm-up.
     pub warm_up: Span,
     /// How long the cluster is measured.
     pub duration: Span,
@@ -82,7 +83,7 @@ pub enum Preset {
     Wan,
     /// For a cluster on a single host.
     Local,
-    /// Fixed timeouts and no periodic tasks.
+    /// A preset with fixed timeouts and no periodic tasks.
     Simple,
 }
 
@@ -122,7 +123,8 @@ pub struct Fault {
     /// Maximum number of occurrences.
     #[serde(default)]
     pub times: Option<u32>,
-    /// Duration of each occurrence (`for` in TOML). By default it lasts to `until`.
+    /// Duration of each occurrence of the fault (`for` in TOML). By default an occurrence lasts
+    /// until the time in `until`.
     #[serde(default, rename = "for")]
     pub lasts: Option<Span>,
     /// The affected members.

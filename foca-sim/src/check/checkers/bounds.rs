@@ -18,8 +18,9 @@ use crate::check::cluster::Cluster;
 use crate::check::plan::Plan;
 use crate::check::trace::{Process, TraceEvent};
 
-/// Maximum size of a probe datagram without updates: envelope, kind, two identities, incarnation,
-/// probe number, a third identity and one suspect record.
+/// Maximum size in bytes of a probe datagram without gossiped updates. It is the sum of the
+/// datagram framing, the message kind, two identities, an incarnation, a probe number, a third
+/// identity and one suspect record.
 const HEADER_ONLY_BYTES_MAX: usize = 11 + 1 + 2 * 8 + 5 + 4 + 8 + 2 + 14;
 
 /// A leaky bucket of sent bytes.
@@ -97,7 +98,7 @@ impl Bounds {
         let allowed = (datagrams * self.config.datagram_bytes_max) as f64;
         let account = self.accounts.entry(process).or_default();
         account.all.bytes -= allowed;
-        // An unused allowance does not carry over.
+        // Cap the credit, so that a process cannot save up permitted responses for a later burst.
         account.all.bytes = account.all.bytes.max(-allowed);
     }
 }
@@ -110,7 +111,8 @@ impl Checker for Bounds {
             TraceEvent::Commanded { process } => {
                 self.allow(process, 2 * self.config.indirect_probes + 2);
             }
-            // The jump refills the node's own token bucket.
+            // A clock jump refills the node's rate limiter, so restart the accounting of its
+            // traffic.
             TraceEvent::ClockJumped { process } => {
                 self.accounts.remove(&process);
             }
@@ -158,15 +160,16 @@ impl Checker for Bounds {
     }
 }
 
-/// Returns an upper bound on the bytes per second that a node sends without being asked.
+/// Returns an upper bound on the bytes per second that a node sends on its own initiative, that is,
+/// excluding responses.
 fn own_bytes_per_second(config: &Config) -> f64 {
     let datagram = config.datagram_bytes_max as f64;
     let per_second = |every: Duration| 1.0 / every.as_secs_f64();
     let task = |task: Option<Periodic>| {
         task.map_or(0.0, |task| task.members as f64 * per_second(task.every))
     };
-    // A `Ping`, its indirect probes and four rounds of refutation. `Fault::Change` may shorten the
-    // period.
+    // Each probe period costs a `Ping`, its indirect probes and four rounds of refutation. The
+    // factor 2.5 allows for `Fault::Change`, which may shorten the period.
     let relays = config.indirect_probes as f64;
     let probes = (1.0 + 5.0 * relays) * 2.5 * per_second(config.probe_period);
     // The announce backoff starts at a fifth of a probe period.

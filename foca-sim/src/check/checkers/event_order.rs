@@ -50,7 +50,7 @@ impl Checker for Alternation {
         })
     }
 
-    /// Compares the number of active members according to the events with the member table.
+    /// Checks that each node's events add up to the number of active peers in its member table.
     fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         for node in cluster.active_nodes() {
             let process = node.process();
@@ -80,7 +80,8 @@ impl EventAccount {
         (!self.lost).then_some(up)
     }
 
-    /// Resets the join state. Call this when the node leaves or changes its identity.
+    /// Forgets whether the node has joined a cluster. Call this when the node leaves or changes its
+    /// identity.
     pub const fn begin_anew(&mut self) {
         self.joined = None;
     }

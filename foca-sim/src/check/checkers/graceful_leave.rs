@@ -1,11 +1,13 @@
 //! The `goodbye` rule: a member that received a leave notice does not report the sender as failed.
 //!
-//! A member counts as notified if it reported `MemberLeft`, or accepted a datagram from the leaving
-//! process while listing that generation as active at no higher incarnation. A member that missed
-//! the notice may legitimately report a failure.
+//! A member counts as notified if it reported `MemberLeft`, or if it accepted a datagram from the
+//! leaving process while listing the sender as active, in the same generation and at an incarnation
+//! no higher than the datagram's. A member that missed the notice may legitimately report a
+//! failure.
 //!
-//! The rule is skipped under `Rules::Foca2`, where every leave looks like a failure, with an
-//! insider, and when tombstones expire quickly.
+//! The rule is skipped in three cases: under `Rules::Foca2`, where every leave looks like a
+//! failure; when an attacker with the cluster key forges updates; and when tombstones expire
+//! quickly.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +21,8 @@ use crate::check::trace::{Process, TraceEvent};
 
 pub(crate) struct GracefulLeave {
     is_enabled: bool,
-    /// Running identities. A leave notice is stale if its sender has rejoined with the same
-    /// identity.
+    /// The identities that are currently running. A leave notice from one of them is stale, because
+    /// its sender has rejoined with the same identity.
     running: BTreeSet<Id>,
     notified: BTreeSet<(Id, Process)>,
 }

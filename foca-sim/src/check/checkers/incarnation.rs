@@ -9,8 +9,8 @@ use crate::check::checker::{Checker, Rule, Violation};
 use crate::check::identity::Id;
 use crate::check::trace::{Process, TraceEvent};
 
-/// Tracks the highest incarnation sent. It is kept per process, because a process that restarts
-/// with the same identity does not know its previous incarnation.
+/// Tracks the highest incarnation number that each process has sent. Tracking is per process,
+/// because a process that restarts with the same identity does not know its previous incarnation.
 #[derive(Default)]
 pub(crate) struct Incarnation {
     shown: BTreeMap<(Process, Id), u32>,

@@ -24,7 +24,8 @@ use crate::check::identity::Id;
 use crate::check::plan::Plan;
 use crate::check::trace::{Process, TraceEvent};
 
-/// The processes that list a generation as down, or `None` until it is confirmed dead.
+/// The processes that list a stopped member as down, or `None` until all that know the member agree
+/// that it is dead.
 type Observers = Option<BTreeSet<Process>>;
 
 pub(crate) struct Resurrection {
@@ -32,16 +33,16 @@ pub(crate) struct Resurrection {
     is_exempt: bool,
     final_declarations: bool,
     running: BTreeMap<Id, BTreeSet<Process>>,
-    /// The highest incarnation of each generation across all its processes.
+    /// The highest incarnation that each identity reached in any process that ran under it.
     incarnations: BTreeMap<Id, u32>,
     dead: BTreeMap<Id, Observers>,
-    /// When each process last reported a generation as down or left.
+    /// When each process most recently reported each identity as down or left.
     reported_gone: BTreeMap<(Process, Id), Instant>,
-    /// When each process last withdrew its Down declarations.
+    /// When each process most recently withdrew its declarations that peers are down.
     withdrawn_at: BTreeMap<Process, Instant>,
     last_sent: BTreeMap<Process, (Id, u32)>,
-    /// Suspected violations. A refutation just before would excuse them, but it only becomes
-    /// visible in the next datagram.
+    /// Tentative violations. A process may revive a dead member if it has just refuted a suspicion
+    /// of itself, but that refutation only becomes visible in its next datagram.
     suspected: Vec<(Process, Violation)>,
     /// The identity and incarnation of each process at the previous tick.
     seen: BTreeMap<Process, (Id, u32)>,
@@ -106,7 +107,8 @@ impl Resurrection {
         self.suspected.retain(|suspected| !at_once(suspected));
     }
 
-    /// Fails on the first suspected violation that no refutation since the previous tick excuses.
+    /// Returns the first tentative violation whose process has not refuted a suspicion since the
+    /// previous tick. A refutation would allow the process to revive dead members.
     fn check_suspected(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         let active_ids = cluster.active_nodes();
         let now: BTreeMap<_, _> = active_ids

@@ -1,4 +1,5 @@
-//! A member that restarts with the same identity and ignores records of its earlier incarnation.
+//! A member that restarts with the same identity and ignores gossip about the incarnation that it
+//! had before the restart.
 
 use foca_core::{Instant, Member, State};
 

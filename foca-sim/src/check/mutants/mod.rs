@@ -38,7 +38,8 @@ fn assert_caught(rule: Rule, mutate: &Mutate) {
     assert_caught_with_control(rule, mutate, &unmutated);
 }
 
-/// Like `assert_caught`, for a bug that needs a trigger. `control` has the trigger but not the bug.
+/// Like `assert_caught`, for a bug that only shows under an injected condition, such as lost acks.
+/// The mutation `control` injects that condition without the bug, and must pass.
 fn assert_caught_with_control(rule: Rule, mutate: &Mutate, control: &Mutate) {
     let mut others = BTreeSet::new();
     for seed in 0..SEEDS {

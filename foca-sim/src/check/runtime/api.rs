@@ -16,12 +16,12 @@ impl Elector {
         Self(node.election(is_candidate).quorum(quorum))
     }
 
-    /// Consumes pending changes. `waker` is woken by the next one.
+    /// Consumes pending election changes and registers `waker` for the next change.
     pub(super) fn subscribe(&mut self, waker: &Waker) {
         while poll_once(self.0.changed(), waker) == Poll::Ready(Ok(())) {}
     }
 
-    /// Returns the fencing token and holder if this node is the leader.
+    /// Returns the fencing token and the name of its holder if this node is the leader.
     pub(super) fn leadership(&self) -> Option<(u64, String)> {
         let leadership = self.0.leadership()?;
         Some((leadership.token, leadership.holder))

@@ -33,7 +33,8 @@ pub(super) const START_WINDOW: Duration = Duration::from_millis(1_500);
 /// The agent's default timeout for a graceful leave.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The agent's default retention of departed members. No run lasts this long.
+/// The agent's default time for which departed members stay listed. No run lasts this long, so none
+/// expires.
 const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 
 /// The lifecycle state of a process.
@@ -47,9 +48,10 @@ pub(super) enum ProcessState {
 /// The leader election API that the applications of a run use.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum ElectionApi {
-    /// `leading` and `step_down`, with a store that compares tokens only.
+    /// Applications poll `leading` and call `step_down`. The store that they write to compares
+    /// fencing tokens but ignores their holders.
     Polling,
-    /// An election object with this quorum.
+    /// Applications use an `Election` that requires this quorum.
     Election { quorum: usize },
 }
 
@@ -67,7 +69,8 @@ pub(super) struct Cluster<'a> {
     pub(super) moves: BTreeMap<u16, u8>,
     /// Hosts that restart as soon as their graceful leave completes.
     pub(super) restarts_pending: BTreeSet<u16>,
-    /// Overrides the member name of the next process, which defaults to that of its host.
+    /// Overrides the member name of the next process to start. By default a process is named after
+    /// its host.
     pub(super) next_name: Option<String>,
     /// Length of the `padding` tag, in bytes.
     pub(super) padding: usize,
@@ -279,7 +282,8 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Returns whether some member started well before all currently running seeds.
+    /// Returns whether some non-seed member started well before every seed that is now running.
+    /// Such seeds may not know that member.
     pub(super) fn has_outlived_its_seeds(&self) -> bool {
         let started = |(_, process): (_, &Process)| process.started;
         let first_seed = self.processes.range(..SEEDS_MAX).map(started).min();
@@ -287,7 +291,7 @@ impl<'a> Cluster<'a> {
         first_other.is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
     }
 
-    /// Returns the hosts that were leaders at the last tick.
+    /// Returns the hosts that were leaders at the most recent tick.
     pub(super) fn leaders(&self) -> Vec<u16> {
         let leading = self.processes.iter().filter(|(_, process)| process.leads);
         leading.map(|(host, _)| *host).collect()
@@ -302,7 +306,7 @@ impl<'a> Cluster<'a> {
         self.log.push((self.now(), line));
     }
 
-    /// Records a violation, unless its invariant already has one.
+    /// Records a violation, unless one was already recorded for the same invariant.
     pub(super) fn violate(&mut self, invariant: Invariant, seen: String) {
         let mut known = self.violations.iter();
         if !known.any(|violation| violation.invariant == invariant) {

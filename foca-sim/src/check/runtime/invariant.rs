@@ -20,49 +20,56 @@ macro_rules! invariants {
 }
 
 invariants! {
-    /// A fenced store never accepts writes from two processes with the same token.
+    /// A store protected by fencing tokens never accepts writes from two processes with the same
+    /// token.
     Fencing => "fencing";
-    /// Ten seconds after views converge there is exactly one leader, all members agree on it, and
-    /// its writes are accepted.
+    /// Ten seconds after views converge there is exactly one leader, all members agree on it, and a
+    /// store that checks fencing tokens accepts its writes.
     Leader => "leader";
     /// Without network faults or pauses, two members never lead at once.
     Overlap => "overlap";
     /// A leader that was declared down does not regain leadership, and an isolated follower does
     /// not unseat the leader.
     Demotion => "demotion";
-    /// A change of leader is not reported as a failure or a restart.
+    /// A change of leader does not cause a running member to be reported as failed or restarted.
     Handover => "handover";
-    /// After a restart of all processes, the first job finds a leader.
+    /// After a restart of all processes, there is a leader when the applications first ask for one.
     FirstJob => "first-job";
-    /// With a quorum, the minority side of a partition loses its leader.
+    /// If the election requires a quorum, the minority side of a partition loses its leader.
     Quorum => "quorum";
-    /// Joining members that briefly cannot reach the cluster do not become ready on their own.
+    /// Joining members that can reach each other but briefly not the cluster do not become ready as
+    /// a cluster of their own.
     Island => "island";
-    /// A member that becomes ready has the tags of all established members.
+    /// A member that becomes ready has the metadata tags of all members that were already in the
+    /// cluster.
     ReadyTags => "ready-tags";
     /// A stalled member fails its liveness check, and a partitioned one passes it.
     Liveness => "liveness";
     /// A member can join through an address that the seed does not advertise.
     SeedAlias => "seed-alias";
-    /// Tags arrive over a path that drops large datagrams.
+    /// Metadata tags arrive even over a network path that drops large datagrams.
     SmallMtu => "small-mtu";
     /// A member whose sends fail locally still detects a crash.
     SendErrors => "send-errors";
-    /// An event that was accepted before a graceful leave reaches all members.
+    /// An application event that a member accepted for sending before its graceful leave reaches
+    /// all members.
     Flush => "flush";
     /// On a lossless network, no graceful leave is reported as a failure.
     Leave => "leave";
     /// A query is delivered to the application at most once.
     QueryOnce => "query-once";
-    /// Replaying the changes of the roster, with any filter, yields the filtered roster.
+    /// Applying the reported changes of the roster (the list of active and departed members) in
+    /// order reproduces the roster. This also holds with any member filter.
     RosterReplay => "roster-replay";
-    /// A failed member stays listed with its name and tags until that name returns or is forgotten.
+    /// A failed member stays listed with its name and metadata tags until a member with that name
+    /// joins or the application forgets the failed one.
     Retention => "retention";
-    /// A forgotten member disappears from every roster once the network heals.
+    /// A departed member that the application has forgotten disappears from every member list once
+    /// the network heals.
     Forget => "forget";
     /// Restarting a member does not reassign any key in the hash ring.
     Ring => "ring";
-    /// A process receives an event at most once.
+    /// A process receives each application event at most once.
     EventOnce => "event-once";
     /// After the faults end, every member lists exactly the running members, with their current
     /// tags.

@@ -33,7 +33,7 @@ pub const NODES_MAX: u16 = 9;
 /// Maximum delay of a reordered datagram.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
-/// Features allowed in runs with a reliable network: membership churn and clock skew.
+/// The features that runs with a reliable network may enable: membership churn and clock skew.
 const RELIABLE: [Feature; 6] = [
     Feature::Crashes,
     Feature::Restarts,
@@ -43,7 +43,8 @@ const RELIABLE: [Feature; 6] = [
     Feature::Crowds,
 ];
 
-/// Network faults and pauses. Features in neither list only apply to protocol checks.
+/// The features that make a run unreliable: network faults and pauses. Features that are neither
+/// here nor in `RELIABLE` only apply to protocol checks.
 const UNRELIABLE: [Feature; 11] = [
     Feature::Loss,
     Feature::Bursts,
@@ -73,8 +74,8 @@ pub struct Outcome {
     pub datagrams: u64,
     /// The length of the run in virtual time.
     pub virtual_time: Duration,
-    /// How long the minority side of a partition kept its leader despite a quorum, if the run had
-    /// that drill.
+    /// How long the minority side of a partition kept its leader. `None` unless the run tested such
+    /// a partition with an election that requires a quorum.
     pub minority_led_for: Option<Duration>,
 }
 

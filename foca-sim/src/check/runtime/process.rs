@@ -91,10 +91,11 @@ pub(super) struct Process {
     pub(super) is_candidate: bool,
     /// The current value of the `version` tag.
     pub(super) version: u32,
-    /// `None` if the application polls with `leading` and `step_down` instead.
+    /// The handle on the leader election, or `None` if the application polls with `leading` and
+    /// `step_down` instead.
     pub(super) elector: Option<Elector>,
     pub(super) election_changed: Arc<Flag>,
-    /// Whether the process was the leader at the last tick.
+    /// Whether the process was the leader at the most recent tick.
     pub(super) leads: bool,
     pub(super) has_written: bool,
     pub(super) updates: Updates,

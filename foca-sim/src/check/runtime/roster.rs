@@ -12,20 +12,21 @@ use super::process::is_candidate;
 
 type Entries = BTreeMap<(SocketAddr, u64), Arc<MemberView>>;
 
-/// Roster filters: match all, one that members enter and leave, and one that matches missing tags.
+/// The member filters under test: one that matches all members, one whose result changes as members
+/// update their metadata tags, and one that also matches members whose tags are missing.
 const FILTERS: [fn(&MemberView) -> bool; 3] =
     [|_| true, is_candidate, |member| !is_candidate(member)];
 
 #[derive(Default)]
 pub(super) struct Replicas {
     replayed: [Entries; FILTERS.len()],
-    /// The roster at the last update.
+    /// The listed members, active and departed, as of the most recent update.
     last: Entries,
 }
 
 impl Replicas {
-    /// Replays an update and returns any violations. `forgotten` lists the names that were
-    /// explicitly forgotten.
+    /// Applies an update to the local copies of the member list and returns any violated
+    /// invariants. `forgotten` holds the names of the members that the application asked to forget.
     pub(super) fn check(
         &mut self,
         update: &Update,

@@ -1,4 +1,4 @@
-//! The phases of a run: faults, recovery, drills.
+//! The phases of a runtime check: random faults, recovery, and scripted single faults (drills).
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ pub(super) const TICK: Duration = Duration::from_millis(250);
 /// Time limit for electing a leader once views have converged.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// The election time limit with `step_down`, which has to guess the stored token while clocks are
-/// up to two hours apart.
+/// Time limit for electing a leader with the polling API. It is long because `step_down` has to
+/// guess the fencing token in the store, and host clocks are up to two hours apart.
 const GUESSES_WITHIN: Duration = Duration::from_secs(120);
 
-/// How long a leader must stay to count as established.
+/// How long a member must remain the leader for the election to count as stable.
 const STABLE_FOR: Duration = Duration::from_secs(3);
 
 pub(super) struct Run<'a> {
@@ -120,8 +120,8 @@ impl<'a> Run<'a> {
                 continue;
             }
             let agreed = *agreed_since.get_or_insert(now);
-            // Ranks may lag behind the views, so the run only counts as reliable again after the
-            // election time limit.
+            // Election ranks may spread later than membership, so two leaders are tolerated until
+            // the election time limit has passed.
             let is_over = self.workload.is_reliable || now >= agreed + ELECTS_WITHIN;
             match self.election_problem() {
                 None if now >= *elected_since.get_or_insert(now) + STABLE_FOR && is_over => {

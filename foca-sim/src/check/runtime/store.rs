@@ -1,25 +1,27 @@
-//! A model of the fenced store that leaders write to.
+//! A model of an external store that checks the fencing token of each write by a leader.
 
-/// A row with a fencing token, as in `docs/METADATA.md`.
+/// A database row protected by a fencing token, as in `docs/METADATA.md`.
 #[derive(Default)]
 pub(super) struct Store {
     token: u64,
     holder: Option<String>,
-    /// The process of the last accepted write.
+    /// The number of the process that made the most recent accepted write.
     writer: Option<usize>,
 }
 
 /// The result of a write to the store.
 pub(super) enum Write {
     Accepted,
-    /// Accepted, although this other process has written under the same token.
+    /// The write was accepted, although the given other process has written with the same fencing
+    /// token.
     SharedWith(usize),
-    /// Rejected, with the stored token.
+    /// The write was rejected. Contains the fencing token in the store.
     Rejected(u64),
 }
 
 impl Store {
-    /// Attempts a fenced write. Without `holder`, only tokens are compared, as in version 0.1.0.
+    /// Attempts a write with a fencing token. If `holder` is `None`, only the tokens are compared,
+    /// as in version 0.1.0.
     pub(super) fn write(&mut self, process: usize, token: u64, holder: Option<String>) -> Write {
         if token < self.token || (token == self.token && holder != self.holder) {
             return Write::Rejected(self.token);

@@ -20,16 +20,18 @@ pub(super) struct Workload {
     pub(super) store: Store,
     /// Whether applications send events and queries, change tags and step down at random.
     pub(super) is_busy: bool,
-    /// Whether leaders run their job.
+    /// Whether applications run their leader-only job, which writes to the fenced store.
     pub(super) runs_jobs: bool,
-    /// Whether there are no network faults or pauses, and no effects of earlier ones.
+    /// Whether the cluster is free of network faults and pauses, and has recovered from earlier
+    /// ones.
     pub(super) is_reliable: bool,
     /// A host that cannot reach the store.
     pub(super) cut_off_from_store: Option<u16>,
     /// Sequence number of the latest event or query.
     messages: u64,
     queries_read: BTreeSet<u64>,
-    /// The member to forget, by the number of the event that requests it.
+    /// The departed members to remove from all member lists, keyed by the number of the event that
+    /// requests the removal.
     forgets: BTreeMap<u64, Arc<MemberView>>,
     forgotten: BTreeSet<String>,
     /// Hosts whose leave reported a failure.
@@ -177,8 +179,9 @@ impl Workload {
         );
     }
 
-    /// Runs the leader's job as documented. An `Election` is only polled while leading or after a
-    /// wakeup, so that missed wakeups show.
+    /// Runs the leader-only job, which writes to the fenced store, as the documentation recommends.
+    /// A process polls its `Election` only while leading or after a wakeup, so that a missed wakeup
+    /// fails the check.
     fn run_job(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
         let has_changed = process.election_changed.take();

@@ -18,10 +18,10 @@ pub(super) struct Experiment {
 
 pub(super) struct Target {
     pub(super) figure: &'static str,
-    /// Upper limit for the measured value, or `None` if it is informational.
+    /// Upper limit that the measured value must meet, or `None` if the value is only reported.
     pub(super) goal: Option<f64>,
-    /// Reference value for foca 2.0.0 with `new_lan`, from a different harness. Empty if not
-    /// measured.
+    /// Reference value for foca 2.0.0 with `Config::new_lan`, measured with a different test
+    /// harness. Empty if not measured.
     pub(super) published: &'static str,
     pub(super) measure: fn(&Runs) -> Option<f64>,
 }
@@ -53,8 +53,9 @@ const fn info(
     }
 }
 
-/// Returns the targets for detecting one crash. `first_goals` is (median, 99th percentile); the
-/// `*_published` arguments are medians of foca 2.0.0.
+/// Returns the performance targets for detecting one crash. `first_goals` limits the seconds until
+/// the first peer detects it, as (median, 99th percentile). The `*_published` arguments are the
+/// medians of foca 2.0.0.
 const fn crash(
     first_goals: (f64, f64),
     first_published: &'static str,
@@ -86,7 +87,8 @@ const fn crash(
     ]
 }
 
-/// Returns the targets for a run without crashes, allowing `declarations_goal` false positives.
+/// Returns the performance targets for a run without crashes. `declarations_goal` limits the mean
+/// number of false Down declarations per run.
 const fn no_crashes(declarations_goal: f64) -> [Target; 2] {
     [
         target(
@@ -252,7 +254,8 @@ const ROLLING_RESTART: &[Target] = &[
     }),
 ];
 
-/// Overrides for a single, slower member instead of eight.
+/// Overrides that turn the `slow-100ms` scenario's eight slow members into a single, even slower
+/// one.
 const SLOW_ONE: &[&str] = &[
     "nodes=100",
     "faults.slow.members={ count = 1 }",
@@ -350,8 +353,9 @@ const LATE: &[Target] = &[
 
 const LOSS_2: &str = "network.link.loss_percent=2";
 
-/// Returns the targets for a cluster whose members all join within one second, measured for 30 s.
-/// `factor` scales the goals for 1,000 members to allow for loss; `None` sets no goals.
+/// Returns the performance targets for a cluster whose members all join within one second, measured
+/// for 30 s. The time and traffic limits are set for 1,000 members and multiplied by `factor` to
+/// allow for packet loss. If `factor` is `None`, those values are only reported.
 const fn bootstrap(factor: Option<f64>) -> [Target; 5] {
     let [seconds, mean, busiest] = match factor {
         Some(factor) => [

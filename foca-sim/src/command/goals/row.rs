@@ -1,4 +1,4 @@
-//! One row of the goals table: a figure, its goal and the measured value.
+//! One row of the `foca-sim goals` table: a metric, its upper limit and the measured value.
 
 use serde_json::{Value, json};
 
@@ -16,7 +16,8 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// Returns whether the goal is met, or `None` if there is no goal.
+    /// Returns whether the measured value is within its limit, or `None` if the metric has no
+    /// limit.
     pub(super) fn holds(&self) -> Option<bool> {
         let goal = self.target.goal?;
         Some(self.ours.is_some_and(|value| value <= goal))

@@ -38,7 +38,8 @@ struct Open {
     at: Instant,
     /// The member's generation when it stopped.
     generation: u16,
-    /// Number of running members that list it in that generation or an earlier one.
+    /// Number of running peers that still list the stopped member, in its final generation or an
+    /// earlier one.
     listed_by: u64,
 }
 
@@ -74,8 +75,8 @@ impl Detections {
         self.settle_without_observer(at, member);
     }
 
-    /// Discounts a stopped observer's entry for `member`. `before` is the generation that it
-    /// listed.
+    /// Stops waiting for an observer to detect that `member` stopped, because the observer has
+    /// stopped too. `before` is the generation of `member` that the observer listed.
     pub(in crate::scenario) fn unlisted(
         &mut self,
         at: Instant,
@@ -132,8 +133,9 @@ impl Detections {
         self.all
     }
 
-    /// Like `settle`, but marks the member as unseen if its last observer stopped without reporting
-    /// it.
+    /// Like `settle`, but for an observer that stopped. If that was the only peer still listing
+    /// `member` and no peer has reported `member` as down or left, records that there was nothing
+    /// to detect.
     fn settle_without_observer(&mut self, at: Instant, member: usize) {
         if let Some(open) = self.open.get(&member)
             && open.listed_by == 0

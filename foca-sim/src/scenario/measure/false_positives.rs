@@ -14,11 +14,13 @@ pub struct Tallies {
     /// `Down` events about a member that was running, reachable and not paused, summed over all
     /// observers.
     pub downs_false: u64,
-    /// False `Down` events at healthy observers.
+    /// `Down` events about a running, reachable member, at observers that no fault has targeted.
     pub downs_false_at_healthy: u64,
-    /// False Down declarations. Overlapping events about one member count once.
+    /// Number of times a running, reachable member was wrongly declared down. Overlapping reports
+    /// about one member count once.
     pub declarations_false: u64,
-    /// False Down declarations that a healthy member made first.
+    /// Number of false Down declarations whose first report came from a member that no fault has
+    /// targeted.
     pub declarations_false_by_healthy: u64,
     /// Seconds during which any member wrongly listed another as down.
     pub wrongly_down_seconds: f64,
@@ -38,9 +40,10 @@ pub struct Tallies {
     pub suspicions_of_running: u64,
     /// Number of times a member renewed its identity without restarting.
     pub identity_changes: u64,
-    /// Number of identity renewals by healthy members.
+    /// Number of identity renewals by members that no fault has targeted.
     pub identity_changes_of_healthy: u64,
-    /// Number of healthy members that renewed their identity at least once.
+    /// Number of members that renewed their identity at least once although no fault had targeted
+    /// them.
     pub healthy_members_renewed: u64,
     /// Number of times a member was declared down and could not rejoin.
     pub defunct: u64,
@@ -54,7 +57,8 @@ pub(in crate::scenario) enum Class {
     OfUnreachable,
 }
 
-/// Tracks the Down declarations about running members that some observer still holds.
+/// Tracks each running member that is declared down for as long as some observer still lists it as
+/// down.
 #[derive(Default)]
 pub(in crate::scenario) struct Declarations {
     pub(in crate::scenario) tallies: Tallies,

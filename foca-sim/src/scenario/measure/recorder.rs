@@ -24,16 +24,16 @@ pub(in crate::scenario) struct Recorder {
     complete_at: Option<Instant>,
     /// When views first converged after the last fault, ignoring generations.
     complete_by_address_at: Option<Instant>,
-    /// The member whose process started last, and when that was.
+    /// The member whose process started most recently, and its start time.
     latest: (usize, Instant),
     pub(in crate::scenario) newcomer: Newcomer,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Truth {
-    /// The generation with which its latest process started.
+    /// The generation with which the member's most recent process started.
     started_as: u16,
-    /// Its current or last generation.
+    /// The member's current generation, or its final one if it has stopped.
     generation: u16,
     departed: bool,
     paused: bool,
@@ -42,7 +42,7 @@ struct Truth {
     renewed: bool,
 }
 
-/// Ground truth, as reported by the scenario runner.
+/// Methods through which the scenario runner reports the true state of the members.
 impl Recorder {
     pub(in crate::scenario) fn new(nodes: usize) -> Self {
         Self {
@@ -289,7 +289,7 @@ impl Recorder {
         self.declarations.false_ongoing()
     }
 
-    /// Returns a member's current or last generation.
+    /// Returns a member's current generation, or its final one if it has stopped.
     pub(in crate::scenario) fn generation(&self, n: usize) -> u16 {
         self.members[n].generation
     }

@@ -3,16 +3,18 @@
 /// A matrix of which member lists which, compared with the ground truth. Indexed by member number.
 pub(in crate::scenario) struct Views {
     nodes: usize,
-    /// `[observer * nodes + subject]`: the listed generation plus one; 0 for not listed.
+    /// At index `observer * nodes + subject`, one more than the generation at which `observer`
+    /// lists `subject`, or 0 if it does not list `subject`.
     listed: Vec<u16>,
     /// The current generation of each running member.
     truth: Vec<Option<u16>>,
     running: u64,
-    /// Pairs of running members of which the first lists the second in its current generation.
+    /// Number of ordered pairs of running members in which the first lists the current generation
+    /// of the second.
     right: u64,
-    /// Entries for a stopped member or an outdated generation.
+    /// Number of view entries for a stopped member or an outdated generation.
     wrong: u64,
-    /// Entries about running members, in any generation.
+    /// Number of view entries for running members, in any generation.
     known: u64,
 }
 
@@ -127,8 +129,8 @@ impl Views {
         }
     }
 
-    /// Adds an entry to the counters or removes it. Every entry counts, because stopped members
-    /// have none.
+    /// Adds a view entry to the convergence counters, or subtracts it. The observer need not be
+    /// checked, because the views of stopped members are empty.
     fn count(&mut self, listed: u16, subject: usize, is_added: bool) {
         let Some(generation) = listed.checked_sub(1) else {
             return;

@@ -53,7 +53,7 @@ impl Effect {
     }
 }
 
-/// The active fault occurrences, each under a unique token.
+/// The fault occurrences that are in effect, each under a unique ID.
 #[derive(Default)]
 pub(super) struct Active {
     pub(super) faults: BTreeMap<u64, Occurrence>,

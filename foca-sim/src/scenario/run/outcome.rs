@@ -17,9 +17,9 @@ pub struct Outcome {
     pub tallies: Tallies,
     /// Detection times of each crash or graceful leave.
     pub detections: Vec<Detection>,
-    /// Convergence time: seconds from the last start or end of a fault (or from the start, without
-    /// faults) until every member listed exactly the running members. `None` if that never
-    /// happened.
+    /// Convergence time: seconds until every member listed exactly the running members, or `None`
+    /// if that never happened. It is measured from the final start or end of a fault, or from the
+    /// start of the run if there are no faults.
     pub heal_seconds: Option<f64>,
     /// Like `heal_seconds`, but comparing only addresses and ignoring generations.
     pub listed_seconds: Option<f64>,
@@ -55,8 +55,8 @@ pub struct Counted {
 pub struct Sample {
     /// Seconds since the end of the warm-up.
     pub at_seconds: f64,
-    /// Fraction of running member pairs in which one lists the other's current generation, from 0
-    /// to 1.
+    /// Fraction of ordered pairs of running members in which the first lists the current generation
+    /// of the second, from 0 to 1.
     pub completeness: f64,
     /// Number of view entries for a stopped member or an outdated generation.
     pub wrong_entries: u64,

@@ -1,4 +1,4 @@
-//! Drills for leader election.
+//! Scripted fault tests (drills) for leader election.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A generous limit for the majority to elect a new leader.
 const FAILOVER_WITHIN: Duration = Duration::from_secs(60);
 
-/// Returns how long a leader may remain in a minority of this size, per `docs/METADATA.md`.
+/// Returns how long a leader may keep leading after it is partitioned into a minority of this size,
+/// as specified in `docs/METADATA.md`.
 fn minority_leads_within(minority: u16) -> Duration {
     SECOND * (2 * u32::from(minority) + 3)
 }
@@ -35,8 +36,8 @@ pub(super) fn step_down(run: &mut Run<'_>) {
     }
 }
 
-/// Writes to the store once from outside the cluster. With the `Election` API the writer's clock
-/// may be decades ahead.
+/// Simulates one write to the fenced store by a process outside the cluster. The writer's fencing
+/// token is its clock, which may be decades ahead if the run uses the `Election` API.
 pub(super) fn stray_writer(run: &mut Run<'_>) {
     let ahead = match run.cluster.election_api {
         ElectionApi::Polling => 0,
@@ -46,8 +47,9 @@ pub(super) fn stray_writer(run: &mut Run<'_>) {
     run.workload.store.stray_write(token);
 }
 
-/// Pauses, isolates or mutes the leader until a peer takes over, and checks that it does not lead
-/// again. It cannot reach the store meanwhile, so no rejected write tells it to step down.
+/// Pauses or isolates the leader, or drops its outgoing datagrams, until a peer takes over. Then
+/// checks that the old leader does not lead again. The old leader cannot reach the fenced store
+/// meanwhile, so no rejected write tells it to step down.
 pub(super) fn leader_outage(run: &mut Run<'_>) {
     let leader = leader(run);
     let addr = run.cluster.addr(leader);
@@ -112,8 +114,8 @@ pub(super) fn follower_outage(run: &mut Run<'_>) {
     }
 }
 
-/// Partitions the leader into a minority, and checks that it steps down in time if there is a
-/// quorum.
+/// Partitions the leader into a minority. If the election requires a quorum, checks that the leader
+/// steps down in time.
 pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     // Earlier probe failures stretch the probe period for a while.
     run.advance(40 * SECOND);
@@ -128,7 +130,8 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
         let started = run.cluster.now();
         let limit = minority_leads_within(size);
         let has_leader = |leaders: Vec<u16>| leaders.iter().any(|host| minority.contains(host));
-        // A rejected leader pauses for the handover delay, so a short gap proves nothing.
+        // A leader whose write was rejected stops leading for the handover delay, so a short time
+        // without a leader does not prove that it has stepped down.
         let mut led_for = Duration::ZERO;
         while led_for <= limit && run.cluster.now() < started + led_for + 10 * SECOND {
             run.advance(TICK);
@@ -147,7 +150,8 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     run.faults.heal(&mut run.cluster, FAULT);
 }
 
-/// Restarts all processes, and checks that a job first run long after startup finds one leader.
+/// Restarts all processes, and checks that there is exactly one leader when the applications first
+/// ask for it, long after startup.
 pub(super) fn cold_start(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     for host in 0..nodes {

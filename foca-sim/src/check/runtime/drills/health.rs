@@ -1,4 +1,4 @@
-//! Drills for local failures: stalls and send errors.
+//! Scripted fault tests (drills) for local failures: stalls and send errors.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -53,8 +53,8 @@ pub(super) fn send_errors(run: &mut Run<'_>) {
     for other in (0..nodes).filter(|other| *other != host) {
         run.cluster.crash(other);
     }
-    // An isolated member probes slowly, and gives a peer that has returned before up to four times
-    // as long.
+    // The limit is generous, because an isolated member probes slowly and waits up to four times as
+    // long for a peer that has recovered before.
     let limit = heals_within(&run.cluster.plan.config, nodes) + 10 * SECOND * u32::from(nodes);
     let is_alone = run.advance_until(limit, |cluster| {
         cluster.processes[&host].node.members_count() == 0

@@ -1,4 +1,4 @@
-//! Drills for joining and readiness.
+//! Scripted fault tests (drills) for joining and readiness.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -29,8 +29,8 @@ fn tags_known(run: &Run<'_>, host: u16) -> u16 {
     workers.count() as u16
 }
 
-/// Starts two members that reach each other before they reach the cluster, and checks that they do
-/// not become ready on their own.
+/// Starts two members that reach each other before they reach the cluster, and checks that neither
+/// becomes ready while it knows only the other.
 pub(super) fn two_newcomers(run: &mut Run<'_>) {
     let hosts = [spare_host(run, 0), spare_host(run, 1)];
     let seeds = [run.random_host(), hosts[0], hosts[1]].map(|host| run.cluster.addr(host));
@@ -53,8 +53,8 @@ pub(super) fn two_newcomers(run: &mut Run<'_>) {
     }
 }
 
-/// Joins over a link with round trips of up to 500 ms, and checks that readiness waits for all
-/// tags.
+/// Starts a member on a link with round trips of up to 500 ms, and checks that it becomes ready
+/// only after receiving the metadata tags of all members.
 pub(super) fn slow_join(run: &mut Run<'_>) {
     let host = spare_host(run, 0);
     let latency = run.random_time(SECOND / 4);
@@ -94,7 +94,8 @@ pub(super) fn seed_alias(run: &mut Run<'_>) {
     }
 }
 
-/// Joins with an MTU of 1,200 bytes, and checks that all tags still arrive.
+/// Starts a member behind an MTU of 1,200 bytes, and checks that it still receives the metadata
+/// tags of all members.
 pub(super) fn small_mtu(run: &mut Run<'_>) {
     const IP_AND_UDP_HEADERS: usize = 28;
     let host = spare_host(run, 0);

@@ -1,11 +1,12 @@
-//! Drills for graceful leaves.
+//! Scripted fault tests (drills) for graceful leaves.
 
 use std::time::Duration;
 
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 
-/// Time limit for a flushed event to reach all members, through anti-entropy if gossip missed one.
+/// Time limit for an event sent just before a graceful leave to reach all members. It allows for
+/// anti-entropy to reach members that gossip missed.
 const DELIVERS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Makes many members send an event and leave in quick succession, and checks that the remaining

@@ -56,8 +56,8 @@ impl Run<'_> {
         }
     }
 
-    /// Restores the planned set of hosts and makes all of them candidates. Returns whether the
-    /// cluster differed from that.
+    /// Restores the planned set of hosts and makes all of them candidates for leader election.
+    /// Returns whether anything had to change.
     fn restore_cluster(&mut self) -> bool {
         let cluster = &mut self.cluster;
         let nodes = cluster.plan.nodes;

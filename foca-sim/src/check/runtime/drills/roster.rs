@@ -1,4 +1,5 @@
-//! Drills for the roster and the ring.
+//! Scripted fault tests (drills) for the roster (the list of active and departed members) and the
+//! consistent hash ring.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Time limit for a connected member to detect a crash.
 const DETECTS_WITHIN: Duration = Duration::from_secs(60);
 
-/// Number of ring keys whose owners are compared.
+/// Number of keys whose owners in the hash ring are compared before and after a restart.
 const KEYS: u8 = 24;
 
 fn entry(cluster: &Cluster<'_>, host: u16, id: NodeId) -> Option<Arc<MemberView>> {
@@ -50,7 +51,8 @@ pub(super) fn address_reuse(run: &mut Run<'_>) {
     }
 }
 
-/// Forgets a crashed member while a peer is isolated, and checks that it disappears everywhere.
+/// Tells the cluster to forget a crashed member while another member is isolated, and checks that
+/// the crashed member eventually disappears from every member list.
 pub(super) fn forget(run: &mut Run<'_>) {
     let first = run.random_host();
     let [crashed, isolated, operator] =
@@ -79,7 +81,8 @@ pub(super) fn forget(run: &mut Run<'_>) {
     }
 }
 
-/// Restarts a member at the same or a new address, and checks that no ring key changes owner.
+/// Restarts a member at the same or a new address, and checks that no key in the hash ring changes
+/// owner.
 pub(super) fn restart(run: &mut Run<'_>) {
     const STEP: Duration = Duration::from_millis(5);
     let host = run.random_host();
