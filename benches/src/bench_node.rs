@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 use crate::Implementation;
 use crate::identity::{BenchIdentity, Id};
 
-/// Maximum datagram size in bytes, which is the published crate's default.
+/// Maximum datagram size in bytes, which is the default of `foca` 2.0.0.
 pub(crate) const DATAGRAM_BYTES_MAX: usize = 1_400;
-/// Retransmit limit, set to the maximum so that the update backlog lasts.
+/// How many times each update is gossiped. It is set to the maximum so that the queue of pending
+/// updates does not drain during a benchmark.
 pub(crate) const TRANSMISSIONS_MAX: u8 = u8::MAX;
 /// Interval between gossip rounds.
 pub(crate) const GOSSIP_PERIOD: Duration = Duration::from_millis(200);
@@ -24,15 +25,18 @@ pub(crate) const NEVER: Duration = Duration::from_secs(1 << 30);
 /// What the node under test does besides responding to requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mode {
-    /// Only responds. Time advances only when a datagram arrives.
+    /// The node only responds to requests. Time advances only when a datagram arrives.
     Respond,
-    /// Responds and piggybacks updates from a backlog that does not drain.
+    /// The node responds to requests and piggybacks updates on the responses. Its queue of pending
+    /// updates does not drain.
     Piggyback,
-    /// Runs gossip rounds, but no probes, from a backlog that does not drain.
+    /// The node runs gossip rounds but sends no probes. Its queue of pending updates does not
+    /// drain.
     Gossip,
 }
 
-/// A node under test. Each operation includes producing all output up to the point of sending.
+/// A node under test. Each operation also produces all resulting datagrams and events, but performs
+/// no socket I/O.
 pub(crate) trait BenchNode<I = Id>: Sized {
     /// Creates a node with no peers, configured for a cluster of about `members`. `capacity` is the
     /// number of member records per datagram.
@@ -50,7 +54,8 @@ pub(crate) trait BenchNode<I = Id>: Sized {
     /// Adds members and queues updates about them.
     fn merge(&mut self, others: &[I], incarnation: u32);
 
-    /// Completes address validation for these members.
+    /// Completes address validation for `others`, so that the node no longer treats them as
+    /// unverified senders.
     fn verify_addresses(&mut self, others: &[I]);
 
     /// Handles a datagram from a peer.
@@ -89,10 +94,11 @@ pub(crate) struct Decoded<I = Id> {
 /// The message type of benchmark datagrams.
 pub(crate) type Message<I = Id> = foca_core::Message<HarnessId<I>>;
 
-/// A wrapper with the same encoding as `I`, used by the harness to encode and decode datagrams.
+/// A wrapper around the identity type `I` with the same encoding. The benchmark harness uses it to
+/// encode and decode datagrams.
 ///
-/// With a distinct type, only the node under test instantiates the codec for `I`, so the compiler
-/// optimises it as it would in an application.
+/// Because the harness uses a distinct type, only the node under test instantiates the codec for
+/// `I`, so the compiler optimises that codec as it would in an application.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct HarnessId<I>(I);
 
@@ -119,7 +125,7 @@ pub(crate) fn write<I: BenchIdentity>(
     message: Message<I>,
     updates: &[Member<I>],
 ) -> Vec<u8> {
-    // The published crate writes the update count even if it is zero.
+    // `foca` 2.0.0 writes the update count even if it is zero.
     let ends_with_number =
         wire == Wire::Foca2 && updates.is_empty() && !matches!(message, Message::Announce { .. });
     let members = updates.iter().map(|member| Member {

@@ -48,7 +48,8 @@ async fn spawn(node: usize, transport: &ChannelTransport) -> ChitchatHandle {
     spawned.expect("a free address of the transport")
 }
 
-/// Measures a chitchat cluster of `nodes` members under [`Changes::Few`].
+/// Measures a chitchat cluster of `nodes` members, 1 % of which change their metadata each second
+/// ([`Changes::Few`]).
 pub(crate) fn chitchat(nodes: usize) -> Results {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -100,7 +101,8 @@ async fn run(nodes: usize) -> Results {
     }
 }
 
-/// For each node, the time and value of its latest change and the peers that have not seen it yet.
+/// For each node, the time and value of its most recent metadata change, and the peers that have
+/// not seen that change yet.
 type Changed = BTreeMap<usize, (Instant, String, Vec<usize>)>;
 
 async fn poll_changes(

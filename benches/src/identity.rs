@@ -26,8 +26,8 @@ impl BenchIdentity for Id {
     }
 }
 
-/// A realistic generation: milliseconds since the Unix epoch in 2026. Postcard encodes such values
-/// in six bytes until 2109.
+/// A realistic value for an identity's generation: a time in 2026, in milliseconds since the Unix
+/// epoch. Postcard encodes such times in six bytes until 2109.
 const GENERATION: u64 = 1_790_000_000_000;
 
 impl BenchIdentity for NodeId {

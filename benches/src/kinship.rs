@@ -21,10 +21,11 @@ const RETRANSMIT_MULT: u32 = 1_000;
 /// A member limit that no benchmark reaches.
 const MEMBERS_MAX: usize = 1 << 20;
 
-/// Number of `Ping`s after which a node with default settings stops piggybacking its own record.
+/// Number of `Ping`s after which a node with default settings stops piggybacking the update about
+/// itself on its acks.
 const OWN_UPDATE_PINGS: usize = 64;
 
-/// The crate's default cluster label.
+/// The default cluster label of `kinship-core`.
 const CLUSTER: &[u8] = b"default";
 
 /// A `kinship_core::Node`, driven as its documentation prescribes.
@@ -104,7 +105,8 @@ impl BenchNode for Kinship {
         seal(&messages)
     }
 
-    /// The node always includes its own record, which is counted as a member.
+    /// Decodes a datagram. `kinship-core` always includes the sender's own record, which is counted
+    /// among the member records.
     fn read(&self, datagram: &[u8]) -> Decoded {
         let codec = codec();
         let mut datagram = datagram.to_vec();
@@ -127,7 +129,8 @@ impl BenchNode for Kinship {
         decoded
     }
 
-    /// Members added through the API always have incarnation 0.
+    /// Adds members without gossiping them. `incarnation` must be 0, because the API of
+    /// `kinship-core` cannot set it.
     fn restore(&mut self, others: &[Id], incarnation: u32) {
         assert_eq!(incarnation, 0);
         for id in others {
@@ -138,7 +141,8 @@ impl BenchNode for Kinship {
         self.drain();
     }
 
-    /// Feeds the members in as large datagrams, because the crate has no merge API.
+    /// Adds members by delivering datagrams full of updates about them, because `kinship-core` has
+    /// no merge API.
     fn merge(&mut self, others: &[Id], incarnation: u32) {
         let capacity = self.node.config().limits.udp_max_payload;
         let per_datagram = capacity / alive_bytes() - 2;
@@ -155,8 +159,8 @@ impl BenchNode for Kinship {
         self.drain();
     }
 
-    /// kinship needs no address validation, so this only drains the pending gossip of the node's
-    /// own record.
+    /// Pings the node until it stops gossiping about itself. `kinship-core` has no address
+    /// validation, so nothing else is needed.
     fn verify_addresses(&mut self, others: &[Id]) {
         for id in others.iter().cycle().take(OWN_UPDATE_PINGS) {
             self.receive(&self.write(*id, bench_node::Message::Ping { number: 7 }, &[]));

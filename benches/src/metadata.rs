@@ -54,7 +54,7 @@ impl Changes {
 pub(crate) struct Results {
     /// Bytes sent per member and second, including membership traffic.
     pub(crate) bytes_per_second: f64,
-    /// The 99th percentile of the time for a change to reach a member.
+    /// The 99th percentile of the time for a metadata change to reach a peer.
     pub(crate) known_after: Option<Duration>,
     /// Time for a new member to learn the metadata of all peers.
     pub(crate) joined_after: Option<Duration>,
@@ -62,8 +62,8 @@ pub(crate) struct Results {
     pub(crate) suspected: usize,
 }
 
-/// Returns the 99th percentile of `delays` plus `missing` infinite delays, or `None` if it is
-/// infinite.
+/// Returns the 99th percentile of `delays`, extended by `missing` samples that count as infinite.
+/// Returns `None` if that percentile is infinite.
 pub(crate) fn percentile_99(mut delays: Vec<Duration>, missing: usize) -> Option<Duration> {
     delays.sort_unstable();
     let all = delays.len() + missing;
@@ -164,8 +164,8 @@ pub(crate) struct Start {
     pub(crate) known_after: Option<Duration>,
 }
 
-/// Measures a cold start of `nodes` members that join through one seed. Each has `value_bytes`
-/// bytes of metadata, or none if that is 0.
+/// Measures a cold start of `nodes` members that join through one seed. Each member has
+/// `value_bytes` bytes of metadata, or no metadata if `value_bytes` is 0.
 pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
     let mut network = Network::new(1);
     for node in 0..nodes {
@@ -191,7 +191,8 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
 /// A node that records when metadata changes arrive.
 struct Host {
     node: Node<NodeId, PostcardCodec>,
-    /// The owner and arrival time of each metadata change.
+    /// For each metadata change received, the address of the member that changed and the arrival
+    /// time.
     learnt: Vec<(SocketAddr, Instant)>,
     suspected: usize,
 }

@@ -16,7 +16,8 @@ use crate::identity::{BenchIdentity, Id};
 /// Virtual time between datagrams, long enough to stay below the reply rate limit.
 const PACE: Duration = Duration::from_millis(50);
 
-/// Extra datagram size that lets `Wire::Native` hold as many members as `Wire::Foca2`.
+/// Bytes added to the datagram size limit so that a `Wire::Native` datagram holds as many member
+/// records as a `Wire::Foca2` one.
 const NATIVE_EXTRA_BYTES: usize = 15;
 
 /// A `foca_core::Foca`, driven as its documentation prescribes.
@@ -77,8 +78,9 @@ impl<I: BenchIdentity> BenchNode<I> for Ours<I> {
         self.drain();
     }
 
-    /// Acks the node's probes until all of `others` are verified. Every member is probed within two
-    /// rounds, but some periods go to anti-entropy instead.
+    /// Acks the node's probes until the addresses of all `others` are verified. The node probes
+    /// every member within two passes over its member list, but the loop allows more time because
+    /// some probe periods are spent on anti-entropy.
     fn verify_addresses(&mut self, others: &[I]) {
         let mut wanted: BTreeSet<I::Addr> = others.iter().map(|id| id.addr().clone()).collect();
         let timers_max = self.members() * 4 + 100;

@@ -1,4 +1,4 @@
-//! Benchmark adapter for the published `foca` crate.
+//! Benchmark adapter for `foca` 2.0.0 from crates.io.
 
 use std::hint::black_box;
 use std::num::{NonZeroU8, NonZeroU32, NonZeroUsize};
@@ -101,7 +101,7 @@ impl<I: BenchIdentity + foca::Identity> BenchNode<I> for Published<I> {
         self.add_members(others, incarnation, true);
     }
 
-    /// The published crate has no address validation.
+    /// Does nothing, because `foca` 2.0.0 has no address validation.
     fn verify_addresses(&mut self, _others: &[I]) {}
 
     fn receive(&mut self, datagram: &[u8]) {

@@ -1,4 +1,5 @@
-//! Report section on the time to seal and open a datagram.
+//! Report section on the time to checksum or encrypt (seal) a datagram, and to verify or decrypt
+//! (open) it.
 
 use super::Effort;
 use super::sampler::time_interleaved;
@@ -8,7 +9,7 @@ use crate::workload::{EnvelopeKind, EnvelopeWorkload, Operation, Workload};
 /// Payload sizes in bytes: a `Ping` and a full datagram.
 const PAYLOADS: [usize; 2] = [64, 1_200];
 
-/// Target time in seconds to seal or open the smaller payload.
+/// Target time in seconds to encrypt or decrypt a datagram with the smaller of the two payloads.
 const GOAL: f64 = 2.5e-6;
 
 pub(super) fn section(effort: Effort) -> String {

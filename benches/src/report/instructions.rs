@@ -47,7 +47,8 @@ fn wanted(rows: &Rows) -> impl Iterator<Item = &'static (Work, usize)> {
     ROWS.iter().filter(|(work, _)| rows.matches(*work))
 }
 
-/// Valgrind counts only inside this function, which it finds by name.
+/// Runs the workload. Valgrind finds this function by name and counts only the instructions inside
+/// it.
 #[inline(never)]
 fn benches_counted_runs(workload: &mut dyn Workload, runs: u64) {
     workload.run(runs);
@@ -91,7 +92,8 @@ pub fn valgrind_works() -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-/// Runs this executable under valgrind and returns the instructions per run for each row.
+/// Runs this executable under valgrind and returns the instructions per run of each selected
+/// benchmark case.
 fn count(implementation: Implementation, rows: &Rows) -> Result<Vec<f64>, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let dir = std::env::temp_dir().join(format!("foca-benches-{}", std::process::id()));

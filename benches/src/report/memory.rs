@@ -11,7 +11,7 @@ use crate::ours::Ours;
 use crate::published::Published;
 use crate::workload::{Work, time};
 
-/// Smallest cluster size considered for the worst-case heap usage.
+/// Smallest cluster size considered when searching for the highest heap usage per member.
 const MEMBERS_MIN: usize = 10;
 
 /// Number of member records per datagram.
@@ -19,14 +19,16 @@ const DATAGRAM_CAPACITY: usize = 137;
 
 /// A node's heap usage in bytes per member.
 struct Footprint {
-    /// Usage after adding members one at a time.
+    /// Heap bytes per member after adding members one at a time.
     one_by_one: f64,
-    /// The highest usage while adding members one at a time, and the member count at which it
-    /// occurred.
+    /// The highest heap bytes per member while adding members one at a time, and the member count
+    /// at which that occurred.
     worst: (f64, usize),
-    /// Usage after adding all members at once, with no pending updates.
+    /// Heap bytes per member after adding all members at once, with no updates waiting to be
+    /// gossiped.
     quiet: f64,
-    /// Usage after adding all members at once, with a pending update for each.
+    /// Heap bytes per member after adding all members at once, with an update about each waiting to
+    /// be gossiped.
     backlog: f64,
 }
 
@@ -109,11 +111,13 @@ const ROWS: [Work; 5] = [
     Work::Announce,
 ];
 
-/// Cluster size for the allocation counts. The row with string addresses uses `NAMED_MEMBERS`.
+/// Cluster size for the allocation counts. The benchmark case whose addresses are strings uses
+/// `NAMED_MEMBERS` instead.
 const MEMBERS: usize = 1_000;
 const NAMED_MEMBERS: usize = 10_000;
 
-/// Number of evenly spaced members that send a `Ping` in the row with string addresses.
+/// Number of members, spread evenly over the cluster, that send a `Ping` in the benchmark case
+/// whose addresses are strings.
 const SENDERS: usize = 50;
 
 /// Unavoidable allocations per `Ping` with string addresses: one each to decode the source and
@@ -176,8 +180,8 @@ fn named_ping_allocations<P: BenchNode<StringId>>(
     heap.allocations as f64 / pings.len() as f64
 }
 
-/// Creates a table with the given leading columns, one column per `foca` implementation, and the
-/// goal columns.
+/// Creates a table with the given leading columns, one column per `foca` implementation, and two
+/// columns for the performance target and whether it was met.
 fn table(headers: &[&str]) -> Table {
     let figures = Implementation::FOCA.map(Implementation::as_str);
     Table::new([headers, &figures, &["goal", ""]].concat())

@@ -6,13 +6,15 @@ use super::Effort;
 use super::table::{Table, digits, judge, thousands};
 use crate::metadata::{Changes, Results, ours, start};
 
-/// Targets for a cluster of 1,000 members.
+/// Performance targets for a cluster of 1,000 members: bytes sent per member and second, time for a
+/// metadata change to spread, and time for a new member to learn all metadata.
 const GOAL_BYTES: f64 = 6_000.0;
 const GOAL_KNOWN: Duration = Duration::from_secs(1);
 const GOAL_JOINED: Duration = Duration::from_secs(2);
 
-/// The default `spread_bytes_per_second`, plus a quarter for traffic that it does not count
-/// exactly.
+/// Target for the bytes sent per member and second while every member changes its metadata each
+/// second. It is the default rate limit `spread_bytes_per_second`, plus a quarter for traffic that
+/// the limit does not count exactly.
 const GOAL_BYTES_ALL: f64 = 32_768.0 * 1.25;
 
 pub(super) fn section(effort: Effort) -> String {
@@ -130,7 +132,8 @@ fn all_goal(nodes: usize, figures: &Results) -> [String; 2] {
     among_1_000(nodes, goals)
 }
 
-/// Returns the goal cells, which are empty unless the cluster has 1,000 members.
+/// Returns the table cells that show the performance targets and whether they were met. They are
+/// empty unless the cluster has 1,000 members, the only size with targets.
 fn among_1_000<const N: usize>(nodes: usize, goals: [(&str, bool); N]) -> [String; 2] {
     let goals = goals.into_iter().filter(|_| nodes == 1_000);
     judge(goals.map(|(goal, is_met)| (goal.to_owned(), Some(is_met))))

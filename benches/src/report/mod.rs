@@ -1,4 +1,4 @@
-//! The performance report: Markdown tables of all measurements and their goals.
+//! The performance report: Markdown tables of all measurements and their performance targets.
 
 mod document;
 mod envelopes;
@@ -96,7 +96,7 @@ impl Effort {
         }
     }
 
-    /// Returns the time budget for one implementation in one row.
+    /// Returns how long each implementation is timed for one benchmark case.
     const fn budget(self) -> Duration {
         match self {
             Self::Short => Duration::from_millis(50),

@@ -4,19 +4,20 @@ use std::time::Duration;
 
 use crate::workload::{Workload, time};
 
-/// Minimum duration of a batch. Short batches are rarely interrupted, while long batches amortise
-/// refilling the caches after another implementation ran.
+/// Minimum duration of a timed batch of runs. It is a compromise: a short batch is less likely to
+/// be interrupted, but a long one better amortises refilling the CPU caches after another
+/// implementation has run.
 const BATCH_MIN: Duration = Duration::from_millis(1);
 
-/// A workload whose runs take at least this long needs no warm-up.
+/// If one run of a workload takes at least this long, the warm-up run also counts as a sample.
 const RUN_LONG: Duration = Duration::from_secs(1);
 
 /// Minimum and maximum number of batches per implementation.
 const BATCHES_MIN: usize = 3;
 const BATCHES_MAX: usize = 201;
 
-/// Times the workloads in alternating batches, each for about `budget` in total. Returns the median
-/// seconds per run of each.
+/// Times the workloads in alternating batches, spending about `budget` on each workload. Returns
+/// each workload's median seconds per run.
 pub(super) fn time_interleaved(workloads: &mut [Box<dyn Workload>], budget: Duration) -> Vec<f64> {
     let mut contenders: Vec<Contender<'_>> = workloads
         .iter_mut()

@@ -31,7 +31,8 @@ impl Table {
     }
 }
 
-/// Returns two cells: a row's goals, and whether each was met. `None` means not measured.
+/// Returns two table cells: the performance targets of a benchmark case, and whether each was met.
+/// A result of `None` means that the target was not measured.
 pub(super) fn judge(goals: impl IntoIterator<Item = (String, Option<bool>)>) -> [String; 2] {
     let word = |is_met| match is_met {
         Some(true) => "met",

@@ -9,11 +9,12 @@ use crate::workload::Work;
 /// A performance target for `foca-core` with `Wire::Native`.
 #[derive(Clone, Copy)]
 enum Goal {
-    /// At least this many times faster than the published crate.
+    /// A run must be at least this many times faster than with `foca` 2.0.0.
     Faster(f64),
-    /// At most this many seconds per run.
+    /// A run must take at most this many seconds.
     Within(f64),
-    /// At most this multiple of our own time at the given cluster size.
+    /// A run must take at most this multiple of the time that `foca-core` needs for the same
+    /// workload at the given cluster size.
     AtMostOwn(f64, usize),
 }
 
@@ -28,7 +29,7 @@ impl Goal {
     }
 }
 
-/// A workload, its cluster size and its goals.
+/// A benchmark case: a workload, its cluster size and its performance targets.
 type Row = (Work, usize, &'static [Goal]);
 
 const ROWS: &[Row] = &[

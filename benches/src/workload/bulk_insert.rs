@@ -8,7 +8,8 @@ use crate::identity::{Id, others};
 /// Approximate total number of members added by the nodes of one batch.
 const MEMBERS_PER_BATCH: usize = 4_000;
 
-/// Each run adds all members to a fresh node, which reports each of them as an event.
+/// A workload in which each run adds all members to a fresh node, which emits an event for each
+/// member.
 pub(super) struct Bulk<P> {
     implementation: Implementation,
     add_members: fn(&mut P, &[Id], u32),

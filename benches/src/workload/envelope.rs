@@ -1,4 +1,4 @@
-//! Workloads that seal or open datagram envelopes.
+//! Workloads that checksum or encrypt (seal) a datagram, or verify or decrypt (open) it.
 
 use std::hint::black_box;
 
@@ -7,24 +7,26 @@ use foca_core::{Envelope, Instant};
 
 use super::Workload;
 
-/// Number of datagrams prepared per batch, because replay protection lets each be opened only once.
+/// Number of datagrams prepared per batch. Each run needs its own, because replay protection
+/// rejects a datagram that was already received.
 const PREPARED: usize = 4_096;
 
-/// Whether an envelope only checksums its payload or also encrypts it.
+/// Whether a datagram's payload is only checksummed or is encrypted.
 #[derive(Clone, Copy)]
 pub(crate) enum EnvelopeKind {
     Checked,
     Sealed,
 }
 
-/// The envelope operation to measure.
+/// Whether to measure protecting an outbound datagram (seal) or verifying an inbound one (open).
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Operation {
     Seal,
     Open,
 }
 
-/// Each run seals or opens one datagram with a fixed payload size.
+/// A workload in which each run protects (seals) or verifies (opens) one datagram with a fixed
+/// payload size.
 pub(crate) struct EnvelopeWorkload {
     opens: bool,
     sender: Box<dyn Envelope>,
@@ -54,7 +56,8 @@ impl EnvelopeWorkload {
     }
 }
 
-/// Creates an encrypting envelope. Each sender needs a different `random` value.
+/// Creates an envelope (the datagram wrapper) that encrypts its payload. Each sender needs a
+/// different `random` value.
 fn sealed(random: u64) -> Box<dyn Envelope> {
     let key = SealingKey::new(&[7; 32], ClusterTag::DEFAULT);
     let mut number = [0; 12];

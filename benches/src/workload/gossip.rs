@@ -7,7 +7,8 @@ use crate::bench_node::{
 };
 use crate::identity::others;
 
-/// Each run sends full datagrams to a few random peers. No update reaches its retransmit limit.
+/// A workload in which each run gossips full datagrams to a few random peers. No update reaches its
+/// retransmit limit, so all runs do the same work.
 pub(super) struct GossipRound<P> {
     implementation: Implementation,
     members: usize,

@@ -22,13 +22,15 @@ use crate::kinship::Kinship;
 use crate::ours::Ours;
 use crate::published::Published;
 
-/// Member records per full datagram at incarnations below 128 (ten bytes each).
+/// Member records per full datagram if incarnations are below 128, so that each record takes ten
+/// bytes.
 ///
-/// A few bytes stay free, as is typical. With an exactly full datagram, the published crate would
-/// scan less of its backlog.
+/// A few bytes of the datagram stay free, as is typical. If it were exactly full, `foca` 2.0.0
+/// would stop scanning its queue of pending updates early.
 const MEMBERS_SHORT: usize = 137;
 
-/// Member records per full datagram at incarnations of 128 and above (eleven bytes each).
+/// Member records per full datagram if incarnations are 128 or above, so that each record takes
+/// eleven bytes.
 const MEMBERS_LONG: usize = 125;
 
 /// An incarnation that encodes to two bytes.
@@ -41,11 +43,13 @@ pub enum Work {
     Ping,
     /// Responds to a `Ping` that carries 137 already known updates.
     KnownUpdates,
-    /// Responds to a `Ping` that carries 125 new updates, with a pending update about every member.
+    /// Responds to a `Ping` that carries 125 new updates, while an update about every member is
+    /// waiting to be gossiped.
     AppliedUpdates,
-    /// Gossips full datagrams to three random peers, with a pending update about every member.
+    /// Gossips full datagrams to three random peers, while an update about every member is waiting
+    /// to be gossiped.
     GossipRound,
-    /// Responds to an `Announce` with a `Feed`.
+    /// Responds to a join request (`Announce`) with a list of members (`Feed`).
     Announce,
     /// Adds all members to a new node without gossiping them.
     Restore,
@@ -65,7 +69,7 @@ impl Work {
         Self::Merge,
     ];
 
-    /// Returns the row label used in the report.
+    /// Returns the workload's label in the report's tables.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -158,7 +162,7 @@ pub trait Workload {
     /// Performs `runs` runs, which must not exceed [`runs_left`](Self::runs_left).
     fn run(&mut self, runs: u64);
 
-    /// Checks that every run since the last preparation did the full work.
+    /// Checks that every run since the most recent preparation did the full work.
     ///
     /// # Panics
     ///

@@ -15,7 +15,8 @@ const REQUESTS: usize = 256;
 const INCARNATION_MIN: u32 = 128;
 const INCARNATION_MAX: u32 = (1 << 14) - 1;
 
-/// Each request raises members' incarnations, so an update about every member is always pending.
+/// A workload in which each request raises the incarnations of some members, so that an update
+/// about every member is always waiting to be gossiped.
 pub(super) struct AppliedUpdates<P> {
     implementation: Implementation,
     members: usize,

@@ -7,11 +7,11 @@ use crate::Implementation;
 use crate::bench_node::{BenchNode, Decoded, Message, Mode, observe};
 use crate::identity::{Id, others};
 
-/// Maximum number of evenly spaced members that send in rotation.
+/// Maximum number of members, spread evenly over the cluster, that take turns sending requests.
 const SENDERS_MAX: usize = 256;
 
-/// Largest cluster in which setup checks that a whole datagram is read. Beyond it, the check is too
-/// slow for the published crate.
+/// Largest cluster size for which the setup checks that the node reads a datagram to its end. In
+/// larger clusters that check is too slow with `foca` 2.0.0.
 const CHECKED_MEMBERS_MAX: usize = 1_000;
 
 pub(super) const PING: Message = Message::Ping { number: 7 };
@@ -43,8 +43,9 @@ pub(super) fn known_updates<P: BenchNode>(
     Exchange::new(node, &PING, &known, is_ack)
 }
 
-/// Creates a workload in which an `Announce` from a verified address gets a `Feed`. The `Feed` is
-/// full with `Wire::Foca2`, while with `Wire::Native` the node chooses its size.
+/// Creates a workload in which a join request (`Announce`) from a verified address gets a list of
+/// members (`Feed`). With `Wire::Foca2` the list fills the datagram, while with `Wire::Native` the
+/// node chooses its length.
 pub(super) fn announce<P: BenchNode>(
     implementation: Implementation,
     members: usize,
@@ -66,14 +67,14 @@ pub(super) fn announce<P: BenchNode>(
     )
 }
 
-/// Returns the evenly spaced members that send in rotation.
+/// Returns the members, spread evenly over the cluster, that take turns sending requests.
 pub(super) fn senders(members: usize) -> Vec<Id> {
     let step = members.div_ceil(SENDERS_MAX);
     others(members).into_iter().step_by(step).collect()
 }
 
-/// Returns `count` members scattered over the cluster, starting at position `first`. Members repeat
-/// if the cluster is smaller than `count`.
+/// Returns `count` members from a fixed sequence that is scattered over the cluster, starting at
+/// index `first` of that sequence. Members repeat if the cluster is smaller than `count`.
 pub(super) fn spread(first: usize, count: usize, members: usize) -> impl Iterator<Item = Id> {
     // The multiplier is coprime to every cluster size used.
     (first..first + count).map(move |n| Id::new(1 + n * 7_919 % members))

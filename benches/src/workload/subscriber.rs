@@ -16,7 +16,7 @@ use crate::identity::{Id, others};
 /// Number of datagrams prepared per batch.
 const DATAGRAMS: usize = 256;
 
-/// A running node that receives one peer restart per run.
+/// A workload in which each run delivers the news of one peer's restart to a running node.
 pub struct WatchedNode {
     members: Vec<Id>,
     /// Index of the most recently restarted peer.
