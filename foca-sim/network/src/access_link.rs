@@ -18,11 +18,12 @@ pub struct Access {
     /// Outbound bandwidth in payload bytes per second, or `None` for no limit. Excess datagrams
     /// wait in the send queue.
     pub bytes_per_second_out: Option<NonZeroU32>,
-    /// Capacity of the send queue in bytes, including the datagram being sent. Unless the queue is
-    /// empty, a datagram that does not fit is dropped and counted in
-    /// [`Stats::datagrams_congested`](crate::Stats::datagrams_congested).
+    /// Capacity of the send queue in bytes, including the datagram being sent. A datagram that does
+    /// not fit is dropped and counted in
+    /// [`Stats::datagrams_congested`](crate::Stats::datagrams_congested). An empty queue accepts a
+    /// datagram of any size.
     pub queue_bytes_max: usize,
-    /// TTL of outbound datagrams. If the link has at least this many hops, they are dropped and
+    /// TTL of outbound datagrams. A datagram whose link has at least this many hops is dropped and
     /// counted in [`Stats::datagrams_expired`](crate::Stats::datagrams_expired).
     pub ttl: u8,
 }
@@ -44,8 +45,8 @@ impl Default for Access {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interface {
     pub(crate) access: Access,
-    /// Time at which the send queue drains, in nanoseconds because a byte can take less than a
-    /// microsecond.
+    /// Time at which the send queue will be empty. It is in nanoseconds, because sending a byte can
+    /// take less than a microsecond.
     empty_at_ns: u64,
 }
 

@@ -17,7 +17,7 @@ impl Slot {
     }
 }
 
-/// Append-only table that assigns slots to addresses in order of first use.
+/// Append-only table that assigns consecutive indices (slots) to addresses in order of first use.
 pub(crate) struct AddressTable<A> {
     slots: HashMap<A, Slot, BuildHasherDefault<FoldHasher>>,
     addrs: Vec<A>,
@@ -31,7 +31,7 @@ impl<A: Ord + Clone + Hash> AddressTable<A> {
         }
     }
 
-    /// Returns the slot of `addr`, allocating one on first use.
+    /// Returns the table index of `addr`, allocating one on first use.
     pub(crate) fn slot(&mut self, addr: &A) -> Slot {
         if let Some(slot) = self.slots.get(addr) {
             return *slot;
@@ -99,7 +99,8 @@ impl Hasher for FoldHasher {
 /// 2^64 divided by the golden ratio, rounded to an odd number.
 const MULTIPLIER: u128 = 0x9E37_79B9_7F4A_7C15;
 
-/// A table indexed by slot that grows on demand and fills gaps with the default value.
+/// A table with one value per address index. It grows on demand and fills gaps with the default
+/// value.
 #[derive(Debug)]
 pub(crate) struct PerSlot<T>(Vec<T>);
 

@@ -26,7 +26,7 @@ pub struct Bursts {
 }
 
 impl Default for Bursts {
-    /// Returns one second of total loss per minute, on average.
+    /// Returns parameters that lose all datagrams for one second per minute, on average.
     fn default() -> Self {
         Self {
             good_mean: Duration::from_secs(59),
@@ -36,7 +36,7 @@ impl Default for Bursts {
     }
 }
 
-/// The good or bad state of each directed path between two machines.
+/// Tracks whether each directed path between two machines is currently in a loss burst.
 pub(crate) struct PathStates {
     seed: u64,
     paths: HashMap<(Slot, Slot), PathState>,
@@ -72,7 +72,8 @@ impl PathStates {
 }
 
 impl PathState {
-    /// Draws the initial state from the stationary distribution.
+    /// Creates a path that starts in a loss burst with a probability equal to the long-run fraction
+    /// of time spent in bursts.
     fn start(now: Instant, mut dice: Dice, bursts: Bursts) -> Self {
         let [good_us, bad_us] = [bursts.good_mean, bursts.bad_mean]
             .map(|mean| u64::try_from(mean.as_micros()).unwrap_or(u64::MAX));
@@ -92,7 +93,8 @@ impl PathState {
         while self.until <= now {
             transitions += 1;
             if transitions > TRANSITIONS_MAX {
-                // The chain has forgotten its earlier state by now, so resampling is equivalent.
+                // After this many transitions the state is independent of the earlier one, so
+                // drawing it afresh is equivalent.
                 *self = Self::start(now, self.dice, self.bursts);
                 return;
             }
@@ -110,5 +112,6 @@ impl PathState {
     }
 }
 
-/// Maximum number of state transitions simulated for an idle path before its state is resampled.
+/// Maximum number of transitions into or out of a loss burst that are simulated to catch up on an
+/// idle path. Beyond that, the path's state is drawn afresh.
 const TRANSITIONS_MAX: u32 = 64;

@@ -2,9 +2,9 @@
 
 /// Re-executes the current process with the allocator configured to use huge pages.
 ///
-/// A large cluster does not fit in the CPU caches, and with 4 KiB pages neither does its page
-/// table, so each access misses twice. Idle clusters of 1,000 members run a tenth to a third faster
-/// with huge pages.
+/// A large cluster does not fit in the CPU caches. With 4 KiB pages its page table does not fit
+/// either, so each memory access causes two cache misses. Idle clusters of 1,000 members run a
+/// tenth to a third faster with huge pages.
 ///
 /// Call this first in `main`. It sets `GLIBC_TUNABLES=glibc.malloc.hugetlb=1`, which glibc reads
 /// only at startup. It does nothing if that variable is already set, if the target is not Linux

@@ -61,10 +61,10 @@ pub(crate) enum Delivery {
 }
 
 impl Link {
-    /// Samples the outcome for one datagram.
+    /// Randomly decides whether one datagram is lost or duplicated, and the latency of each copy.
     ///
-    /// Latencies use separate random streams, so changing the loss or duplication rate does not
-    /// change them for the same seed.
+    /// Latencies come from separate random streams, so for a given seed they stay the same when the
+    /// loss or duplication rate changes.
     pub(crate) fn draw(&self, dice: Dice) -> Delivery {
         let mut loss_dice = dice;
         if loss_dice.happens(self.loss_per_million) {

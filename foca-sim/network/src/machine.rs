@@ -33,7 +33,8 @@ pub trait Machine {
     /// Writes the next outbound datagram into `out` and returns its destination and length, or
     /// `None` if there is nothing to send.
     ///
-    /// The network calls this until it returns `None` after every call that may change the machine.
+    /// After every call that may change the machine, the network calls this method repeatedly until
+    /// it returns `None`.
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(Self::Addr, usize)>;
 
     /// Returns when [`handle_timeout`](Self::handle_timeout) should be called next, or `None` if no

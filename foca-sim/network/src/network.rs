@@ -33,7 +33,7 @@ use crate::process::{Context, Process};
 ///    address order.
 pub struct Network<M: Machine> {
     now: Instant,
-    /// The slots of the running machines, sorted by address.
+    /// The table index of each running machine, sorted by address.
     present: BTreeMap<M::Addr, Slot>,
     processes: Vec<Option<Process<M>>>,
     medium: Medium<M::Addr>,

@@ -2,7 +2,8 @@
 
 use crate::address_table::{PerSlot, Slot};
 
-/// The active cuts, each of which blocks datagrams from one group of machines to another.
+/// The active one-way partitions, each of which blocks datagrams from one group of machines to
+/// another.
 pub(crate) struct Cuts(Vec<Cut>);
 
 struct Cut {

@@ -22,8 +22,8 @@ pub const TRANSMITS_AT_ONCE_MAX: u32 = 100_000;
 
 /// A machine with its socket buffer, clock offset and fault state.
 ///
-/// The fields that every event reads are adjacent and cache-line aligned, because with thousands of
-/// processes each event starts with a cache miss.
+/// The fields that every event reads are adjacent and cache-line aligned. With thousands of
+/// processes each event starts with a cache miss, and this layout keeps such misses few.
 #[repr(C, align(64))]
 pub(crate) struct Process<M: Machine> {
     pub(crate) stats: NodeStats,
@@ -278,7 +278,8 @@ where
         }
     }
 
-    /// Sets the timer to the end of the datagram in progress, or else to the machine's deadline.
+    /// Sets the process's timer to when it finishes handling the current datagram or, if there is
+    /// none, to the machine's next deadline.
     fn set_timer(&self, cx: &mut Context<'_, M::Addr>) {
         let at = match (self.paused, self.done_at) {
             (true, _) => None,

@@ -8,8 +8,8 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 /// A `ChaCha8` generator whose key is the little-endian seed, padded with zeros.
 ///
 /// The output depends only on the cipher, so seeds are stable across versions of random number
-/// libraries. Each datagram takes one number from this stream and derives all its other draws from
-/// it, so it cannot affect the next datagram.
+/// libraries. Each datagram takes exactly one number from this generator and derives all its random
+/// choices from that number, so those choices cannot affect the next datagram.
 #[derive(Debug)]
 pub struct Random(ChaCha8Rng);
 
@@ -20,7 +20,8 @@ impl Random {
         Self(ChaCha8Rng::from_seed(key))
     }
 
-    /// Returns a new generator for the draws of one datagram.
+    /// Returns a new generator for the random choices about one datagram, such as its loss and
+    /// latency.
     pub fn dice(&mut self) -> Dice {
         Dice::new(self.0.next_u64())
     }
@@ -40,8 +41,8 @@ impl Dice {
         Self(Self(self.0 ^ purpose.wrapping_mul(PURPOSE)).next().1)
     }
 
-    /// Returns a uniform number below `bound`, with a bias below `bound / 2^64`, or 0 if `bound`
-    /// is 0.
+    /// Returns a uniformly distributed number below `bound`, or 0 if `bound` is 0. The bias is less
+    /// than `bound / 2^64`.
     pub fn below(&mut self, bound: u64) -> u64 {
         let (next, drawn) = self.next();
         *self = next;

@@ -22,7 +22,7 @@ pub struct Stats {
     pub datagrams_delivered: u64,
     /// Datagrams lost on a link, or on the sender's or receiver's access link.
     pub datagrams_lost: u64,
-    /// Datagrams dropped by a partition or a cut.
+    /// Datagrams dropped by a network partition, including a one-way partition.
     pub datagrams_blocked: u64,
     /// Datagrams dropped because the sender's queue was full
     /// ([`Access::queue_bytes_max`](crate::Access::queue_bytes_max)).
@@ -31,8 +31,8 @@ pub struct Stats {
     pub datagrams_expired: u64,
     /// Datagrams dropped because the socket buffer of a paused, blocked or slow machine was full.
     pub datagrams_overflowed: u64,
-    /// Datagrams dropped because their destination had no machine, or it was removed before reading
-    /// them.
+    /// Datagrams dropped because there was no machine at their destination, or the machine was
+    /// removed before reading them.
     pub datagrams_unreachable: u64,
 }
 

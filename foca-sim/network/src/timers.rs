@@ -9,9 +9,10 @@ use crate::address_table::Slot;
 
 /// A priority queue with at most one timer per machine, ordered by deadline and then by address.
 pub(crate) struct Timers<A> {
-    /// The current deadline of each slot.
+    /// The current deadline of each machine, by its table index.
     deadlines: Vec<Option<Instant>>,
-    /// Includes stale entries of reset or cancelled timers, which are skipped lazily.
+    /// A min-heap of timers. It includes stale entries for timers that were reset or cancelled,
+    /// which are skipped when they reach the top.
     entries: BinaryHeap<Reverse<(Instant, A, Slot)>>,
 }
 
@@ -65,7 +66,8 @@ impl<A: Ord + Clone> Timers<A> {
     }
 }
 
-/// The heap is compacted when it exceeds two entries per slot by this many.
+/// Number of timer heap entries, beyond two per machine, that are tolerated before stale entries
+/// are removed.
 const COMPACTION_SLACK: usize = 64;
 
 #[cfg(test)]

@@ -67,11 +67,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> DriverMachine<I, C, B> {
         })
     }
 
-    /// Returns the handle, for reading state and events.
+    /// Returns the driver's handle, for reading state and events.
     ///
-    /// Issue commands through [`command`](Self::command) instead. The network does not notice a
-    /// command sent directly through the handle, and the node's clock would still show the time of
-    /// its last poll.
+    /// Use [`command`](Self::command) to issue commands. The network does not notice a command sent
+    /// directly through the handle, and the node's clock would still show the time of its most
+    /// recent poll.
     #[must_use]
     pub const fn handle(&self) -> &Handle<I, C, B> {
         &self.handle
@@ -149,8 +149,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for DriverMachine<I, C, B> 
         }
     }
 
-    /// Defers the poll to `poll_transmit`, because only that call shows that the socket is
-    /// writable. The driver is polled here only if there was no such call since the last timeout.
+    /// Marks the driver's timer as fired. The driver is normally polled in the following
+    /// `poll_transmit`, because only that call shows that the socket is writable. If there was no
+    /// such call since the previous timeout, the socket is blocked and the driver is polled here.
     fn handle_timeout(&mut self, now: Instant) {
         self.set_now(now);
         if std::mem::replace(&mut self.is_due, true) {
@@ -178,7 +179,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for DriverMachine<I, C, B> 
         }
     }
 
-    /// Mirrors the driver, which reads a limited batch of datagrams before it checks its timers.
+    /// Returns whether to read another datagram before handling timers. This mirrors the real
+    /// driver, which reads a limited batch of datagrams before it checks its timers.
     fn reads_on(&self) -> bool {
         self.io.inbound() < RECEIVES_PER_ROUND_MAX
     }

@@ -1,4 +1,4 @@
-//! A common type for nodes of all three abstraction levels.
+//! A common type for simulated nodes that run the bare protocol, a runtime node or the full driver.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -11,7 +11,8 @@ use foca_runtime::{Node, Peer};
 use super::DriverMachine;
 use crate::Machine;
 
-/// A simulated node at any abstraction level, with the accessors and commands common to all levels.
+/// A simulated node that runs the bare protocol, a runtime node or the full driver, with the
+/// accessors and commands common to all three.
 #[allow(
     clippy::large_enum_variant,
     reason = "there is one for each simulated member"
@@ -19,7 +20,7 @@ use crate::Machine;
 pub enum Level<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     /// The bare protocol state machine.
     Foca(Foca<I, C, B>),
-    /// The protocol plus seed retries.
+    /// A runtime node: the protocol plus retries of join requests to the seed members.
     Node(Node<I, C, B>),
     /// The production I/O loop around a node.
     Driver(DriverMachine<I, C, B>),

@@ -12,8 +12,8 @@ use std::task::{Context, Poll, Waker};
 use foca_core::Instant;
 use foca_runtime::{Clock, Io};
 
-/// The [`Io`] implementation of a simulated driver. Clones share state: the driver owns one and its
-/// machine another.
+/// The [`Io`] implementation of a simulated driver. Clones share state: the driver owns one clone,
+/// and the adapter that connects it to the network owns another.
 #[derive(Clone)]
 pub(super) struct VirtualIo {
     socket: Rc<RefCell<Socket>>,
@@ -97,7 +97,8 @@ impl VirtualIo {
         !self.socket.borrow().outbound.is_empty()
     }
 
-    /// Clears the deadline. The driver registers it again on the next poll if it still applies.
+    /// Clears the driver's wake-up deadline. The driver registers the deadline again on its next
+    /// poll if it still applies.
     pub(super) fn reset_timer(&self) {
         self.socket.borrow_mut().wakes_at = None;
     }
@@ -171,8 +172,8 @@ impl Io for VirtualIo {
     }
 }
 
-/// Placeholder source address. The network does not report one, and nodes take the sender from the
-/// datagram's header.
+/// Placeholder source address for received datagrams. The simulated network reports no source
+/// address, and nodes do not need one because they read the sender from the datagram's header.
 const SOURCE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 fn wake(waker: &mut Option<Waker>) {

@@ -29,9 +29,9 @@ impl<M: Machine> Network<M> {
 
     /// Simulates a host crash and returns the machine, or `None` if there is none at `addr`.
     ///
-    /// Datagrams in transit to it or in its socket buffer are lost, without ICMP errors. Datagrams
-    /// that it has sent still arrive. Its process faults are cleared, while network faults at its
-    /// address remain.
+    /// Datagrams in transit to the machine or in its socket buffer are lost, without ICMP errors.
+    /// Datagrams that it has sent still arrive. Any pause, block, slowdown or clock jump ends with
+    /// the machine, while the link settings and partitions of its address remain.
     pub fn remove(&mut self, addr: &M::Addr) -> Option<M> {
         let slot = self.present.remove(addr)?;
         let process = self.processes[slot.index()].take()?;

@@ -17,8 +17,8 @@ impl<M: Machine> Network<M> {
         self.medium.link = link;
     }
 
-    /// Sets the link for datagrams sent from now on from location `from` to location `to`, which
-    /// may be the same. The reverse direction is set separately.
+    /// Sets the link from location `from` to location `to`, which may be the same location. It
+    /// applies to datagrams sent after this call. The reverse direction is set separately.
     ///
     /// # Panics
     ///
@@ -49,15 +49,16 @@ impl<M: Machine> Network<M> {
         }
     }
 
-    /// Drops datagrams sent from now on for which `blocks(from, to)` returns `true`, replacing any
-    /// earlier partition. The predicate may be asymmetric. Datagrams in transit still arrive.
+    /// Partitions the network, replacing any earlier partition. A datagram sent after this call is
+    /// dropped if `blocks(from, to)` returns `true`. The predicate may be asymmetric. Datagrams
+    /// already in transit still arrive.
     pub fn partition(&mut self, blocks: impl Fn(&M::Addr, &M::Addr) -> bool + 'static) {
         self.medium.partition = Some(Box::new(blocks));
     }
 
-    /// Adds a one-way partition that drops datagrams sent from now on from any address in `from` to
-    /// any in `to`. Earlier cuts and the partition stay in effect. Datagrams in transit still
-    /// arrive.
+    /// Adds a one-way partition (a cut) that drops datagrams from any address in `from` to any
+    /// address in `to`. Earlier cuts and any partition set with `partition` stay in effect.
+    /// Datagrams already in transit still arrive.
     #[doc(alias("partition_one_way"))]
     pub fn cut(&mut self, from: &[M::Addr], to: &[M::Addr]) {
         let addresses = &mut self.medium.addresses;
@@ -66,7 +67,7 @@ impl<M: Machine> Network<M> {
         self.medium.cuts.add(from, to);
     }
 
-    /// Removes the partition and all cuts.
+    /// Removes all partitions, whether they were set with `partition` or `cut`.
     pub fn heal(&mut self) {
         self.medium.partition = None;
         self.medium.cuts.heal();
