@@ -10,22 +10,25 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Number of sites, from section 1.4 of the paper.
+/// Number of sites (nodes) among which a rumour spreads, from section 1.4 of Demers et al.
 const SITES: usize = 1_000;
 
 /// How a rumour spreads, and when a site stops spreading it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Variant {
-    /// Push; a site stops after k consecutive contacts with sites that already knew the rumour.
+    /// Informed sites push the rumour. A site stops after k consecutive contacts with sites that
+    /// already knew it.
     PushFeedbackCounter,
-    /// Push; a site stops after each contact with probability 1/k.
+    /// Informed sites push the rumour. After each contact, a site stops with probability 1/k.
     PushBlindCoin,
-    /// Pull; a site stops after k consecutive rounds in which only informed sites pulled from it.
+    /// Sites pull the rumour. A site stops offering it after k consecutive rounds in which only
+    /// informed sites pulled from it.
     PullFeedbackCounter,
 }
 
-/// One row of a published table: k, the residue s and its rounding error, the traffic m and the
-/// delay `t_last`.
+/// One row of a table in Demers et al.: the stopping parameter k, the residue s (the fraction of
+/// sites never informed) and its rounding error, the messages per site m, and the rounds `t_last`
+/// until the final site is informed.
 struct Published {
     table: &'static str,
     variant: Variant,
@@ -77,17 +80,20 @@ const PUBLISHED: [Published; 13] = [
 /// Relative tolerance of every checked value.
 const RELATIVE_TOLERANCE: f64 = 0.05;
 
-/// Assumed number of runs behind a published residue. The paper states it only for its table 4.
+/// Assumed number of runs behind each published residue (the fraction of sites never informed). The
+/// paper states the number of runs only for its table 4.
 const PUBLISHED_RUNS: f64 = 250.0;
 
-/// Allowed difference between the published and the measured residue, in standard deviations of a
-/// count.
+/// Allowed difference between the published and the measured number of uninformed sites, in
+/// standard deviations of that count.
 const DEVIATIONS: f64 = 2.0;
 
-/// Returns the range of residues that is consistent with the published residue.
+/// Returns the range of measured residues (fractions of sites never informed) that is consistent
+/// with the published one.
 ///
-/// A residue is a count of uninformed sites over all runs, and 4.0e-6 is a single site. The range
-/// covers the means within two standard deviations of that count, widened by the tolerance.
+/// A published residue comes from counting uninformed sites over all runs, and that count can be
+/// small: 4.0e-6 is a single site. The range therefore covers every true mean that is within two
+/// standard deviations of the count, widened by the relative tolerance.
 fn residue_band(row: &Published) -> Tolerance {
     let sites = PUBLISHED_RUNS * SITES as f64;
     let missed = row.residue * sites;
@@ -192,7 +198,8 @@ enum Site {
     Susceptible,
     /// Learned the rumour in this round and starts spreading it in the next.
     Infected,
-    /// Spreading the rumour. Holds the number of consecutive unnecessary contacts.
+    /// The site is spreading the rumour. Holds its number of consecutive contacts with sites that
+    /// already knew it.
     Infective(u32),
     Removed,
 }

@@ -10,7 +10,7 @@ use super::{demers, lifeguard, rapid, swim};
 /// A published experiment that the simulator can reproduce.
 #[derive(Clone, Copy, Debug)]
 pub struct Experiment {
-    /// The experiment's name, in the form `paper-subject`.
+    /// The experiment's name: the paper and the subject, joined by a hyphen, as in `swim-load`.
     pub name: &'static str,
     /// Whether the result includes a plot.
     pub has_plot: bool,
@@ -40,11 +40,12 @@ pub const EXPERIMENTS: &[Experiment] = &[
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[doc(alias("Scale", "RunSize"))]
 pub enum Extent {
-    /// Takes seconds and is meant for tests. Narrow tolerances may fail by chance.
+    /// The smallest size, which takes seconds and is meant for tests. With so few runs, narrow
+    /// tolerances may fail by chance.
     Tiny,
-    /// Takes about a minute.
+    /// A medium size, at which an experiment takes about a minute.
     Reduced,
-    /// Performs at least as many runs as the paper did.
+    /// The full size, with at least as many runs as in the paper.
     Full,
 }
 

@@ -22,17 +22,20 @@ use crate::cluster::{Id, Node};
 use foca_sim_network::Machine;
 use foca_sim_network::random::Dice;
 
-/// Push-pull interval of an agent: memberlist's `PushPullInterval`, scaled for 128 agents.
+/// Interval between an agent's full state exchanges (push-pulls): memberlist's `PushPullInterval`,
+/// scaled for 128 agents.
 const PUSH_PULL: Duration = Duration::from_secs(90);
 
 /// Interval between attempts to reconnect to a down member: Serf's `ReconnectInterval`.
 ///
-/// An attempt is made with probability down members / active members, so a member that all agents
-/// list as down receives one attempt per interval on average.
+/// At each interval an agent makes an attempt with a probability equal to the number of down
+/// members divided by the number of active members. A member that all agents list as down therefore
+/// receives one attempt per interval on average.
 const RECONNECT: Duration = Duration::from_secs(30);
 
-/// Timeout for writes, reads and push-pull responses: memberlist's `TCPTimeout`. A blocked agent's
-/// kernel accepts the connection, but after this timeout the agent can no longer read from it.
+/// Timeout for TCP writes, reads and push-pull responses: memberlist's `TCPTimeout`. The kernel of
+/// an agent whose I/O is blocked still accepts a connection, but after this timeout the agent can
+/// no longer read from that connection.
 const TCP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A node with memberlist's TCP behaviour.
@@ -41,7 +44,7 @@ pub(super) struct Agent {
     send_queue: SendQueue,
     /// Queued outbound TCP messages.
     writes: VecDeque<Write>,
-    /// Number of the last probe whose target was pinged over TCP.
+    /// Sequence number of the most recent probe whose target was pinged over TCP.
     last_tcp_probe: Option<u32>,
     relays: Relays,
     push_pull_at: Instant,
@@ -406,8 +409,9 @@ mod tests {
         }
     }
 
-    /// One gossip round and one probe wait in the send queue. Once they are sent, only that probe's
-    /// target is suspected, and the next gossip round and probe carry the suspicion.
+    /// While an agent's I/O is blocked, one gossip round and one probe wait in its send queue. Once
+    /// they are sent, only that probe's target is suspected, and the next gossip round and probe
+    /// carry the suspicion.
     #[test]
     fn blocked_agent_suspects_one_member_late() {
         let mut test = TestAgent::new();

@@ -9,12 +9,13 @@ use super::agent::Agent;
 use super::configuration::{AGENTS, Configuration};
 use crate::cluster::{Cluster, Id, JoinGossip, id, number, short_link};
 
-/// Time from startup to the first anomaly.
+/// Time from startup to the first anomaly, a period in which the slow agents' I/O is blocked.
 ///
-/// Join gossip must still be in progress at the first anomaly, so that it waits in a slow agent's
-/// socket and resumes afterwards. The paper waits 15 s, but memberlist needs 11 s to gossip all
-/// joins (128 records of about 150 bytes, twelve times each, in 15 datagrams of 1,400 bytes per
-/// second), plus time for Serf and for starting 128 processes. Our shorter records take 7.3 s.
+/// Gossip about the joins must still be in progress at the first anomaly, so that some of it waits
+/// in a slow agent's socket and spreads again afterwards. The paper waits 15 s, but memberlist
+/// needs 11 s to gossip all joins (128 records of about 150 bytes, twelve times each, in 15
+/// datagrams of 1,400 bytes per second), plus time for Serf and for starting 128 processes. Our
+/// shorter records take only 7.3 s, so our wait is shorter too.
 const WARM_UP: Duration = Duration::from_secs(5);
 
 /// A slow agent's processing time per datagram. The paper does not specify it, and 60 µs fits its
@@ -24,16 +25,18 @@ const WARM_UP: Duration = Duration::from_secs(5);
 /// many updates about healthy agents pass between slow agents.
 const PER_DATAGRAM: Duration = Duration::from_micros(60);
 
-/// Duration of one run, from the start of the first anomaly.
+/// Duration of one run, measured from when the slow agents' I/O is first blocked.
 pub(super) const DURATION: Duration = Duration::from_secs(120);
 
 /// Numbers of concurrently slow agents: C in table II of the paper.
 pub(super) const SLOW_AGENT_COUNTS: [usize; 9] = [1, 4, 8, 12, 16, 20, 24, 28, 32];
 
-/// Anomaly durations in milliseconds: D in table II of the paper.
+/// How long the slow agents' I/O is blocked in each anomaly, in milliseconds: D in table II of the
+/// Lifeguard paper.
 pub(super) const ANOMALY_MS: [u64; 6] = [128, 512, 2_048, 8_192, 16_384, 32_768];
 
-/// Intervals between anomalies in milliseconds: I in table III of the paper.
+/// How long the slow agents run normally between two periods of blocked I/O, in milliseconds: I in
+/// table III of the Lifeguard paper.
 pub(super) const INTERVAL_MS: [u64; 8] = [1, 4, 16, 64, 256, 1_024, 4_096, 16_384];
 
 /// A simulated cluster of 128 agents on one host, some of which are slow.
@@ -44,8 +47,8 @@ pub(super) struct Agents {
 }
 
 impl Agents {
-    /// Creates a cluster with `concurrent` randomly chosen slow agents and runs it up to the first
-    /// anomaly.
+    /// Creates a cluster with `concurrent` randomly chosen slow agents, and runs it until their I/O
+    /// is first due to be blocked.
     pub(super) fn new(seed: u64, configuration: Configuration, concurrent: usize) -> Self {
         let config = configuration.config();
         let mut cluster = Cluster::with_machines(
@@ -98,7 +101,7 @@ impl Agents {
         }
     }
 
-    /// Returns the time since the first anomaly started.
+    /// Returns the time since the slow agents' I/O was first blocked.
     pub(super) fn elapsed(&self) -> Duration {
         self.cluster.network.now().duration_since(self.start)
     }

@@ -1,22 +1,24 @@
 //! Bootstrap estimate of the sampling error in a published ratio of false positives.
 //!
-//! False positives at healthy agents come in bursts, because many agents accept a single
+//! False positives at healthy agents come in bursts, because many agents accept a single Down
 //! declaration: a few runs in a thousand account for most of them. The published counts come from
-//! one experiment, so we simulate more of the same size by resampling our runs within each cell.
-//! The sampling error of our own runs is not included.
+//! one experiment. To see how much they could vary, we simulate more experiments of the same size
+//! by resampling our runs within each cell (combination of parameters). The sampling error of our
+//! own runs is not included.
 
 use super::interval::FalsePositives;
 use crate::sample::Sample;
 use foca_sim_network::random::Dice;
 
-/// Number of runs per cell in the paper.
+/// Number of runs per combination of parameters in the Lifeguard paper.
 pub(super) const PUBLISHED_REPEATS: usize = 10;
 
 /// Number of bootstrap resamples.
 const RESAMPLES: usize = 2_000;
 
 /// Returns the bootstrap distribution of false positives at healthy agents in `runs`, as a
-/// percentage of those in `base`. Both slices must hold `repeats` consecutive runs per cell.
+/// percentage of those in `base`. Both slices must hold `repeats` consecutive runs for each
+/// combination of parameters.
 pub(super) fn at_healthy_percent(
     runs: &[FalsePositives],
     base: &[FalsePositives],
@@ -32,7 +34,8 @@ pub(super) fn at_healthy_percent(
     experiments.filter(|percent| !percent.is_nan()).collect()
 }
 
-/// Per-run counts grouped by cell, omitting cells in which all counts are zero.
+/// The false positive counts of each run, grouped by combination of parameters. Groups in which all
+/// counts are zero are omitted.
 struct Cells(Vec<Vec<u64>>);
 
 impl Cells {

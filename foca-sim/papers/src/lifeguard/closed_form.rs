@@ -1,18 +1,20 @@
 //! An analytical model of the time it takes to detect a slow agent.
 //!
 //! The model assumes a fixed suspicion timeout. Each healthy agent probes the slow agent at a
-//! uniformly distributed time within a round. The first to do so suspects it at the end of the
-//! probe period and declares it down after the suspicion timeout. If the anomaly ends earlier, the
-//! declaration happens only if the refutation has not yet reached the prober. Refutations spread
-//! along the logistic curve of section 4.1 of the SWIM paper.
+//! uniformly distributed time within one pass over its member list. The first prober suspects the
+//! slow agent at the end of the probe period and declares it down after the suspicion timeout. If
+//! the slow agent's I/O is unblocked earlier, the declaration happens only if its refutation has
+//! not yet reached the prober. Refutations spread along the logistic curve of section 4.1 of the
+//! SWIM paper.
 
 /// Parameters of the analytical detection time model.
 pub(super) struct Model<'a> {
     /// Total number of agents, including slow agents.
     pub(super) agents: usize,
-    /// The numbers of slow agents to pool over. Each slow agent is one sample.
+    /// The numbers of concurrently slow agents whose results are combined. Each slow agent
+    /// contributes one sample.
     pub(super) concurrent: &'a [usize],
-    /// The anomaly durations to pool over, in seconds.
+    /// The durations of blocked I/O whose results are combined, in seconds.
     pub(super) anomalies: &'a [f64],
     /// Time from the first unacknowledged `Ping` to the Down declaration, in seconds.
     pub(super) detection_seconds: f64,
@@ -75,8 +77,9 @@ impl Model<'_> {
         1.0 - (1.0 - waited / round).powf(healthy)
     }
 
-    /// Returns the probability that a peer has received the refutation `seconds` after the anomaly
-    /// ends. The first gossip round starts after half an interval on average.
+    /// Returns the probability that a peer has received a slow agent's refutation `seconds` after
+    /// that agent's I/O is unblocked. The first gossip round starts after half a gossip interval on
+    /// average.
     fn refuted(&self, seconds: f64) -> f64 {
         let periods = seconds / self.gossip_period - 0.5;
         let others = (self.agents - 1) as f64;
@@ -89,8 +92,8 @@ impl Model<'_> {
 /// Number of bisection steps, enough for the full precision of an `f64`.
 const STEPS: u32 = 64;
 
-/// Time in seconds after an anomaly by which all agents are assumed to have received the
-/// refutation.
+/// Time in seconds, from the unblocking of a slow agent's I/O, by which all agents are assumed to
+/// have received its refutation.
 const REFUTATION_SECONDS: f64 = 3.0;
 
 /// Step size of the numerical integration, in seconds.

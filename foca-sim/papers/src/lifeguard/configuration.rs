@@ -43,10 +43,12 @@ impl Components {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Configuration {
     pub(super) components: Components,
-    /// The minimum suspicion timeout is α·log10(n) seconds. It applies without LHA-Suspicion, or
-    /// after enough confirmations.
+    /// The factor α in the minimum suspicion timeout, which is α·log10(n) seconds for n members.
+    /// The minimum applies if Lifeguard's LHA-Suspicion is disabled, or once enough peers have
+    /// confirmed a suspicion.
     pub(super) alpha: u32,
-    /// An unconfirmed suspicion lasts β times the minimum timeout.
+    /// The factor β: a suspicion that no peer has confirmed lasts β times the minimum suspicion
+    /// timeout.
     pub(super) beta: u8,
 }
 
@@ -63,8 +65,8 @@ impl Configuration {
     /// Returns the failure detector settings.
     ///
     /// As in memberlist, an agent accepts datagrams from members that it lists as down, and those
-    /// members learn of their state only through gossip. A slow agent's datagrams therefore take
-    /// effect as soon as its anomaly ends.
+    /// members learn that they are considered down only through gossip. A slow agent's datagrams
+    /// therefore take effect as soon as its I/O is unblocked.
     fn detector(self) -> Detector {
         let mut detector = Detector::swim();
         detector.talks_to_the_down = true;
@@ -116,15 +118,17 @@ impl Configuration {
     }
 }
 
-/// Datagram size that holds as many records as memberlist's 1,400 bytes.
+/// Datagram size limit in bytes, chosen to hold as many member records as memberlist fits in its
+/// 1,400 bytes.
 ///
 /// A memberlist record takes between 45 bytes (suspect, down) and about 200 (alive, with Consul's
-/// tags), so 14 fit on average. Ours take 8 bytes, after at most 38 bytes of overhead. The average
-/// datagram then carries 4 records, while the 368 bytes of table VI hold 3 to 4.
+/// metadata tags), so 14 fit on average. Ours take 8 bytes, after at most 38 bytes of overhead.
+/// With this limit our average datagram carries 4 records, which matches the 3 to 4 that fit in the
+/// average of 368 bytes in table VI of the Lifeguard paper.
 const DATAGRAM_BYTES_MAX: usize = 38 + 14 * 8;
 
-/// Number of independent confirmations that reduce a suspicion timeout to its minimum: K in section
-/// IV-B.
+/// Number of independent suspicions by other members that reduce a suspicion timeout to its
+/// minimum: K in section IV-B of the Lifeguard paper.
 const CONFIRMATIONS: u8 = 3;
 
 /// Percentage of the probe timeout after which a relay sends a `Nack` (footnote 5 of the paper).

@@ -23,8 +23,8 @@ pub(super) struct IndirectMessage<'a> {
     /// The third party: the target in a `PingReq`, and otherwise the member that requested the
     /// probe.
     pub(super) other: Id,
-    /// The encoded header from the source to the sequence number, which has the same layout in an
-    /// `Ack`.
+    /// The encoded header fields from the source through the sequence number. An `Ack` lays out
+    /// these fields in the same way.
     head: &'a [u8],
     /// The encoded piggybacked updates.
     updates: &'a [u8],
@@ -105,7 +105,7 @@ pub(super) fn ack(from: Id, to: Id, number: u32) -> Vec<u8> {
     })
 }
 
-/// Builds a datagram by wrapping what `payload` writes in a checksummed envelope.
+/// Builds a datagram by adding the header and checksum around the bytes that `payload` writes.
 fn sealed(payload: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let (prefix, suffix) = envelope_bytes();
     let mut bytes = vec![0; prefix];

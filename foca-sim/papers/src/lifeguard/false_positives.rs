@@ -15,8 +15,9 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// False positives read from figure 2, per configuration in [`Components::ALL`] and per C, over 480
-/// runs each. Their sums give table IV.
+/// False positive counts read from figure 2 of the Lifeguard paper, with one row per configuration
+/// in [`Components::ALL`] and one column per number of slow agents. Each count covers 480 runs, and
+/// the row sums give table IV.
 const FIGURE_2: [[u32; 9]; 5] = [
     [
         906, 5_973, 11_286, 23_147, 34_501, 45_485, 58_965, 77_069, 81_670,
@@ -43,11 +44,12 @@ const FIGURE_3: [[u32; 9]; 5] = [
 /// Number of runs behind each value in figures 2 and 3.
 const PUBLISHED_RUNS: f64 = 480.0;
 
-/// The number of slow agents in a tiny run.
+/// The number of slow agents when the experiment runs at its smallest size.
 const SHORT: [usize; 1] = [16];
 
-/// Returns the accepted range of false positives, as a percentage of SWIM's. The ranges surround
-/// the values of table IV: 67.72, 3.00, 94.08 and 1.53 %.
+/// Returns the accepted range of a configuration's false positives, as a percentage of those of
+/// plain SWIM. The ranges surround the values in table IV of the Lifeguard paper: 67.72, 3.00,
+/// 94.08 and 1.53 %.
 const fn band(components: Components) -> Tolerance {
     match components {
         Components::Swim => Tolerance::Unjudged,
@@ -58,8 +60,9 @@ const fn band(components: Components) -> Tolerance {
     }
 }
 
-/// Returns the accepted range of false positives at healthy agents, as a percentage of SWIM's. Only
-/// the Buddy System has enough for a range; for the other configurations only the order is checked.
+/// Returns the accepted range of a configuration's false positives at healthy agents, as a
+/// percentage of those of plain SWIM. Only the Buddy System produces enough of them to check a
+/// range. For the other configurations only the ranking is checked.
 const fn band_at_healthy(components: Components) -> Tolerance {
     match components {
         Components::Buddy => Tolerance::Band(35.0, 55.0),
@@ -76,7 +79,7 @@ struct Means {
     at_healthy: f64,
 }
 
-/// The runs of one configuration, with the published means for the same values of C.
+/// The runs of one configuration, with the published means for the same numbers of slow agents.
 struct Measured {
     components: Components,
     runs: Vec<FalsePositives>,
@@ -221,8 +224,8 @@ fn relative(all: &[Measured; 5], repeats: u64) -> Vec<Row> {
 }
 
 /// Formats the 95 % bootstrap interval of false positives at healthy agents, as a percentage of
-/// those in `base`, for an experiment of the published size. Returns an empty string if there is
-/// only one run per cell.
+/// those in `base`, for an experiment of the published size. Returns an empty string if each
+/// combination of parameters ran only once, which leaves nothing to resample.
 fn bootstrap_interval(runs: &[FalsePositives], base: &[FalsePositives], repeats: u64) -> String {
     if repeats < 2 {
         return String::new();
@@ -243,9 +246,10 @@ const ORDER: [Components; 5] = [
 
 /// Checks the ranking of the configurations against the paper.
 ///
-/// For false positives overall, the full ranking is checked. Those at healthy agents come in
-/// bursts, because many agents accept a single declaration, and their published ranking varies with
-/// C. So only pairs whose order is the same for every C are checked.
+/// For false positives overall, the full ranking is checked. False positives at healthy agents come
+/// in bursts, because many agents accept a single Down declaration, so their published ranking
+/// varies with the number of slow agents. For them, only the pairs of configurations whose
+/// published order never varies are checked.
 fn order(all: &[Measured]) -> [Row; 2] {
     let mut sorted: Vec<&Measured> = all.iter().collect();
     sorted.sort_by(|a, b| {
@@ -273,8 +277,8 @@ fn order(all: &[Measured]) -> [Row; 2] {
     ]
 }
 
-/// Returns the pairs of configurations in which the first has no more published false positives at
-/// healthy agents than the second, for every C.
+/// Returns the pairs of configurations in which, for every number of slow agents, the first has no
+/// more published false positives at healthy agents than the second.
 fn stable_pairs() -> Vec<(Components, Components)> {
     let pairs = ORDER.iter().enumerate().flat_map(|(rank, fewer)| {
         let behind = &ORDER[rank + 1..];

@@ -1,5 +1,5 @@
 //! The Interval experiment of section V-D of the Lifeguard paper, which counts false positives
-//! during repeated anomalies.
+//! while some agents' I/O is repeatedly blocked.
 
 use std::time::Duration;
 
@@ -29,8 +29,9 @@ pub(super) struct FalsePositives {
     pub(super) at_healthy: u64,
 }
 
-/// Runs every combination of anomaly duration and interval `repeats` times for each number of slow
-/// agents.
+/// Counts false positives for every combination of the number of slow agents, the duration for
+/// which their I/O is blocked, and the interval between blocks. Each combination runs `repeats`
+/// times.
 pub(super) fn false_positives(
     run: &Run<'_>,
     configuration: Configuration,

@@ -50,22 +50,23 @@ const PERCENTS: [f64; 3] = [50.0, 99.0, 99.9];
 /// latency.
 const SWIM_RELATIVE_TOLERANCE: f64 = 0.03;
 
-/// Standard errors of the published percentiles in seconds, computed from 300 samples of the
-/// analytical model.
+/// Standard errors in seconds of the published median, 99th and 99.9th percentile of the detection
+/// time, computed from 300 samples of the analytical model.
 ///
-/// The paper's estimates come from at most 2,900 agents, so its 99.9th percentile is only the
-/// third-longest time.
+/// The errors grow with the percentile because the paper's estimates come from at most 2,900
+/// agents, so that its 99.9th percentile is only the third-longest time.
 const PUBLISHED_STANDARD_ERRORS: [f64; 3] = [0.02, 0.14, 0.64];
 
-/// Number of standard errors allowed in addition to the relative tolerance.
+/// Number of standard errors by which a measured percentile may differ from the published one, in
+/// addition to the relative tolerance.
 const STANDARD_ERRORS: f64 = 2.0;
 
 /// Tolerance against the analytical model, which ignores network latency and the order in which
 /// members receive a refutation.
 const CLOSED_FORM_TOLERANCE: Tolerance = Tolerance::Relative(0.02);
 
-/// Runs per cell for the SWIM configuration, enough to keep the error of the 99.9th percentile
-/// below 2 %.
+/// Runs per combination of parameters for the plain SWIM configuration, enough to keep the error of
+/// the 99.9th percentile below 2 %.
 const SWIM_REPEATS: u64 = 50;
 
 fn table(run: &Run<'_>) -> Table {

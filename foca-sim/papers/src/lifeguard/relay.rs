@@ -1,9 +1,9 @@
 //! The timeout after which a relay stops forwarding acks of an indirect probe.
 //!
 //! A memberlist relay pings the target with its own sequence number and forgets that number after
-//! `ProbeTimeout`, so it drops later acks. After an anomaly, an agent acks hundreds of such pings
-//! at once. If relays forwarded those acks with their updates, news that normally takes several
-//! gossip rounds would reach all agents within milliseconds.
+//! `ProbeTimeout`, so it drops later acks. When a slow agent's I/O is unblocked, it acks hundreds
+//! of such pings at once. If relays forwarded those acks with their piggybacked updates, updates
+//! that normally take several gossip rounds would reach all agents within milliseconds.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use foca_core::Instant;
 use super::datagram::{INDIRECT_ACK, INDIRECT_PING, IndirectMessage};
 use crate::cluster::Id;
 
-/// How long a relay waits for an ack: memberlist's `ProbeTimeout`, which is not scaled here.
+/// How long a relay waits for an ack: memberlist's `ProbeTimeout`. Lifeguard's local health does
+/// not scale this timeout.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A relay's outstanding indirect probes, oldest first.

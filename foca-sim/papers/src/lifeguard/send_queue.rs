@@ -1,9 +1,9 @@
 //! An agent's send queue, which models how a blocked socket stalls memberlist's probe and gossip
 //! tasks.
 //!
-//! At most one gossip round is queued. A blocked agent suspects no member until its anomaly ends,
-//! and then only the member that it was probing. Without this it would suspect one member per
-//! second, and slow agents would detect each other.
+//! At most one gossip round is queued. An agent suspects no member until its socket is unblocked,
+//! and then only the member that it was probing. Without this stall it would suspect one member per
+//! second, and blocked agents would declare each other down.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
 //! The Threshold experiment of section V-D of the Lifeguard paper, which measures detection latency
-//! for a single anomaly.
+//! when some agents' I/O is blocked once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,24 +23,25 @@ struct Cell {
     repeat: u64,
 }
 
-/// Detection latencies in seconds from the start of the anomaly, with one value per detected slow
-/// agent.
+/// Detection latencies in seconds from when the slow agents' I/O was blocked, with one value per
+/// detected slow agent.
 pub(super) struct Latencies {
-    /// Time until any peer first declares the agent down.
+    /// Time until any peer first declares the slow agent down.
     pub(super) first: Sample,
-    /// Time until all healthy agents have declared it down.
+    /// Time until all healthy agents have declared the slow agent down.
     pub(super) full: Sample,
 }
 
-/// Returns the anomaly durations, in milliseconds, that exceed the suspicion timeout and can
-/// therefore be detected.
+/// Returns the durations of blocked I/O, in milliseconds, that exceed the suspicion timeout and can
+/// therefore get an agent declared down.
 pub(super) fn detectable_anomalies(configuration: Configuration) -> impl Iterator<Item = u64> {
     let min = configuration.config().suspicion.at(AGENTS);
     let lasts = move |anomaly_ms: &u64| Duration::from_millis(*anomaly_ms) > min;
     ANOMALY_MS.into_iter().filter(lasts)
 }
 
-/// Runs each cell of the grid `repeats` times, skipping anomalies that are too short to detect.
+/// Measures detection latencies, running each combination of parameters `repeats` times. Skips
+/// durations of blocked I/O that are too short to detect.
 pub(super) fn latencies(run: &Run<'_>, configuration: Configuration, repeats: u64) -> Latencies {
     let mut cells = Vec::new();
     for concurrent in SLOW_AGENT_COUNTS {
@@ -67,8 +68,8 @@ pub(super) fn latencies(run: &Run<'_>, configuration: Configuration, repeats: u6
     }
 }
 
-/// Runs one cell and returns each slow agent's time to first detection and to full dissemination,
-/// in seconds.
+/// Runs one combination of parameters and returns, for each slow agent, the seconds until the first
+/// peer and until all healthy peers declared it down.
 fn run_cell(configuration: Configuration, cell: Cell) -> Vec<(Option<f64>, Option<f64>)> {
     let seed = cell.repeat << 32 | cell.anomaly_ms << 8 | cell.concurrent as u64;
     let mut agents = Agents::new(seed, configuration, cell.concurrent);

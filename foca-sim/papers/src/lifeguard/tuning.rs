@@ -11,8 +11,9 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Table VII: α, β, and the median times to first detection and full dissemination, as percentages
-/// of SWIM's with α = 5.
+/// Table VII of the Lifeguard paper: the suspicion timeout factors α and β, and the median times to
+/// first detection and to full dissemination. Times are percentages of those of plain SWIM with α
+/// = 5.
 const TABLE_VII: [(u32, u8, [f64; 2]); 9] = [
     (2, 2, [53.14, 55.12]),
     (2, 4, [54.10, 56.28]),

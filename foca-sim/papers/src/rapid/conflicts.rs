@@ -1,5 +1,5 @@
-//! Rapid figure 11: how often randomly ordered alerts make a process propose only a subset of the
-//! failed processes. A combinatorial model without a network.
+//! Rapid figure 11: how often failure alerts that arrive in random order make a process propose
+//! removing only some of the failed processes. This is a combinatorial model without a network.
 
 use crate::{Experiment, Row, Run, Table, Tolerance};
 use foca_sim_network::random::Dice;
@@ -35,8 +35,8 @@ const FIGURE_11: [(u8, usize, [f64; 4]); 13] = [
 /// Number of trials (processes times repetitions) behind each published rate.
 const PUBLISHED_TRIALS: f64 = 20_000.0;
 
-/// Allowed difference between two binomial proportions, in standard errors. With 52 rates, one
-/// table in 300 exceeds it by chance.
+/// Allowed difference between a published and a measured conflict rate, in standard errors. Across
+/// the table's 52 rates, about one experiment in 300 exceeds it by chance.
 const STANDARD_ERRORS: f64 = 4.0;
 
 /// Rounding error of the published rates, in percentage points.
@@ -79,8 +79,9 @@ fn table(run: &Run<'_>) -> Table {
     }
 }
 
-/// Returns the allowed difference in percentage points. It uses the pooled proportion, so that a
-/// rate of 0 also gets a margin.
+/// Returns the allowed difference between a published and a measured conflict rate, in percentage
+/// points. The standard error is computed from both rates pooled, so that a rate of 0 also gets a
+/// margin.
 fn margin_percent(published: f64, ours: f64, trials: f64) -> f64 {
     let pooled =
         (published * PUBLISHED_TRIALS + ours * trials) / (PUBLISHED_TRIALS + trials) / 100.0;
@@ -104,8 +105,9 @@ fn conflicts(seed: u64, high: u8, failed: usize) -> [u64; 4] {
     counts
 }
 
-/// Returns the number of processes in the first proposal, which is made once a tally has reached
-/// the high watermark and none is between the watermarks.
+/// Returns how many failed processes the first removal proposal contains. Rapid makes that proposal
+/// once some process's alert count has reached the high watermark and no count lies between the low
+/// and the high watermark.
 fn proposed(alerts: &[usize], failed: usize, low: u8, high: u8) -> usize {
     let mut tallies = vec![0_u8; failed];
     let mut stable = 0;

@@ -27,7 +27,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 enum Policy {
     /// Flapping members stay in the cluster, as with the default settings.
     Kept,
-    /// Flapping members are temporarily suppressed by `Detector::damping` with its defaults.
+    /// Members that flap between suspect and alive are temporarily kept out of the cluster by
+    /// `Detector::damping`, with its default settings.
     Damped,
 }
 
@@ -53,10 +54,12 @@ impl Policy {
         config.unwrap_or_else(|error| unreachable!("defaults are valid: {error}"))
     }
 
-    /// Returns the duration of the loss and of the final window in which views are sampled.
+    /// Returns the duration of the packet loss, and of the window at its end in which views are
+    /// sampled.
     ///
-    /// The figure covers about six minutes. Damping needs longer, because a member with 80 % loss
-    /// refutes only 1.6 times per minute and all ten must reach the limit.
+    /// The figure covers about six minutes. Flap damping needs longer, because a member with 80 %
+    /// loss refutes only 1.6 suspicions per minute, and all ten lossy members must refute often
+    /// enough to be suppressed.
     const fn lossy(self) -> (Duration, Duration) {
         match self {
             Self::Kept => (Duration::from_secs(360), Duration::from_secs(180)),
@@ -65,7 +68,8 @@ impl Policy {
     }
 }
 
-/// The direction of the loss. The figure's caption and the paper's text disagree, so each is run.
+/// The direction in which the faulty members lose datagrams. The figure's caption and the paper's
+/// text disagree about it, so every direction is run.
 #[derive(Clone, Copy, Debug)]
 enum Direction {
     In,

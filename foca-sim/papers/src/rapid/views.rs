@@ -104,8 +104,8 @@ impl ViewSizes {
         }
     }
 
-    /// Returns the second from which all views kept the size `members`, or `None` if the last
-    /// sample differs.
+    /// Returns the time in seconds from which every view had exactly `members` entries until the
+    /// end, or `None` if that does not hold in the final sample.
     pub(super) fn stable_since(&self, members: usize) -> Option<f64> {
         let others = |sizes: &(usize, usize)| *sizes != (members, members);
         let last = self.0.iter().rposition(others);

@@ -20,7 +20,8 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
 /// 3.1).
 const PUBLISHED_PERIODS: f64 = E / (E - 1.0);
 
-/// Three standard errors at the smallest number of runs that is checked.
+/// Tolerance for the mean detection time. It equals three standard errors at the smallest number of
+/// runs that is checked.
 const TOLERANCE: Tolerance = Tolerance::Relative(0.03);
 
 /// Group size and periods until first detection, read from the vector graphics of figure 3a. Each

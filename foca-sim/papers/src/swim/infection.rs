@@ -27,12 +27,12 @@ const FIGURE_3B: [(usize, f64); 8] = [
     (56, 2.259),
 ];
 
-/// Tolerance against the epidemic model of section 4.1. The model is deterministic, but while few
-/// members are infected, randomness delays an update more than it speeds it up.
+/// Tolerance against the epidemic model of section 4.1 of the SWIM paper. It is wide because the
+/// model is deterministic, whereas randomness slows an update on average while few members know it.
 const MODEL_TOLERANCE: Tolerance = Tolerance::Relative(0.25);
 
-/// The percentiles of our runs between which each published point must lie. All eight points pass
-/// with a probability of 98 %.
+/// The percentiles of our runs between which each published point must lie. If the simulation
+/// matches the paper, all eight points pass with a probability of 98 %.
 const LIKELY_PERCENT: (f64, f64) = (0.1, 99.9);
 
 /// Time limit of a run in periods, long enough for the update to reach all members.
@@ -109,7 +109,8 @@ fn table(run: &Run<'_>) -> Table {
     }
 }
 
-/// Returns the median time in periods until a member learns of an update, counting its originator.
+/// Returns the median time in protocol periods until a member learns of an update. The member that
+/// originates the update is included in the median.
 fn median_latency_periods(seed: u64, members: usize) -> f64 {
     // Add one member, which will crash.
     let mut cluster = Cluster::new(seed, members + 1, short_link(), |_| config(members));
@@ -142,7 +143,8 @@ fn median_latency_periods(seed: u64, members: usize) -> f64 {
     latencies.into_iter().collect::<Sample>().median()
 }
 
-/// Returns the number of periods until half of the group is infected, according to section 4.1.
+/// Returns the number of protocol periods until half of the group knows an update, according to
+/// section 4.1 of the SWIM paper.
 fn model_periods(members: usize) -> f64 {
     let members = members as f64;
     (members - 1.0).ln() / (2.0 - 1.0 / members)

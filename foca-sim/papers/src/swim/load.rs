@@ -31,14 +31,16 @@ const FIGURE_2: [(usize, f64); 8] = [
 /// Expected datagrams per member and period: one `Ping` and one `Ack` (section 5.1).
 const PUBLISHED_DATAGRAMS: f64 = 2.0;
 
-/// Allows for a probe that is sent at the end of one period and acked in the next.
+/// Tolerance for the mean number of datagrams per period. It allows for a probe that is sent at the
+/// end of one period and acked in the next.
 const TOLERANCE: Tolerance = Tolerance::Relative(0.01);
 
 /// Fraction of periods in which a member of a group of 28 sends fewer than 5 datagrams. Section 5.1
 /// gives it to two digits.
 const PUBLISHED_SHARE_BELOW_FIVE: f64 = 0.99;
 
-/// The rounding error of the published fraction, plus 1 % for sampling 40 periods of 28 members.
+/// Tolerance for the fraction of periods with fewer than 5 datagrams: the rounding error of the
+/// published fraction, plus 1 % for the error of sampling 40 periods of 28 members.
 const SHARE_TOLERANCE: Tolerance = Tolerance::Absolute(0.015);
 
 /// Number of periods measured in the paper.

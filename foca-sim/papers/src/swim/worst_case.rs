@@ -17,8 +17,9 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Probe list lengths, each with enough rounds to hit the worst case. That occurs when the first
-/// member of a round is the last of the next, with probability 1/n².
+/// Probe list lengths, each with enough passes over the list to hit the longest possible gap
+/// between two probes of one member. That gap occurs when a member is probed first in one pass and
+/// last in the next, which has probability 1/n² for a list of n.
 const LISTS: [(usize, u32); 3] = [(3, 1_000), (7, 4_000), (19, 8_000)];
 
 fn table(run: &Run<'_>) -> Table {
@@ -52,7 +53,8 @@ fn table(run: &Run<'_>) -> Table {
     }
 }
 
-/// Tolerance in periods. Pings are exactly one period apart, so intervals are whole numbers.
+/// Tolerance in protocol periods. It is nearly zero because pings are exactly one period apart, so
+/// every interval is a whole number of periods.
 const WHOLE_PERIODS: f64 = 0.001;
 
 /// Returns the longest interval in periods between two probes of the same member by one observer.
@@ -87,7 +89,8 @@ fn longest_gap_periods(list: usize, rounds: u32) -> f64 {
     periods(longest)
 }
 
-/// The highest allowed reply limit, which exceeds the number of rounds.
+/// The highest allowed limit on replies per probe period. It exceeds the number of pings that any
+/// member receives in a run, so no ack is rate-limited.
 const REPLIES_MAX: u16 = 60_000;
 
 /// A probe period longer than any run, which disables probing.
