@@ -21,7 +21,7 @@ impl Elector {
         while poll_once(self.0.changed(), waker) == Poll::Ready(Ok(())) {}
     }
 
-    /// Returns the fencing token and the name of its holder if this node is the leader.
+    /// Returns the fencing token and its holder if this node is the leader.
     pub(super) fn leadership(&self) -> Option<(u64, String)> {
         let leadership = self.0.leadership()?;
         Some((leadership.token, leadership.holder))
