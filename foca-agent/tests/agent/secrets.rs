@@ -334,7 +334,7 @@ fn out_of_memory_in_key_derivation_is_an_error() {
     let output = run_to_completion(TIMEOUT, command);
     let error = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(8), "{error}");
-    assert!(error.contains("a passphrase takes 19 MiB"), "{error}");
+    assert!(error.contains("cannot allocate 19 MiB"), "{error}");
 }
 
 #[test]

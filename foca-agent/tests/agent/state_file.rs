@@ -82,7 +82,7 @@ fn check_reports_what_run_would_and_changes_nothing() {
     fs::write(&path, "{").expect("a file");
     let (code, log) = run(&["--state", "state", "-f", "members", "--check"]);
     assert!(
-        code == Some(0) && log.contains("a start renames it"),
+        code == Some(0) && log.contains("a start copies it"),
         "{log}"
     );
     assert_eq!(fs::read_to_string(&path).expect("the file"), "{");

@@ -49,7 +49,7 @@ where
     /// use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
     ///
     /// fn configure(me: NodeId) -> NodeConfig<NodeId, PostcardCodec> {
-    ///     NodeConfig::new(me, PostcardCodec).keep_gone(std::time::Duration::from_secs(30))
+    ///     NodeConfig::new(me, PostcardCodec).retain_departed(std::time::Duration::from_secs(30))
     /// }
     ///
     /// fn forget_removed(node: &Handle, is_removed: impl Fn(&str) -> bool) {

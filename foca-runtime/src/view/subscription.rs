@@ -121,11 +121,11 @@ impl<I: Peer> Updates<I> {
         let is_first = seen.is_none();
         let earlier = seen.unwrap_or_else(View::new);
         let changes = view.changes_since(&earlier);
-        let log_next_join = is_first
+        let has_update = is_first
             || !changes.is_empty()
             || !view.has_same_gone(&earlier)
             || !view.roster_pairs(&earlier).is_empty();
-        log_next_join.then_some(Update {
+        has_update.then_some(Update {
             view,
             changes,
             earlier,

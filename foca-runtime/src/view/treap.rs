@@ -175,23 +175,23 @@ pub(crate) type Difference<'a, I> = (
     Option<&'a Arc<MemberView<I>>>,
 );
 
-/// Calls `tell` in address order for each entry that is not the same allocation in both trees. The
+/// Calls `visit` in address order for each entry that is not the same allocation in both trees. The
 /// two entries that it receives may still compare equal.
 pub(crate) fn compare<I: Identity>(
     old: &Tree<I>,
     new: &Tree<I>,
-    tell: &mut impl FnMut(Difference<'_, I>),
+    visit: &mut impl FnMut(Difference<'_, I>),
 ) {
     // A node that outranks the root of the other tree cannot be in that tree.
     let (root, other, is_new) = match (old, new) {
         (None, None) => return,
         (Some(old), Some(new)) if Arc::ptr_eq(old, new) => return,
         (Some(old), Some(new)) if old.key() == new.key() => {
-            compare(&old.left, &new.left, tell);
+            compare(&old.left, &new.left, visit);
             if !Arc::ptr_eq(&old.member, &new.member) {
-                tell((Some(&old.member), Some(&new.member)));
+                visit((Some(&old.member), Some(&new.member)));
             }
-            return compare(&old.right, &new.right, tell);
+            return compare(&old.right, &new.right, visit);
         }
         (Some(root), Some(other)) if root.outranks(other) => (root, new, false),
         (Some(root), None) => (root, new, false),
@@ -199,13 +199,13 @@ pub(crate) fn compare<I: Identity>(
     };
     let (before, behind) = split(other.clone(), root.key());
     if is_new {
-        compare(&before, &root.left, tell);
-        tell((None, Some(&root.member)));
-        compare(&behind, &root.right, tell);
+        compare(&before, &root.left, visit);
+        visit((None, Some(&root.member)));
+        compare(&behind, &root.right, visit);
     } else {
-        compare(&root.left, &before, tell);
-        tell((Some(&root.member), None));
-        compare(&root.right, &behind, tell);
+        compare(&root.left, &before, visit);
+        visit((Some(&root.member), None));
+        compare(&root.right, &behind, visit);
     }
 }
 
