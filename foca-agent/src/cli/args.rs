@@ -330,6 +330,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn deferred_arguments_keep_the_description_of_their_command() {
+        let descriptions = |command: &Command| -> Vec<_> {
+            command
+                .get_subcommands()
+                .filter(|command| command.get_name() != "help")
+                .map(|command| command.get_about().cloned())
+                .collect()
+        };
+        let mut command = lenient();
+        let declared = descriptions(&command);
+        command.build();
+        assert_eq!(descriptions(&command), declared);
+    }
+
+    #[test]
     fn clap_definition_is_consistent() {
         Arguments::command().debug_assert();
     }

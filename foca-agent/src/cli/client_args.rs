@@ -8,7 +8,7 @@ use clap::Args;
 use crate::tags::parse::parse_tag;
 use crate::util::time::parse_time;
 
-/// Options shared by all client commands.
+// Options shared by all client commands. A doc comment would replace each command's description.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ClientOptions {
     /// Control socket of the agent. Defaults to the FOCA_AGENT environment variable, then to the

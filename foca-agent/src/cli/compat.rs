@@ -120,6 +120,9 @@ impl Profile {
 
 /// Options of `foca-agent demo`.
 #[derive(Args, Clone, Debug)]
+#[command(
+    about = "Run a demo cluster in this process, showing a join, a crash, a restart and a leave"
+)]
 pub struct DemoOptions {
     /// Number of members, 2 to 50.
     #[arg(
