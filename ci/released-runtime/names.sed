@@ -8,3 +8,4 @@ s/query\.respond(/query.answer(/g
 s/\.readiness()\.is_ready()/.not_ready().is_none()/g
 s/\bQueries\b/Questions/g
 s/\bQueryError\b/AskError/g
+s/\bGoneReason\b/Why/g
