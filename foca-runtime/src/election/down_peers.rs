@@ -12,7 +12,7 @@ const OUTAGE_GAP: Duration = Duration::from_secs(60);
 /// The election's record of a peer that was declared down.
 pub(crate) struct DownPeer {
     generation: u64,
-    /// The peer's rank in leader election (the lowest leads), if it takes part.
+    /// The peer's rank in leader election (the lowest leads), if it is a candidate.
     pub(crate) rank: Option<u64>,
     /// Number of active members before the series of failures that included this peer.
     members_before: usize,
