@@ -2,14 +2,14 @@
 
 mod experiments;
 mod figures;
-mod row;
+mod table_row;
 
 use std::process::ExitCode;
 
 use foca_sim::scenario::{Scenario, ScenarioError, System};
 
 use self::experiments::{EXPERIMENTS, Experiment};
-use self::row::Row;
+use self::table_row::Row;
 use super::Outcome as CommandResult;
 use super::batch::run_seeds;
 

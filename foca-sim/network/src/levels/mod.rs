@@ -8,11 +8,11 @@
 //!
 //! Use [`Level`] to mix levels in one network.
 
+mod any_machine;
 mod driver;
-mod level;
 mod node;
 mod virtual_io;
 mod waker;
 
+pub use any_machine::Level;
 pub use driver::{DriverMachine, POLLS_AT_ONCE_MAX};
-pub use level::Level;
