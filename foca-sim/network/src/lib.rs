@@ -3,7 +3,20 @@
 //! This is an internal part of `foca-sim`, which re-exports its API. Depend on that crate instead.
 //!
 //! Create a [`Network`], insert state machines that implement [`Machine`], inject faults, and
-//! advance the clock with [`Network::run_for`]. The documentation of `foca-sim` has examples.
+//! advance the clock with [`Network::run_for`]. The documentation of `foca-sim` has longer
+//! examples.
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use foca_sim_network::{Link, Machine, Network};
+//!
+//! let lossy = Link { loss_per_million: 100_000, ..Link::default() };
+//! let mut network = Network::<Box<dyn Machine<Addr = u8>>>::new(42).with_link(lossy);
+//! let start = network.now();
+//! network.run_for(Duration::from_secs(3_600));
+//! assert_eq!(network.now(), start + Duration::from_secs(3_600));
+//! ```
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
 

@@ -8,6 +8,12 @@
 //! setup. Protocol experiments run `foca-core` on a simulated
 //! [`Network`](foca_sim_network::Network); combinatorial and round-based experiments use small
 //! models. The results are in `docs/REPRODUCTIONS.md` in the repository.
+//!
+//! ```
+//! for experiment in foca_sim_papers::Experiment::named("swim") {
+//!     println!("{}", experiment.name);
+//! }
+//! ```
 
 #![warn(missing_debug_implementations)]
 

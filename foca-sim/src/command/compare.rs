@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use foca_sim::report::label;
 use foca_sim::scenario::{Figure, System};
 use serde::Serialize;
 
@@ -62,7 +63,7 @@ impl Args {
                 .published
                 .iter()
                 .find(|figure| figure.name == ours.name);
-            let mut row = vec![ours.name.to_owned()];
+            let mut row = vec![label(ours.name)];
             row.extend(cells(Some(ours)));
             row.extend(cells(theirs));
             rows.push(row);

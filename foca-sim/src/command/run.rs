@@ -131,7 +131,7 @@ fn show(scenario: &Scenario, runs: &[Outcome], figures: &[Figure]) {
             0 => String::new(),
             missing => missing.to_string(),
         };
-        [figure.name.to_owned(), mean, median, p99, max, never]
+        [report::label(figure.name), mean, median, p99, max, never]
     }));
     print(&rows);
 }

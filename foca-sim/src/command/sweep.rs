@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use foca_sim::report::label;
 use foca_sim::scenario::{Figure, System};
 use serde::Serialize;
 
@@ -133,7 +134,7 @@ fn show(columns: &[Column]) {
     }));
     let mut rows = vec![header];
     for name in names {
-        let mut row = vec![name.to_owned()];
+        let mut row = vec![label(name)];
         row.extend(columns.iter().map(|column| {
             let figure = column.figures.iter().find(|figure| figure.name == name);
             figure.map_or_else(String::new, |figure| number(figure.typical()))

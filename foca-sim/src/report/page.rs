@@ -54,7 +54,7 @@ fn table(html: &mut String, figures: &[Figure]) {
         "<table><tr><th></th><th>mean</th><th>median</th><th>p99</th><th>max</th><th>never</th></tr>\n",
     );
     for figure in figures {
-        let _ = write!(rows, "<tr><td>{}</td>", escape(figure.name));
+        let _ = write!(rows, "<tr><td>{}</td>", escape(&super::label(figure.name)));
         for value in [figure.mean, figure.median, figure.p99, figure.max] {
             let _ = write!(rows, "<td>{}</td>", number(value));
         }

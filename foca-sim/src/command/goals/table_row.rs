@@ -1,5 +1,6 @@
 //! One row of the `foca-sim goals` table: a metric, its upper limit and the measured value.
 
+use foca_sim::report::label;
 use serde_json::{Value, json};
 
 use super::experiments::Target;
@@ -48,7 +49,7 @@ impl Row {
         };
         [
             name,
-            (*figure).to_owned(),
+            label(figure),
             goal.map_or_else(String::new, |goal| show(Some(goal))),
             show(self.ours),
             theirs,

@@ -24,8 +24,10 @@ pub(in crate::scenario) struct Recorder {
     complete_at: Option<Instant>,
     /// When views first converged after the last fault, ignoring generations.
     complete_by_address_at: Option<Instant>,
-    /// The member whose process started most recently, and its start time.
-    latest: (usize, Instant),
+    /// The member whose process started most recently.
+    newest_member: usize,
+    /// When that process started.
+    newest_started: Instant,
     pub(in crate::scenario) newcomer: Newcomer,
 }
 
@@ -54,7 +56,8 @@ impl Recorder {
             opened: Instant::ZERO,
             complete_at: None,
             complete_by_address_at: None,
-            latest: (0, Instant::ZERO),
+            newest_member: 0,
+            newest_started: Instant::ZERO,
             newcomer: Newcomer::default(),
         }
     }
@@ -76,7 +79,9 @@ impl Recorder {
         };
         self.views.start(n, generation);
         self.detections.returned(n);
-        (self.latest, self.newcomer) = ((n, now), Newcomer::default());
+        self.newest_member = n;
+        self.newest_started = now;
+        self.newcomer = Newcomer::default();
         self.forget_completeness(now);
     }
 
@@ -227,7 +232,7 @@ impl Recorder {
         if generation.is_some() {
             self.declarations.corrected(at, observer, subject);
         }
-        if [observer, subject].contains(&self.latest.0) {
+        if [observer, subject].contains(&self.newest_member) {
             self.note_newcomer(at);
         }
     }
@@ -243,9 +248,8 @@ impl Recorder {
     }
 
     fn note_newcomer(&mut self, at: Instant) {
-        let (member, started) = self.latest;
-        let seconds = at.duration_since(started).as_secs_f64();
-        let [knows_all, is_known_by_all] = self.views.join_state(member);
+        let seconds = at.duration_since(self.newest_started).as_secs_f64();
+        let [knows_all, is_known_by_all] = self.views.join_state(self.newest_member);
         if knows_all {
             self.newcomer.knows_all_seconds.get_or_insert(seconds);
         }
