@@ -17,6 +17,9 @@ use crate::{
     Status, Timer, Wire,
 };
 
+/// Checks the address that a datagram claims, if the transport has authenticated its sender.
+type IsSender<'a, A> = Option<&'a dyn Fn(&A) -> bool>;
+
 /// Parameters of [`Foca::new`].
 pub struct Setup<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     /// The identity of this node.
@@ -143,9 +146,34 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     ///
     /// Returns the reason if the datagram is rejected. A rejection only increments a counter.
     pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
+        self.receive(now, datagram, None)
+    }
+
+    /// Handles a datagram from a peer that the transport has authenticated. `is_sender` returns
+    /// whether an address belongs to that peer.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Reject::WrongSender`] if the datagram claims to come from another address.
+    /// Otherwise see [`handle_datagram`](Self::handle_datagram).
+    pub fn handle_authenticated_datagram(
+        &mut self,
+        now: Instant,
+        datagram: &[u8],
+        is_sender: &dyn Fn(&I::Addr) -> bool,
+    ) -> Result<(), Reject> {
+        self.receive(now, datagram, Some(is_sender))
+    }
+
+    fn receive(
+        &mut self,
+        now: Instant,
+        datagram: &[u8],
+        is_sender: IsSender<'_, I::Addr>,
+    ) -> Result<(), Reject> {
         let now = self.advance(now);
         self.machine.local.start_datagram();
-        let result = self.open_and_handle(now, datagram);
+        let result = self.open_and_handle(now, datagram, is_sender);
         self.machine.local.end_datagram();
         if let Err(reject) = result {
             trace!(%reject, bytes = datagram.len(), "rejected");
@@ -393,7 +421,12 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.stats()
     }
 
-    fn open_and_handle(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
+    fn open_and_handle(
+        &mut self,
+        now: Instant,
+        datagram: &[u8],
+        is_sender: IsSender<'_, I::Addr>,
+    ) -> Result<(), Reject> {
         if datagram.len() > self.machine.config.datagram_bytes_max {
             return Err(Reject::TooLong);
         }
@@ -409,6 +442,12 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
             _ if datagram.len() < MAGIC.len() => return Err(Reject::TooShort),
             _ => return Err(Reject::WrongWire),
         };
+        if let Some(is_sender) = is_sender {
+            let header = self.machine.decode_header(wire, &mut &*opened.payload);
+            if !is_sender(header.ok_or(Reject::Undecodable)?.src.addr()) {
+                return Err(Reject::WrongSender);
+            }
+        }
         if self.machine.awaits_feed() {
             return self.machine.receive_feed(now, wire, opened, datagram.len());
         }

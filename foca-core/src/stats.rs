@@ -67,6 +67,8 @@ reasons! {
     UnknownKey: "unknown_key", "sealed with a key that we do not have: all members need the same secret and cluster name";
     /// The datagram is unencrypted, but this node requires encryption.
     Unsealed: "unsealed", "not sealed: the sender needs our secret";
+    /// The datagram names another sender than the peer that the transport authenticated.
+    WrongSender: "wrong_sender", "naming another sender than the authenticated peer";
 }
 
 impl Reject {

@@ -14,6 +14,19 @@ use crate::wire::native;
 use crate::{Codec, Identity, Instant, JoinSignal, Message, Reject};
 
 impl<T: Types> Machine<T> {
+    /// Decodes only the header of a datagram, and advances `payload` past it.
+    pub(crate) fn decode_header(
+        &self,
+        wire: Wire,
+        payload: &mut &[u8],
+    ) -> Option<crate::Header<T::I>> {
+        let codec = &self.addressing.codec;
+        match wire {
+            Wire::Native => native::decode_header(codec, (self.local.id(), &[]), payload),
+            Wire::Foca2 => codec.decode_header(payload),
+        }
+    }
+
     pub(crate) fn has_join_signals(&self) -> bool {
         !cfg!(foca_small) && self.join.is_some()
     }
@@ -39,11 +52,7 @@ impl<T: Types> Machine<T> {
         }
         let (prefix, suffix) = self.addressing.envelope_bytes(wire);
         let datagram_bytes = prefix + payload.len() + suffix;
-        let codec = &self.addressing.codec;
-        let header = match wire {
-            Wire::Native => native::decode_header(codec, (self.local.id(), &[]), &mut payload),
-            Wire::Foca2 => codec.decode_header(&mut payload),
-        };
+        let header = self.decode_header(wire, &mut payload);
         let header = header.filter(|_| payload.is_empty()).ok_or(reject)?;
         let Message::Announce { nonce, .. } = header.message else {
             return Err(reject);
