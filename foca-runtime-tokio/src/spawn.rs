@@ -8,7 +8,7 @@ use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, start}
 use tokio::task::JoinHandle;
 
 use crate::TokioIo;
-use crate::socket::current_runtime;
+use crate::time::current_runtime;
 
 /// Binds a UDP socket. With port 0 the OS assigns a port; see [`TokioIo::local_addr`].
 ///

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::join::progress::list_seeds;
 use crate::{
-    Handle, Identity, NodeConfig, Peer, ProbeFailures, Queries, Query, QueryError, io, limits,
-    metadata,
+    Addressable, Handle, Identity, NodeConfig, ProbeFailures, Queries, Query, QueryError, io,
+    limits, metadata,
 };
 
 #[doc(hidden)]
@@ -137,7 +137,7 @@ pub fn take_refusal(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, Soc
     io::recv_icmp_error(socket, quoted)
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[doc(hidden)]
     #[deprecated(since = "0.1.1", note = "use `query`")]
     pub async fn ask(
@@ -204,7 +204,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     #[doc(hidden)]
     #[deprecated(since = "0.1.1", note = "use `query`")]
     pub fn ask(
@@ -249,7 +249,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
     #[doc(hidden)]
     #[deprecated(since = "0.1.1", note = "use `respond`")]
     pub fn answer(self, bytes: impl AsRef<[u8]>) -> Result<(), QueryError> {

@@ -16,7 +16,7 @@ use crate::join::resolver::Resolver;
 use crate::metadata::codec::Encoded;
 use crate::metadata::value::MetaConfig;
 use crate::view::departed::Retention;
-use crate::{Peer, Secret, Seed};
+use crate::{Address as _, Addressable, Secret, Seed};
 
 /// Default capacity of the membership event queue. See [`NodeConfig::events_max`].
 pub const EVENTS_MAX_DEFAULT: usize = 16_384;
@@ -295,12 +295,12 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     }
 }
 
-impl<I: Peer, C> CommonConfig<I, C> {
+impl<I: Addressable, C> CommonConfig<I, C> {
     /// Returns the configured seeds as strings, excluding the node's own address.
     pub(crate) fn remote_seeds(&self) -> Vec<String> {
-        let own = self.identity.peer_addr();
-        let seeds = self.seeds.iter().map(|addr| addr.clone().into());
-        let others = seeds.filter(|seed: &SocketAddr| *seed != own);
+        let own = self.identity.endpoint();
+        let seeds = self.seeds.iter().map(|addr| addr.to_endpoint());
+        let others = seeds.filter(|seed| *seed != own);
         let others = others.map(|seed| seed.to_string());
         others.chain(self.seed_names.iter().cloned()).collect()
     }
@@ -310,8 +310,10 @@ impl<I: Peer, C> CommonConfig<I, C> {
         if let Some(unused) = self.envelope_config.unused(&self.config) {
             tracing::warn!("{unused}");
         }
-        let addr = self.identity.peer_addr();
-        if self.envelope_config.is_open(&self.config) && !addr.ip().to_canonical().is_loopback() {
+        let addr = self.identity.endpoint();
+        let socket = self.identity.addr().to_socket_addr();
+        let is_loopback = socket.is_some_and(|addr| addr.ip().to_canonical().is_loopback());
+        if self.envelope_config.is_open(&self.config) && !is_loopback {
             tracing::warn!(
                 "nothing is encrypted or authenticated: any host that can send to {addr} can \
                  join the cluster and forge updates; set the same `secret` on all members"
@@ -320,8 +322,9 @@ impl<I: Peer, C> CommonConfig<I, C> {
     }
 
     pub(crate) fn check(&self) -> Result<(), StartError> {
-        let addr = self.identity.peer_addr();
-        if addr.ip().to_canonical().is_unspecified() || addr.port() == 0 {
+        if let Some(addr) = self.identity.addr().to_socket_addr()
+            && (addr.ip().to_canonical().is_unspecified() || addr.port() == 0)
+        {
             return Err(StartError::Unreachable(addr));
         }
         if self.events_max == 0 {

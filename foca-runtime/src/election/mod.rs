@@ -13,6 +13,7 @@ use std::time::Duration;
 
 pub(crate) mod down_peers;
 pub(crate) mod isolation;
+pub(crate) mod member_key;
 pub(crate) mod ranking;
 pub(crate) mod reachability;
 pub(crate) mod record;

@@ -1,15 +1,15 @@
 //! Ranking of election candidates, on a snapshot that needs no lock.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::election::member_key::MemberKey;
 use crate::election::record::Record;
-use crate::{MemberView, Peer, View};
+use crate::{Addressable, MemberView, View};
 
 /// A member's place in the line of succession: its election rank, then its address. The candidate
 /// with the lowest one leads.
-pub(crate) type Position = (u64, SocketAddr);
+pub(crate) type Position = (u64, MemberKey);
 
 /// An active peer that has published an election record.
 #[derive(Clone)]
@@ -22,7 +22,7 @@ pub(crate) struct Participant<I> {
     token_holder: MemberView<I>,
 }
 
-impl<I: Peer> Participant<I> {
+impl<I: Addressable> Participant<I> {
     pub(crate) fn new(member: &MemberView<I>, record: Record, previous: Option<Self>) -> Self {
         let token_holder = match previous {
             Some(previous) if previous.record.token == record.token => previous.token_holder,
@@ -42,15 +42,15 @@ impl<I: Peer> Participant<I> {
 pub(crate) struct Records<I> {
     pub(crate) own: Record,
     pub(crate) own_position: Position,
-    pub(crate) peers: BTreeMap<SocketAddr, Participant<I>>,
+    pub(crate) peers: BTreeMap<MemberKey, Participant<I>>,
 }
 
-impl<I: Peer> Records<I> {
+impl<I: Addressable> Records<I> {
     pub(crate) fn position(&self, member: &MemberView<I>) -> Position {
         if member.is_me {
             return self.own_position;
         }
-        let addr = member.id.peer_addr();
+        let addr = MemberKey::new(&member.id);
         let published = self.peers.get(&addr).map_or(0, |peer| peer.rank);
         (published.max(member.id.generation()), addr)
     }
@@ -87,7 +87,7 @@ impl<I: Peer> Records<I> {
 }
 
 /// A snapshot of all inputs to an election.
-pub(crate) struct Standings<I: Peer> {
+pub(crate) struct Standings<I: Addressable> {
     pub(crate) view: View<I>,
     pub(crate) records: Arc<Records<I>>,
     /// View entries that were replaced or removed so recently that their members may still consider
@@ -96,9 +96,9 @@ pub(crate) struct Standings<I: Peer> {
     /// [`Tally::legacy_successor`] from the previous evaluation of an election.
     pub(crate) legacy_successor: Option<u64>,
     /// Peers whose election record may still be in flight.
-    pub(crate) newcomers: BTreeSet<SocketAddr>,
+    pub(crate) newcomers: BTreeSet<MemberKey>,
     /// Active peers that did not respond to a ping, and so do not count towards a quorum.
-    pub(crate) unreachable: BTreeSet<SocketAddr>,
+    pub(crate) unreachable: BTreeSet<MemberKey>,
 }
 
 /// The result of applying a candidate filter to [`Standings`].
@@ -112,7 +112,7 @@ pub(crate) struct Tally<I> {
     pub(crate) legacy_successor: Option<u64>,
 }
 
-impl<I: Peer> Standings<I> {
+impl<I: Addressable> Standings<I> {
     pub(crate) fn tally(
         &self,
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,

@@ -6,25 +6,25 @@
 //! probes succeed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::{PING_QUERY, QueryError};
 
-use crate::Peer;
+use crate::Addressable;
+use crate::election::member_key::MemberKey;
 use crate::node::Node;
 
 pub(crate) struct ReachabilityCheck<I> {
     /// Pings in flight, by query ID.
     pending: BTreeMap<u32, I>,
     /// Active election participants that did not respond to their most recent ping.
-    pub(crate) unreachable: BTreeSet<SocketAddr>,
+    pub(crate) unreachable: BTreeSet<MemberKey>,
     /// The node's total of failed probes as of the most recent time that election participants were
     /// pinged.
     probe_failures: u64,
 }
 
-impl<I: Peer> ReachabilityCheck<I> {
+impl<I: Addressable> ReachabilityCheck<I> {
     pub(crate) const fn new() -> Self {
         Self {
             pending: BTreeMap::new(),
@@ -47,8 +47,8 @@ impl<I: Peer> ReachabilityCheck<I> {
         if std::mem::replace(&mut self.probe_failures, failures) == failures {
             return;
         }
-        let in_flight: BTreeSet<_> = self.pending.values().map(Peer::peer_addr).collect();
-        for peer in participants.filter(|peer| !in_flight.contains(&peer.peer_addr())) {
+        let in_flight: BTreeSet<_> = self.pending.values().map(MemberKey::new).collect();
+        for peer in participants.filter(|peer| !in_flight.contains(&MemberKey::new(*peer))) {
             self.ping(now, node, peer.clone());
         }
     }
@@ -64,7 +64,7 @@ impl<I: Peer> ReachabilityCheck<I> {
         let Some(peer) = self.pending.remove(&query_id) else {
             return false;
         };
-        let addr = peer.peer_addr();
+        let addr = MemberKey::new(&peer);
         match error == Some(&QueryError::NoAnswer) && self.ping(now, node, peer) {
             true => self.unreachable.insert(addr),
             false => self.unreachable.remove(&addr),

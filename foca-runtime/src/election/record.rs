@@ -1,7 +1,8 @@
 //! The election record that each participant publishes, and its string encoding.
 
 use std::fmt;
-use std::net::SocketAddr;
+
+use crate::election::member_key::MemberKey;
 
 /// Maximum number of peers that one election record asks to go to the back of the line of
 /// succession. Further requests are published as earlier ones take effect.
@@ -17,7 +18,7 @@ pub(crate) struct Record {
     pub(crate) token: u64,
     /// Peers that must go to the back of the line of succession because they returned after being
     /// declared down, each with the rank that it must give up.
-    pub(crate) demotions: Vec<(SocketAddr, u64)>,
+    pub(crate) demotions: Vec<(MemberKey, u64)>,
 }
 
 impl Record {
@@ -39,7 +40,7 @@ impl Record {
 
     /// Returns whether this record asks the member at `addr`, whose election rank is `rank`, to go
     /// to the back of the line of succession.
-    pub(crate) fn demotes(&self, addr: SocketAddr, rank: u64) -> bool {
+    pub(crate) fn demotes(&self, addr: MemberKey, rank: u64) -> bool {
         self.demotions
             .iter()
             .any(|(demoted, old_rank)| *demoted == addr && rank <= *old_rank)

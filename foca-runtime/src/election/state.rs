@@ -1,7 +1,6 @@
 //! The leader election state machine: peer records, recent membership changes and the local rank.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,13 +9,14 @@ use foca_meta::QueryError;
 
 use crate::election::HANDOVER_DELAY;
 use crate::election::down_peers::{DownPeer, DownPeers};
+use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Participant, Position, Records, Standings};
 use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::{DEMOTIONS_MAX, Record};
 use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::node::Node;
-use crate::{GoneReason, MemberView, Peer, View};
+use crate::{Addressable, GoneReason, MemberView, View};
 
 /// Maximum number of membership changes remembered during the handover delay.
 pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
@@ -33,7 +33,7 @@ const ANTI_ENTROPY_PERIODS: u32 = 2;
 /// by its returning peers. If it is not, it assumes that they had failed and demotes them.
 const MINORITY_WAIT: Duration = Duration::from_secs(5);
 
-pub(crate) struct ElectionState<I: Peer> {
+pub(crate) struct ElectionState<I: Addressable> {
     records: Arc<Records<I>>,
     /// This node's election record as most recently written to its metadata.
     published: Option<Record>,
@@ -42,7 +42,7 @@ pub(crate) struct ElectionState<I: Peer> {
     /// The greatest fencing token of any departed peer.
     departed_token: u64,
     /// The active peers that this node asks to give up their election rank, with that rank.
-    demotions: BTreeMap<SocketAddr, u64>,
+    demotions: BTreeMap<MemberKey, u64>,
     /// Peers to demote at the given time, unless this node is demoted first.
     deferred: VecDeque<(Instant, Position)>,
     down_peers: DownPeers<I>,
@@ -50,7 +50,7 @@ pub(crate) struct ElectionState<I: Peer> {
     reachability: Option<ReachabilityCheck<I>>,
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
     /// Peers that appeared within the handover delay, whose election record may still be in flight.
-    newcomers: VecDeque<(Instant, SocketAddr)>,
+    newcomers: VecDeque<(Instant, MemberKey)>,
     /// The most recent value of
     /// [`Tally::legacy_successor`](crate::election::ranking::Tally::legacy_successor).
     legacy_successor: Option<u64>,
@@ -70,7 +70,7 @@ pub(crate) struct ElectionState<I: Peer> {
 }
 
 /// Handlers for view changes.
-impl<I: Peer> ElectionState<I> {
+impl<I: Addressable> ElectionState<I> {
     pub(crate) fn new<'a>(
         identity: &I,
         stability: &Stability,
@@ -81,9 +81,9 @@ impl<I: Peer> ElectionState<I> {
     {
         let peers = participants.map(|(member, record)| {
             let participant = Participant::new(member, record, None);
-            (member.id.peer_addr(), participant)
+            (MemberKey::new(&member.id), participant)
         });
-        let addr = identity.peer_addr();
+        let addr = MemberKey::new(identity);
         let records = Records {
             own: Record::default(),
             own_position: (identity.generation(), addr),
@@ -114,7 +114,7 @@ impl<I: Peer> ElectionState<I> {
 
     /// Returns whether `record` equals the stored election record of this member.
     pub(crate) fn knows(&self, member: &I, record: Option<&Record>) -> bool {
-        let known = self.records.peers.get(&member.peer_addr());
+        let known = self.records.peers.get(&MemberKey::new(member));
         *member == self.identity || known.map(|peer| &peer.record) == record
     }
 
@@ -134,7 +134,7 @@ impl<I: Peer> ElectionState<I> {
         if member.is_me {
             return;
         }
-        let addr = member.id.peer_addr();
+        let addr = MemberKey::new(&member.id);
         if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
             self.newcomers.push_back((now, addr));
             if self.newcomers.len() > RECENT_CHANGES_MAX {
@@ -172,7 +172,7 @@ impl<I: Peer> ElectionState<I> {
         if member.is_me {
             return;
         }
-        let addr = member.id.peer_addr();
+        let addr = MemberKey::new(&member.id);
         self.demotions.remove(&addr);
         let known = self.remove_record(addr);
         let token = known.as_ref().map_or(0, |peer| peer.record.token);
@@ -191,7 +191,7 @@ impl<I: Peer> ElectionState<I> {
     ///
     /// The peer may never learn that it was down, because refuting an earlier suspicion also
     /// revives it. The members that stayed connected therefore demote it explicitly.
-    fn on_return(&mut self, now: Instant, addr: SocketAddr, down_peer: &DownPeer) {
+    fn on_return(&mut self, now: Instant, addr: MemberKey, down_peer: &DownPeer) {
         if down_peer.was_isolated || down_peer.was_in_minority() {
             // The other side of the partition has had a leader, and is about to demote us.
             self.restarted_at = now;
@@ -211,7 +211,7 @@ impl<I: Peer> ElectionState<I> {
         }
     }
 
-    fn remove_record(&mut self, addr: SocketAddr) -> Option<Participant<I>> {
+    fn remove_record(&mut self, addr: MemberKey) -> Option<Participant<I>> {
         self.records.peers.get(&addr)?;
         Arc::make_mut(&mut self.records).peers.remove(&addr)
     }
@@ -233,7 +233,7 @@ impl<I: Peer> ElectionState<I> {
 }
 
 /// The rank and fencing token of the local node.
-impl<I: Peer> ElectionState<I> {
+impl<I: Addressable> ElectionState<I> {
     /// Processes the changes since the previous call and publishes this node's election record.
     ///
     /// Returns a new identity to adopt if some peer cannot read this node's rank from the record
@@ -419,7 +419,7 @@ impl<I: Peer> ElectionState<I> {
         self.identity = identity.clone();
         let records = Arc::make_mut(&mut self.records);
         let rank = records.own.rank.max(identity.generation());
-        records.own_position = (rank, identity.peer_addr());
+        records.own_position = (rank, MemberKey::new(identity));
         // The holder has changed, so a store would reject the old token.
         self.token.raise_above(self.token.value().max(rank));
         self.is_dirty = true;

@@ -1,10 +1,11 @@
 //! The fencing token of the local node.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::Instant;
+
+use crate::election::member_key::MemberKey;
 
 /// Range of the jitter added when a fencing token is raised, so that the two sides of a partition
 /// do not pick the same value.
@@ -23,7 +24,7 @@ const ACCEPTED_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct Token {
     value: u64,
     /// Seeds the jitter of token increases, so that it differs between nodes and between restarts.
-    salt: (SocketAddr, u64),
+    salt: (MemberKey, u64),
     backoff: u64,
     /// When the current token was first and most recently handed to the application.
     used: Option<(Instant, Instant)>,
@@ -32,7 +33,7 @@ pub(crate) struct Token {
 impl Token {
     /// Creates the initial fencing token, which equals the node's generation for compatibility with
     /// version 0.1.0.
-    pub(crate) const fn new(addr: SocketAddr, generation: u64) -> Self {
+    pub(crate) const fn new(addr: MemberKey, generation: u64) -> Self {
         Self {
             value: generation,
             salt: (addr, generation),
@@ -88,7 +89,10 @@ mod tests {
     const NOW: u64 = 1_800_000_000_000;
 
     fn token(port: u16) -> Token {
-        Token::new(([10, 0, 0, 1], port).into(), NOW + u64::from(port))
+        Token::new(
+            MemberKey::Socket(([10, 0, 0, 1], port).into()),
+            NOW + u64::from(port),
+        )
     }
 
     #[test]

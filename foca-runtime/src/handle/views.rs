@@ -10,7 +10,7 @@ use foca_core::{Broadcasts, Codec, State};
 use crate::metadata::tags::LocalMetadata;
 use crate::view::publisher::Latest;
 use crate::view::treap;
-use crate::{Ended, Handle, MemberView, Peer, Updates, View};
+use crate::{Addressable, Ended, Handle, MemberView, Updates, View};
 
 /// Membership views, for any number of subscribers.
 ///
@@ -19,7 +19,7 @@ use crate::{Ended, Handle, MemberView, Peer, Updates, View};
 /// make it early.
 impl<I, C, B> Handle<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {

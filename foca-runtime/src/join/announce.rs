@@ -5,16 +5,16 @@ use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
-use crate::Peer;
 use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::node::Node;
+use crate::{Address as _, Addressable};
 
 /// Number of peers that a joining node asks, with each round of join requests, whether they have
 /// found the cluster. It asks more than one, because members saved before a restart may no longer
 /// exist.
 const PEERS_PER_ROUND: usize = 2;
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Returns the seed names that are due for resolution. Resolve them without blocking, and pass
     /// the results to [`handle_lookup`](Self::handle_lookup).
     pub fn poll_lookup(&mut self) -> Option<Vec<String>> {
@@ -32,10 +32,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         name: &str,
         found: io::Result<Vec<SocketAddr>>,
     ) -> usize {
-        let Some(addr_of) = self.addr_of else {
+        let own = self.foca.identity().addr().to_socket_addr();
+        let (Some(addr_of), Some(own)) = (self.addr_of, own) else {
             return 0;
         };
-        let own = self.foca.identity().peer_addr();
         let addrs = match found.and_then(|addrs| reachable(own, addrs)) {
             Ok(addrs) => addrs,
             Err(error) => {
@@ -112,7 +112,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.seeds
             .unresponsive()
             .filter(|seed| !self.has_responded(seed))
-            .map(|seed| seed.clone().into().to_string())
+            .map(|seed| seed.to_endpoint().to_string())
             .chain(self.seeds.unresolved().cloned())
             .collect()
     }

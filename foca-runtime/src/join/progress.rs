@@ -1,12 +1,12 @@
 //! Join progress tracking, and warnings about unresponsive seeds.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::fmt::Display;
 use std::time::Duration;
 
 use foca_core::{Instant, Status};
 
-use crate::Peer;
+use crate::Addressable;
 use crate::config::CommonConfig;
 use crate::join::metadata_wait::MetadataWait;
 
@@ -73,7 +73,7 @@ pub(crate) fn list_seeds(seeds: &[String]) -> String {
 }
 
 impl JoinProgress {
-    pub(crate) fn new<I: Peer, C>(now: Instant, config: &CommonConfig<I, C>) -> Self {
+    pub(crate) fn new<I: Addressable, C>(now: Instant, config: &CommonConfig<I, C>) -> Self {
         let join_timeout = config.join_timeout;
         let mut seeds = config.remote_seeds();
         // An agent also passes its saved members as seeds, which can duplicate them.
@@ -83,7 +83,7 @@ impl JoinProgress {
             .saved
             .iter()
             .filter(|member| seeds.is_empty() && member.state.is_active())
-            .map(|member| member.id.peer_addr().to_string())
+            .map(|member| member.id.endpoint().to_string())
             .collect();
         let expects_peers = !seeds.is_empty() || !saved.is_empty();
         Self {
@@ -156,7 +156,7 @@ impl JoinProgress {
 
     /// Logs that no seed responds, if a warning is due, and returns whether it did. `addr` is the
     /// advertised address of this node.
-    pub(super) fn warn(&mut self, now: Instant, addr: SocketAddr) -> bool {
+    pub(super) fn warn(&mut self, now: Instant, addr: impl Display) -> bool {
         if self.due.is_none_or(|due| now < due) {
             return false;
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Status, Wire};
 
-use crate::Peer;
+use crate::Addressable;
 use crate::join::metadata_wait::{META_WAIT, MetadataWait};
 use crate::join::progress::{JoinProgress, list_seeds};
 use crate::node::Node;
@@ -112,7 +112,7 @@ impl JoinProgress {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
     pub(crate) fn readiness(&mut self, now: Instant) -> Readiness {
         self.sync_status(now);
@@ -166,7 +166,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if !self.joining.is_ready {
             self.update_readiness(now);
         }
-        if self.joining.warn(now, self.foca.identity().peer_addr()) {
+        if self.joining.warn(now, self.foca.identity().endpoint()) {
             self.warn_about_aliases();
         }
         if self.joining.check_at.is_some_and(|at| at <= now) {

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, JoinSignal, Status};
 
-use crate::Peer;
 use crate::join::schedule::SEEDS_PER_ROUND_MAX;
 use crate::log_throttle::LOG_INTERVAL;
 use crate::node::Node;
+use crate::{Address as _, Addressable};
 
 /// How long a peer must keep sending join requests to an address of this node other than the
 /// advertised one before a warning is logged.
 const REDIRECT_GRACE: Duration = Duration::from_secs(2);
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     pub(crate) fn handle_join_signal(&mut self, now: Instant, signal: JoinSignal<I>) {
         match signal {
             JoinSignal::Feed { from, is_newcomer } => {
@@ -35,8 +35,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// node does not count, because it may be a load balancer that picks another member next time.
     pub(crate) fn is_self(&self, seed: &I::Addr) -> bool {
         let own = self.foca.identity().addr();
-        let ip = || seed.clone().into().ip().to_canonical();
-        seed == own || self.seeds.resolve(seed) == own && ip().is_loopback()
+        let is_loopback = |addr: SocketAddr| addr.ip().to_canonical().is_loopback();
+        seed == own
+            || self.seeds.resolve(seed) == own && seed.to_socket_addr().is_some_and(is_loopback)
     }
 
     /// Warns about seeds whose advertised address does not respond.
@@ -44,8 +45,8 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let own = self.foca.identity().addr();
         let aliases = self.seeds.aliases().filter(|(_, addr)| *addr != own);
         for (alias, addr) in aliases.take(SEEDS_PER_ROUND_MAX) {
-            let alias: SocketAddr = alias.clone().into();
-            let addr: SocketAddr = addr.clone().into();
+            let alias = alias.to_endpoint();
+            let addr = addr.to_endpoint();
             tracing::warn!(
                 "seed {alias} advertises {addr}, which does not answer: members must be able to reach each other at their \
                  advertised addresses"
@@ -108,9 +109,9 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if addr != joiner || now < *since + REDIRECT_GRACE || !self.redirects.throttle.admit(now) {
             return;
         }
-        let joiner: SocketAddr = joiner.clone().into();
-        let alias: SocketAddr = alias.into();
-        let own = self.foca.identity().peer_addr();
+        let joiner = joiner.to_endpoint();
+        let alias = alias.to_endpoint();
+        let own = self.foca.identity().endpoint();
         tracing::warn!(
             "{joiner} cannot join through {alias}, because this node advertises {own}: it runs version 0.1.0 or \
              `Wire::Foca2` and needs {own} as its seed, or the advertised addresses cannot reach each other"

@@ -1,6 +1,5 @@
 //! The [`Node`] methods for metadata, user events and queries.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,16 +10,16 @@ use foca_meta::{
 };
 use serde::Serialize;
 
-use crate::Peer;
 use crate::metadata::codec::Encoded;
 use crate::metadata::tags::LocalMetadata;
 use crate::node::Node;
 use crate::node::with_extensions;
+use crate::{Address as _, Addressable};
 
 /// The metadata extension and the membership protocol that carries it, borrowed together.
 type Parts<'a, I, C, B> = (&'a mut Meta<I>, &'a mut Foca<I, C, B>);
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Replaces the typed metadata of this node. See [`Handle::set_meta`](crate::Handle::set_meta).
     ///
     /// # Errors
@@ -132,7 +131,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         else {
             return;
         };
-        let peer: SocketAddr = peer.into();
+        let peer = peer.to_endpoint();
         let bytes_max = self.foca.config().datagram_bytes_max;
         tracing::warn!(
             "the path to {peer} drops datagrams of {bytes_max} bytes, so metadata is sent in datagrams of \

@@ -5,7 +5,7 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Foca, Instant, Member, Status};
 use foca_meta::Meta;
 
-use crate::Peer;
+use crate::Addressable;
 use crate::log_throttle::LOG_INTERVAL;
 use crate::metadata::tags::{NAME, tags};
 use crate::text::sanitize;
@@ -24,7 +24,7 @@ pub(crate) struct NameConflict<I> {
     check_at: Instant,
 }
 
-impl<I: Peer> NameConflict<I> {
+impl<I: Addressable> NameConflict<I> {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
             found: None,
@@ -74,7 +74,7 @@ impl<I: Peer> NameConflict<I> {
         {
             tracing::warn!(
                 "{} is called {} as well: give each member its own name",
-                id.peer_addr(),
+                id.endpoint(),
                 sanitize(name)
             );
             self.check_at = now + LOG_INTERVAL;

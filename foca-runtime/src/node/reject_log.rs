@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::fmt::Display;
 
 use foca_codec::KeyId;
 use foca_core::{Instant, Reject};
@@ -12,30 +12,28 @@ use crate::log_throttle::LogThrottle;
 /// Logs the first rejected datagram immediately, then one summary per
 /// [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL). Rejections that occur in normal operation are not
 /// logged.
-#[derive(Default)]
-pub(crate) struct RejectLog {
+pub(crate) struct RejectLog<A> {
     /// Rejections not logged yet, by the index of their reason in [`Reject::all`].
-    waiting: BTreeMap<usize, Rejected>,
+    waiting: BTreeMap<usize, Rejected<A>>,
     throttle: LogThrottle,
 }
 
 /// The number of datagrams rejected for one reason, with the sender and encryption key ID of the
 /// most recent one.
-#[derive(Default)]
-struct Rejected {
+struct Rejected<A> {
     datagrams: u64,
-    from: Option<SocketAddr>,
+    from: Option<A>,
     key: Option<KeyId>,
 }
 
-impl Rejected {
+impl<A: Display> Rejected<A> {
     fn describe(&self, reason: Reject) -> String {
         let (verb, last) = match self.datagrams {
             1 => ("was", ""),
             _ => ("were", " the last one"),
         };
         let mut line = format!("{} {verb} {reason}", self.datagrams);
-        if let Some(from) = self.from {
+        if let Some(from) = &self.from {
             line += &format!(",{last} from {from}");
         }
         if let Some(key) = self.key {
@@ -45,12 +43,19 @@ impl Rejected {
     }
 }
 
-impl RejectLog {
+impl<A: Display> RejectLog<A> {
+    pub(crate) fn new() -> Self {
+        Self {
+            waiting: BTreeMap::new(),
+            throttle: LogThrottle::default(),
+        }
+    }
+
     pub(crate) fn record(
         &mut self,
         now: Instant,
         reject: Reject,
-        from: Option<SocketAddr>,
+        from: Option<A>,
         datagram: &[u8],
     ) {
         // These are normal: members restart and leave while datagrams are in flight, and networks
@@ -61,12 +66,13 @@ impl RejectLog {
         ) {
             return;
         }
-        let rejected = self.waiting.entry(reject as usize).or_default();
-        *rejected = Rejected {
-            datagrams: rejected.datagrams + 1,
+        let earlier = self.waiting.get(&(reject as usize));
+        let rejected = Rejected {
+            datagrams: earlier.map_or(0, |earlier| earlier.datagrams) + 1,
             from,
             key: KeyId::of(datagram),
         };
+        self.waiting.insert(reject as usize, rejected);
         self.handle_timeout(now);
     }
 
@@ -127,9 +133,9 @@ mod tests {
         }
     }
 
-    fn logged(scenario: impl FnOnce(&mut RejectLog)) -> Vec<String> {
+    fn logged(scenario: impl FnOnce(&mut RejectLog<std::net::SocketAddr>)) -> Vec<String> {
         let lines = Lines::default();
-        tracing::subscriber::with_default(lines.clone(), || scenario(&mut RejectLog::default()));
+        tracing::subscriber::with_default(lines.clone(), || scenario(&mut RejectLog::new()));
         lines.0.lock().unwrap().clone()
     }
 

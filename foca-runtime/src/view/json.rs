@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use foca_core::State;
 use serde::{Serialize, Serializer};
 
-use crate::{MemberView, Peer, View};
+use crate::{Addressable, MemberView, View};
 
 #[derive(Serialize)]
 struct Entry<'a> {
@@ -23,10 +23,10 @@ struct Entry<'a> {
 
 /// Serializes as an object with `addr`, `generation`, `state`, `me`, `tags`, `name` and `since`
 /// (Unix time in seconds). A member whose metadata has not arrived also has `"pending":true`.
-impl<I: Peer> Serialize for MemberView<I> {
+impl<I: Addressable> Serialize for MemberView<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let entry = Entry {
-            addr: self.id.peer_addr().to_string(),
+            addr: self.id.endpoint().to_string(),
             generation: self.id.generation(),
             state: state_name(self.state),
             me: self.is_me,
@@ -40,7 +40,7 @@ impl<I: Peer> Serialize for MemberView<I> {
 }
 
 /// Serializes as a list of the active members.
-impl<I: Peer> Serialize for View<I> {
+impl<I: Addressable> Serialize for View<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.iter())
     }

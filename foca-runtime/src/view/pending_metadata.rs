@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant};
 
-use crate::Peer;
+use crate::Addressable;
 use crate::node::Node;
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -21,7 +21,7 @@ const CHECKS_MIN: u8 = 2;
 /// expected. Counting checks instead of time keeps a process stall from using up the wait.
 const CHECKS_MAX: u8 = 30;
 
-pub(crate) struct Pending<I: Peer> {
+pub(crate) struct Pending<I: Addressable> {
     /// The number of periodic checks so far, for each active member whose metadata has not arrived.
     checks: BTreeMap<I::Addr, u8>,
     check_at: Instant,
@@ -30,7 +30,7 @@ pub(crate) struct Pending<I: Peer> {
     pub(crate) timeouts: u64,
 }
 
-impl<I: Peer> Pending<I> {
+impl<I: Addressable> Pending<I> {
     pub(crate) const fn new() -> Self {
         Self {
             checks: BTreeMap::new(),

@@ -14,10 +14,10 @@ use crate::notify::{Wakers, Watched};
 use crate::view::departed::Departed;
 use crate::view::pending_metadata::Pending;
 use crate::view::treap;
-use crate::{GoneReason, MemberView, Peer, View};
+use crate::{Addressable, GoneReason, MemberView, View};
 
 /// The latest published view, with whether the node is ready and whether the driver has stopped.
-pub(crate) struct Latest<I: Peer> {
+pub(crate) struct Latest<I: Addressable> {
     pub(crate) view: View<I>,
     pub(crate) is_ready: bool,
     pub(crate) is_last: bool,
@@ -25,7 +25,7 @@ pub(crate) struct Latest<I: Peer> {
 
 /// The interface of a [`Publisher`]. It is a trait only so that nodes without views can use
 /// identities that are not `Sync`.
-pub(crate) trait Publish<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
+pub(crate) trait Publish<I: Addressable, C: Codec<I>, B: Broadcasts<I>>: Send {
     /// Updates the view entry of the member that `event` refers to.
     fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>);
 
@@ -58,7 +58,7 @@ pub(crate) trait Publish<I: Peer, C: Codec<I>, B: Broadcasts<I>>: Send {
     fn latest(&self) -> Arc<Watched<Latest<I>>>;
 }
 
-pub(crate) struct Publisher<I: Peer> {
+pub(crate) struct Publisher<I: Addressable> {
     view: View<I>,
     departed: Departed<I>,
     pending: Pending<I>,
@@ -70,7 +70,7 @@ pub(crate) struct Publisher<I: Peer> {
     latest: Arc<Watched<Latest<I>>>,
 }
 
-impl<I: Peer> Publisher<I> {
+impl<I: Addressable> Publisher<I> {
     pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self {
         // A placeholder until `publish` runs.
         let latest = Latest {
@@ -239,7 +239,7 @@ impl<I: Peer> Publisher<I> {
 
 impl<I, C, B> Publish<I, C, B> for Publisher<I>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync,
+    I: Addressable<Addr: Send + Sync> + Send + Sync,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
@@ -337,7 +337,7 @@ where
 }
 
 /// Returns the metadata of a member as the application sees it, and its election record separately.
-fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
+fn read_meta<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     node: &Node<I, C, B>,
     addr: &I::Addr,
 ) -> (Option<Arc<[u8]>>, Option<Record>) {
@@ -349,7 +349,7 @@ fn read_meta<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
 }
 
 /// Returns the local node's member record as a peer would list it.
-fn local_member<I: Peer, C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Member<&I> {
+fn local_member<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Member<&I> {
     Member {
         state: match node.status() {
             Status::Alone | Status::Joined => State::Alive,

@@ -2,12 +2,12 @@
 
 use foca_ring::RingNode;
 
-use crate::{MemberView, NodeId, Peer, View};
+use crate::{Addressable, MemberView, NodeId, View};
 
 /// A consistent assignment of keys to members. Created by [`View::ring`].
 pub type Ring<I = NodeId> = foca_ring::Ring<MemberView<I>>;
 
-impl<I: Peer> View<I> {
+impl<I: Addressable> View<I> {
     /// Assigns keys to the members for which `belongs` returns `true`. Nodes with the same view
     /// compute the same owners.
     ///
@@ -36,9 +36,9 @@ impl<I: Peer> View<I> {
     }
 }
 
-fn ring_node<I: Peer>(member: &MemberView<I>) -> RingNode {
+fn ring_node<I: Addressable>(member: &MemberView<I>) -> RingNode {
     let name = match member.name() {
-        "" => member.id.peer_addr().to_string(),
+        "" => member.id.endpoint().to_string(),
         name => name.to_owned(),
     };
     RingNode::new(name)

@@ -10,12 +10,12 @@ use futures_core::Stream;
 use crate::macros::impl_error;
 use crate::notify::Watch;
 use crate::view::publisher::Latest;
-use crate::{Change, MemberView, NodeId, Peer, RosterChange, View};
+use crate::{Addressable, Change, MemberView, NodeId, RosterChange, View};
 
 /// The current view, and the changes since a subscriber's previous update.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Update<I: Peer = NodeId> {
+pub struct Update<I: Addressable = NodeId> {
     /// The current view.
     pub view: View<I>,
     /// The changes since the previous update. In the first update every member is `Up`.
@@ -27,7 +27,7 @@ pub struct Update<I: Peer = NodeId> {
     earlier: View<I>,
 }
 
-impl<I: Peer> Update<I> {
+impl<I: Addressable> Update<I> {
     /// Returns the changes of the [roster](View::roster) since the previous update, for the members
     /// that `filter` accepts.
     ///
@@ -59,14 +59,14 @@ impl<I: Peer> Update<I> {
 /// Updates are coalesced instead of queued. A slow subscriber always converges on the current view,
 /// but misses members that joined and departed in between. Use [`Events`](crate::Events) to see
 /// every transition.
-pub struct Updates<I: Peer = NodeId> {
+pub struct Updates<I: Addressable = NodeId> {
     latest: Watch<Latest<I>>,
     /// The most recently returned view. `None` before the first update, which is delivered even if
     /// the view is empty.
     seen: Option<View<I>>,
 }
 
-impl<I: Peer> Updates<I> {
+impl<I: Addressable> Updates<I> {
     pub(crate) fn new(latest: Watch<Latest<I>>) -> Self {
         Self { latest, seen: None }
     }
@@ -135,7 +135,7 @@ impl<I: Peer> Updates<I> {
 
 /// The clone is an independent subscription. Its next update starts from the same view as the
 /// original's.
-impl<I: Peer> Clone for Updates<I> {
+impl<I: Addressable> Clone for Updates<I> {
     fn clone(&self) -> Self {
         Self {
             latest: self.latest.resubscribe(),
@@ -144,7 +144,7 @@ impl<I: Peer> Clone for Updates<I> {
     }
 }
 
-impl<I: Peer> fmt::Debug for Updates<I> {
+impl<I: Addressable> fmt::Debug for Updates<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Updates")
             .field("seen", &self.seen)
@@ -152,7 +152,7 @@ impl<I: Peer> fmt::Debug for Updates<I> {
     }
 }
 
-impl<I: Peer<Addr: Unpin>> Stream for Updates<I> {
+impl<I: Addressable<Addr: Unpin>> Stream for Updates<I> {
     type Item = Update<I>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Update<I>>> {
