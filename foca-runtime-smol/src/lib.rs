@@ -3,6 +3,8 @@
 
 mod socket;
 mod spawn;
+mod time;
+mod transport;
 
 #[doc(inline)]
 pub use foca_runtime::*;
@@ -11,3 +13,5 @@ pub use socket::SmolIo;
 #[doc(no_inline)]
 pub use spawn::spawn as spawn_thread;
 pub use spawn::{bind, spawn};
+pub use time::SmolTime;
+pub use transport::spawn_transport;

@@ -1,22 +1,20 @@
 //! The [`Io`] implementation for async-io.
 
-use std::future::Future as _;
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
-use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::{self, Duration};
+use std::time::Duration;
 
-use async_io::{Async, Timer};
-use foca_runtime::io::{recv_icmp_error, retry_on_icmp_error};
+use async_io::Async;
+use foca_runtime::io::{TimeSource as _, recv_icmp_error, retry_on_icmp_error};
 use foca_runtime::{Clock, Instant, Io, poll_nonblocking};
+
+use crate::time::SmolTime;
 
 /// A UDP socket, timer and clock backed by async-io. The clock starts when the value is created.
 pub struct SmolIo {
     socket: Async<UdpSocket>,
-    origin: time::Instant,
-    timer: Timer,
-    armed: Option<Instant>,
+    time: SmolTime,
 }
 
 impl SmolIo {
@@ -29,9 +27,7 @@ impl SmolIo {
         let socket = Async::new(socket)?;
         Ok(Self {
             socket,
-            origin: time::Instant::now(),
-            timer: Timer::never(),
-            armed: None,
+            time: SmolTime::new(),
         })
     }
 
@@ -47,7 +43,7 @@ impl SmolIo {
 
 impl Io for SmolIo {
     fn now(&self) -> Instant {
-        Instant::ZERO + self.origin.elapsed()
+        self.time.now()
     }
 
     fn suspended(&self) -> Duration {
@@ -93,18 +89,7 @@ impl Io for SmolIo {
     }
 
     fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
-        if self.armed != Some(deadline) {
-            let since_origin = Duration::from_micros(deadline.as_micros());
-            // A deadline that overflows the system clock never expires.
-            match self.origin.checked_add(since_origin) {
-                Some(at) => self.timer.set_at(at),
-                None => self.timer = Timer::never(),
-            }
-            self.armed = Some(deadline);
-        }
-        Pin::new(&mut self.timer)
-            .poll(cx)
-            .map(|_| self.armed = None)
+        self.time.poll_sleep(cx, deadline)
     }
 
     fn bound_to(&self) -> Option<SocketAddr> {
@@ -112,7 +97,6 @@ impl Io for SmolIo {
     }
 
     fn clock(&self) -> Option<Clock> {
-        let origin = self.origin;
-        Some(Clock::new(move || Instant::ZERO + origin.elapsed()))
+        Some(self.time.clock())
     }
 }

@@ -3,11 +3,15 @@
 
 mod socket;
 mod spawn;
+mod time;
+mod transport;
 
 #[doc(inline)]
 pub use foca_runtime::*;
 pub use socket::TokioIo;
 pub use spawn::{bind, spawn};
+pub use time::TokioTime;
+pub use transport::spawn_transport;
 
 /// Compiles the examples in `docs/METADATA.md`.
 #[cfg(doctest)]

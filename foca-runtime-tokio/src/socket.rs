@@ -3,18 +3,17 @@
 use std::future::{Future, pending};
 use std::io;
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_runtime::io::{recv_icmp_error, retry_on_icmp_error};
+use foca_runtime::io::{TimeSource as _, recv_icmp_error, retry_on_icmp_error};
 use foca_runtime::{Clock, Instant, Io, poll_nonblocking};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
-use tokio::runtime;
-use tokio::task::yield_now;
-use tokio::time::{self, Sleep};
+
+use crate::time::TokioTime;
 
 /// A UDP socket, timer and clock backed by tokio. The clock starts when the value is created.
 pub struct TokioIo {
@@ -28,8 +27,7 @@ pub struct TokioIo {
     writable: Option<UdpSocket>,
     /// Resolves when new ICMP errors are queued on the socket. `None` until the queue is drained.
     icmp_errors: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
-    origin: time::Instant,
-    sleep: Pin<Box<Sleep>>,
+    time: TokioTime,
 }
 
 impl TokioIo {
@@ -43,17 +41,15 @@ impl TokioIo {
     ///
     /// Panics if the runtime was built without I/O or time enabled.
     pub fn new(socket: std::net::UdpSocket) -> io::Result<Self> {
-        current_runtime()?;
+        let time = TokioTime::new()?;
         socket.set_nonblocking(true)?;
         let reactor = Arc::new(UdpSocket::from_std(socket.try_clone()?)?);
-        let origin = time::Instant::now();
         Ok(Self {
             socket,
             reactor,
             writable: None,
             icmp_errors: None,
-            origin,
-            sleep: Box::pin(time::sleep_until(origin)),
+            time,
         })
     }
 
@@ -79,15 +75,9 @@ async fn wait_for_icmp_errors(reactor: Arc<UdpSocket>) {
     });
 }
 
-pub(crate) fn current_runtime() -> io::Result<runtime::Handle> {
-    runtime::Handle::try_current().map_err(|_| {
-        io::Error::other("no tokio runtime: call this from within one, e.g. under #[tokio::main]")
-    })
-}
-
 impl Io for TokioIo {
     fn now(&self) -> Instant {
-        Instant::ZERO + self.origin.elapsed()
+        self.time.now()
     }
 
     fn suspended(&self) -> Duration {
@@ -160,21 +150,11 @@ impl Io for TokioIo {
     }
 
     fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()> {
-        let since_origin = Duration::from_micros(deadline.as_micros());
-        // A deadline that overflows the system clock never expires.
-        if let Some(deadline) = self.origin.checked_add(since_origin)
-            && deadline != self.sleep.deadline()
-        {
-            self.sleep.as_mut().reset(deadline);
-        }
-        self.sleep.as_mut().poll(cx)
+        self.time.poll_sleep(cx, deadline)
     }
 
-    /// Yields to the reactor. Tokio polls a self-waking task up to 61 times before it checks for
-    /// I/O.
     fn give_way(&mut self, cx: &mut Context<'_>) {
-        // One poll is enough: it hands the waker to the scheduler.
-        let _ = pin!(yield_now()).poll(cx);
+        self.time.give_way(cx);
     }
 
     fn bound_to(&self) -> Option<SocketAddr> {
@@ -182,7 +162,6 @@ impl Io for TokioIo {
     }
 
     fn clock(&self) -> Option<Clock> {
-        let origin = self.origin;
-        Some(Clock::new(move || Instant::ZERO + origin.elapsed()))
+        Some(self.time.clock())
     }
 }

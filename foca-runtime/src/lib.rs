@@ -35,6 +35,8 @@ pub use driver::Driver;
 pub use driver::event_queue::Events;
 pub use driver::start::start;
 pub use driver::watchdog::Liveness;
+#[cfg(feature = "bincode")]
+pub use foca_codec::BincodeCodec;
 pub use foca_codec::PostcardCodec;
 pub use foca_core::{Config, Event, Identity, State, Status};
 pub use foca_meta::QueryError;
@@ -47,7 +49,7 @@ pub use join::seed::Seed;
 pub use log_throttle::LogThrottle;
 pub use node::probe_failures::ProbeFailures;
 pub use node_id::NodeId;
-pub use peer::Peer;
+pub use peer::{Address, Addressable, Endpoint, Peer};
 pub use view::member::{GoneReason, MemberView};
 pub use view::ring::Ring;
 pub use view::roster::{ChangeKind, RosterChange};

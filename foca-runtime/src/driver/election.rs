@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Status};
 
-use crate::Peer;
+use crate::Addressable;
 use crate::driver::shared::{LockedState, Phase, Shared};
 use crate::election::ranking::Standings;
 use crate::election::stability::Stability;
@@ -17,7 +17,7 @@ const STALL_MIN: Duration = Duration::from_secs(1);
 
 impl<I, C, B> Shared<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
@@ -68,7 +68,7 @@ where
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
     pub(crate) fn election_state(&mut self) -> Option<&mut ElectionState<I>> {
         self.publisher.as_mut()?.election_state()
     }

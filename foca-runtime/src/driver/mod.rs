@@ -25,7 +25,7 @@ use crate::driver::poll::{IoLoop, POLL_TIME_MAX, Work};
 use crate::driver::shared::{Phase, Shared};
 use crate::io::socket::Io;
 use crate::join::resolver::Resolver;
-use crate::{NodeId, Peer};
+use crate::{Addressable, Endpoint, NodeId};
 
 /// Maximum number of I/O rounds that the driver runs before it yields to the executor. It also
 /// yields after any round that reaches
@@ -34,6 +34,8 @@ use crate::{NodeId, Peer};
 pub const ROUNDS_PER_POLL_MAX: usize = 8;
 
 /// The future that performs the I/O of a node, on any executor. Created by [`start`](crate::start).
+///
+/// `T` is an [`Io`] for the identity's address type, [`Endpoint<I>`].
 ///
 /// It runs in rounds of six steps:
 ///
@@ -45,7 +47,7 @@ pub const ROUNDS_PER_POLL_MAX: usize = 8;
 /// 3. Start seed lookups that are due, and announce to the resolved addresses.
 /// 4. Send until the queue is empty or the socket is full, up to [`SENDS_PER_ROUND_MAX`] datagrams.
 ///    A blocked datagram is kept and its probe timeout is paused. Then read up to as many ICMP
-///    errors.
+///    errors, and handle the transport's own deadline.
 /// 5. Publish the latest view, and push events to a bounded queue.
 /// 6. Sleep, unless the round did any work or a handle used the node.
 ///
@@ -67,14 +69,18 @@ pub const ROUNDS_PER_POLL_MAX: usize = 8;
 /// [`SocketError::is_fatal`]: crate::io::SocketError::is_fatal
 /// [`SocketError::is_local`]: crate::io::SocketError::is_local
 #[must_use = "a member runs while its driver is polled: spawn it"]
-pub struct Driver<T, I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
-{
+pub struct Driver<
+    T,
+    I: Addressable = NodeId,
+    C: Codec<I> = PostcardCodec,
+    B: Broadcasts<I> = NoBroadcasts,
+> {
     shared: Arc<Shared<I, C, B>>,
     /// Owns the socket. `None` once the driver has finished, which frees the port.
     io_loop: Option<IoLoop<T, I, C, B>>,
 }
 
-impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
+impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
         Self {
             io_loop: Some(IoLoop::new(Arc::clone(&shared), io, resolver)),
@@ -90,7 +96,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     }
 }
 
-impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
+impl<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     /// Closes the socket, then notifies waiting tasks that the driver has finished.
     fn end(&mut self) {
         if self.io_loop.take().is_some() {
@@ -100,7 +106,9 @@ impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> Driver<T, I, C, B> {
     }
 }
 
-impl<T: Io + Unpin, I: Peer, C: Codec<I>, B: Broadcasts<I>> Future for Driver<T, I, C, B> {
+impl<T: Io<Endpoint<I>> + Unpin, I: Addressable, C: Codec<I>, B: Broadcasts<I>> Future
+    for Driver<T, I, C, B>
+{
     type Output = io::Result<()>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -133,16 +141,19 @@ impl<T: Io + Unpin, I: Peer, C: Codec<I>, B: Broadcasts<I>> Future for Driver<T,
     }
 }
 
-impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Driver<T, I, C, B> {
+impl<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Driver<T, I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let unsent = self.io_loop.as_ref().and_then(|io_loop| io_loop.unsent);
+        let unsent = self
+            .io_loop
+            .as_ref()
+            .and_then(|io_loop| io_loop.unsent.as_ref());
         f.debug_struct("Driver")
             .field("unsent", &unsent)
             .finish_non_exhaustive()
     }
 }
 
-impl<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Driver<T, I, C, B> {
+impl<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Driver<T, I, C, B> {
     fn drop(&mut self) {
         self.end();
     }

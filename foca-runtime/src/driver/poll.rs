@@ -1,20 +1,21 @@
 //! The driver's I/O loop: receive, handle timers, resolve seeds, send and publish.
 
+use std::fmt::Display;
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant, Unsent};
 
-use crate::Peer;
 use crate::driver::shared::Shared;
 use crate::io::send_grace::SendGrace;
 use crate::io::socket::Io;
 use crate::io::socket_error::SocketError;
+use crate::io::transport::PeerBlocked;
 use crate::join::resolver::{Lookup, Resolver};
 use crate::log_throttle::LogThrottle;
+use crate::{Addressable, Endpoint};
 
 /// Maximum number of datagrams that the driver receives before it handles timers, even if it yields
 /// in between. The limit exceeds a typical socket buffer, so that an ack that has arrived is
@@ -41,14 +42,14 @@ const STALL_MIN: Duration = Duration::from_secs(1);
 const RECEIVED_BYTES_MAX: usize = 65_536;
 
 /// The socket, buffers and timer state of a [`Driver`](crate::Driver).
-pub(crate) struct IoLoop<T, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     shared: Arc<Shared<I, C, B>>,
     pub(crate) io: T,
     received: Vec<u8>,
     /// Send buffer, sized for the largest datagram that the node sends.
     outgoing: Vec<u8>,
     /// Destination and length of the datagram in `outgoing`, while the socket is blocked.
-    pub(crate) unsent: Option<(SocketAddr, usize)>,
+    pub(crate) unsent: Option<(Endpoint<I>, usize)>,
     send_grace: SendGrace,
     receive_resume_at: Option<Instant>,
     /// Datagrams received since timers were last handled. Nonzero only if the driver had to yield
@@ -76,7 +77,7 @@ pub(crate) enum Work {
     TimeUp,
 }
 
-impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
+impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
     pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
         let received_bytes = {
             let mut state = shared.lock();
@@ -114,6 +115,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
         };
         let work = work.max(self.resolve_seeds(cx)).max(self.send(cx));
         let work = work.max(self.receive_icmp_errors(cx));
+        let work = work.max(self.handle_io_deadline(cx));
         self.publish();
         Ok(work)
     }
@@ -191,12 +193,20 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
         Ok(Work::LimitReached)
     }
 
-    fn handle_datagram(&mut self, len: usize, from: SocketAddr) {
+    fn handle_datagram(&mut self, len: usize, from: Endpoint<I>) {
         let datagram = self.received.get(..len).unwrap_or_default();
+        let is_authenticated = self.io.is_authenticated();
         let (mut state, now) = self.shared.lock_at(self.io.now());
         state.stats.datagrams_received += 1;
         // The node counts and logs rejections itself.
-        let _ = state.node.handle_datagram_from(now, from, datagram);
+        let verdict = match is_authenticated {
+            true => state
+                .node
+                .handle_authenticated_datagram(now, from, datagram),
+            false => state.node.handle_datagram_from(now, from, datagram),
+        };
+        drop(state);
+        self.io.handle_verdict(verdict);
     }
 
     /// Drains ICMP errors. Runs after sending, because a nearby host replies almost immediately.
@@ -269,8 +279,24 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
             due.into_iter().chain(state.stop_by).chain(view).min()
         };
         self.wakes_at = due.into_iter().chain(self.receive_resume_at).min();
+        if let Some(deadline) = self.io.deadline() {
+            self.wakes_at = Some(self.wakes_at.map_or(deadline, |at| at.min(deadline)));
+        }
         match self.wakes_at {
             Some(deadline) if self.io.poll_sleep(cx, deadline).is_ready() => Work::Done,
+            Some(_) | None => Work::Nothing,
+        }
+    }
+
+    /// Handles the transport's deadline. Runs last, because every other step may move it.
+    fn handle_io_deadline(&mut self, cx: &mut Context<'_>) -> Work {
+        match self.io.deadline() {
+            Some(deadline) if deadline <= self.io.now() => {
+                self.io.handle_deadline(cx);
+                Work::Done
+            }
+            // The next round arms the timer for it.
+            Some(deadline) if self.wakes_at.is_none_or(|at| deadline < at) => Work::Done,
             Some(_) | None => Work::Nothing,
         }
     }
@@ -295,10 +321,11 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
         let mut work = Work::Nothing;
         for _ in 0..SENDS_PER_ROUND_MAX {
             let waited = self.unsent.take();
+            let has_waited = waited.is_some();
             let Some((to, len)) = waited.or_else(|| self.next_datagram()) else {
                 return work;
             };
-            let outcome = self.io.poll_send(cx, &self.outgoing[..len], to);
+            let outcome = self.io.poll_send(cx, &self.outgoing[..len], to.clone());
             if let Poll::Ready(Err(error)) = &outcome {
                 tracing::trace!(%error, %to, "sending failed");
             }
@@ -306,7 +333,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
             match outcome {
                 Poll::Pending => {
                     self.unsent = Some((to, len));
-                    if waited.is_none() {
+                    if !has_waited {
                         state.stats.sends_blocked += 1;
                         state.node.handle_unsent(now, Unsent::Blocked);
                     }
@@ -314,7 +341,14 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
                 }
                 Poll::Ready(Ok(())) => {
                     state.sent(to);
-                    if waited.is_some() {
+                    if has_waited {
+                        state.node.handle_sent(now);
+                    }
+                }
+                Poll::Ready(Err(error)) if PeerBlocked::is(&error) => {
+                    // This counts as packet loss, so that a peer that stops reading is detected.
+                    state.stats.sends_dropped += 1;
+                    if has_waited {
                         state.node.handle_sent(now);
                     }
                 }
@@ -328,7 +362,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
                     } else {
                         state.stats.send_errors_as_loss += u64::from(kind.is_local());
                         // The datagram counts as sent and lost, so that its probe can fail.
-                        if waited.is_some() {
+                        if has_waited {
                             state.node.handle_sent(now);
                         }
                     }
@@ -339,7 +373,7 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
         Work::LimitReached
     }
 
-    fn next_datagram(&mut self) -> Option<(SocketAddr, usize)> {
+    fn next_datagram(&mut self) -> Option<(Endpoint<I>, usize)> {
         let (mut state, now) = self.shared.lock_at(self.io.now());
         let bytes_max = state.node.config().datagram_bytes_max;
         if self.outgoing.len() < bytes_max {
@@ -352,13 +386,13 @@ impl<T: Io, I: Peer, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
 
     fn publish(&mut self) {
         self.shared.publish();
-        if self.unsent.is_none() {
+        if self.unsent.is_none() && self.io.is_flushed() {
             self.shared.finish_leave();
         }
     }
 }
 
-fn log_send_error(throttle: &mut LogThrottle, now: Instant, to: SocketAddr, error: &io::Error) {
+fn log_send_error(throttle: &mut LogThrottle, now: Instant, to: impl Display, error: &io::Error) {
     if throttle.admit(now) {
         let datagrams = 1 + throttle.take_suppressed();
         tracing::warn!(datagrams, %to, %error, "datagrams could not be sent; this is the last error");

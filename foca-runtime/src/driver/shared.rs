@@ -1,7 +1,6 @@
 //! State shared between a driver and its handles.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
 use std::time::Duration;
@@ -9,7 +8,6 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
 use foca_meta::{FlushError, UserEvent};
 
-use crate::Peer;
 use crate::driver::event_queue::EventQueue;
 use crate::driver::leave::flush_deadline;
 use crate::driver::pending_queries::PendingQueries;
@@ -23,8 +21,9 @@ use crate::node::Node;
 use crate::notify::{Wakers, Watched, lock};
 use crate::view::departed::Departed;
 use crate::view::publisher::{Latest, Publish, Publisher};
+use crate::{Addressable, Endpoint};
 
-pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+pub(crate) struct Shared<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     state: Mutex<LockedState<I, C, B>>,
     clock: Option<Clock>,
     pub(crate) watchdog: Watchdog,
@@ -37,7 +36,7 @@ pub(crate) struct Shared<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
 }
 
 /// The node and the driver state that the node lock protects.
-pub(crate) struct LockedState<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+pub(crate) struct LockedState<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) node: Node<I, C, B>,
     pub(crate) stats: DriverStats,
     pub(crate) send_error_log: LogThrottle,
@@ -46,7 +45,7 @@ pub(crate) struct LockedState<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
     /// Whether the current outgoing datagram is a leave notice, as all are after leaving.
     is_leave_notice: bool,
     /// The addresses that a leave notice was sent to.
-    pub(crate) leave_recipients: BTreeSet<SocketAddr>,
+    pub(crate) leave_recipients: BTreeSet<Endpoint<I>>,
     pub(crate) phase: Phase,
     /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
     /// notice is unsent.
@@ -85,7 +84,7 @@ pub(crate) enum Phase {
     Ended,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     pub(crate) fn new(
         node: Node<I, C, B>,
         events_max: usize,
@@ -225,7 +224,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     /// Returns the cell that holds the latest view. The first call starts maintaining it.
     pub(crate) fn latest(&self) -> Arc<Watched<Latest<I>>>
     where
-        I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+        I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     {
         let mut guard = self.lock();
         let state = &mut *guard;
@@ -278,7 +277,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
     /// Advances the known time, which never goes backwards.
     pub(crate) fn advance(&mut self, now: Instant) -> Instant {
         self.now = self.now.max(now);
@@ -290,13 +289,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
         &mut self,
         now: Instant,
         out: &mut [u8],
-    ) -> Option<(SocketAddr, usize)> {
+    ) -> Option<(Endpoint<I>, usize)> {
         self.is_leave_notice = self.node.status() == Status::Left;
         self.node.poll_transmit(now, out)
     }
 
     /// Records that the datagram from `next_datagram` was sent to `to`.
-    pub(crate) fn sent(&mut self, to: SocketAddr) {
+    pub(crate) fn sent(&mut self, to: Endpoint<I>) {
         self.stats.datagrams_sent += 1;
         if self.is_leave_notice {
             self.leave_recipients.insert(to);

@@ -2,14 +2,15 @@
 
 use std::net::SocketAddr;
 
+use foca_codec::Plaintext;
 use foca_core::{Broadcasts, Codec};
 
 use crate::driver::shared::Shared;
 
 use crate::driver::start_error::StartError;
 use crate::io::socket::Io;
-use crate::node::Node;
-use crate::{Driver, Handle, NodeConfig, Peer};
+use crate::node::{Node, limit_datagrams};
+use crate::{Address as _, Addressable, Driver, Endpoint, Handle, NodeConfig};
 
 /// Creates a node on `io`, and returns its handle and driver. The node runs while the driver is
 /// polled, so spawn the driver on your executor.
@@ -21,18 +22,28 @@ use crate::{Driver, Handle, NodeConfig, Peer};
     clippy::type_complexity,
     reason = "the pair is taken apart where it is received"
 )]
-pub fn start<I: Peer, C: Codec<I>, B: Broadcasts<I>, T: Io>(
-    config: NodeConfig<I, C, B>,
+pub fn start<I: Addressable, C: Codec<I>, B: Broadcasts<I>, T: Io<Endpoint<I>>>(
+    mut config: NodeConfig<I, C, B>,
     io: T,
 ) -> Result<(Handle<I, C, B>, Driver<T, I, C, B>), StartError> {
-    let addr = config.common.identity.peer_addr();
-    if let Some(bound) = io.bound_to().filter(|bound| !can_receive(*bound, addr)) {
+    if let Some(addr) = config.common.identity.addr().to_socket_addr()
+        && let Some(bound) = io.bound_to().filter(|bound| !can_receive(*bound, addr))
+    {
         return Err(StartError::Family { addr, bound });
     }
+    let envelope = &mut config.common.envelope_config;
+    if io.is_encrypted() && envelope.secret.is_none() {
+        // Without a secret, this only silences the warning about unencrypted traffic.
+        envelope.plaintext.get_or_insert(Plaintext::Send);
+    }
+    let bytes_max = io.datagram_bytes_max();
+    config.common.config = limit_datagrams(config.common.config, bytes_max)?;
     let now = io.now();
     let events_max = config.common.events_max;
     let resolver = config.common.resolver.clone();
-    let node = Node::new(config, now)?;
+    let mut node = Node::new(config, now)?;
+    node.transport_bytes_max = bytes_max;
+    node.transport_metrics = io.metrics();
     let shared = Shared::new(node, events_max, now, io.clock());
     Ok((
         Handle::new(shared.clone()),

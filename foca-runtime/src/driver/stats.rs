@@ -13,6 +13,8 @@ foca_core::counters! {
         pub datagrams_sent: u64,
         /// Datagrams delayed because the socket's send buffer was full.
         pub sends_blocked: u64,
+        /// Datagrams dropped because the transport's queue for their destination was full.
+        pub sends_dropped: u64,
         /// Non-fatal socket errors on receive.
         pub receive_errors: SocketErrors,
         /// Socket errors on send. They never stop the driver.

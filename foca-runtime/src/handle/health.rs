@@ -2,9 +2,9 @@
 
 use foca_core::{Broadcasts, Codec};
 
-use crate::{Handle, Liveness, Peer, ProbeFailures};
+use crate::{Addressable, Handle, Liveness, ProbeFailures};
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns whether the driver is running, for a health check such as `/livez`.
     ///
     /// The driver counts as stalled once it is five probe periods late, and at least two seconds.

@@ -10,7 +10,7 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::notify::Watch;
 use crate::view::publisher::Latest;
-use crate::{Ended, Handle, MemberView, NodeId, Peer};
+use crate::{Addressable, Ended, Handle, MemberView, NodeId};
 
 /// A leader's fencing token and identity. Pass them with every write to an external store, so that
 /// the store can reject writes from an outdated leader.
@@ -44,8 +44,11 @@ pub struct Leadership {
 ///     Ok(())
 /// }
 /// ```
-pub struct Election<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>
-{
+pub struct Election<
+    I: Addressable = NodeId,
+    C: Codec<I> = PostcardCodec,
+    B: Broadcasts<I> = NoBroadcasts,
+> {
     node: Handle<I, C, B>,
     is_candidate: Arc<Filter<I>>,
     quorum: usize,
@@ -62,7 +65,7 @@ type Outcome<I> = (Option<MemberView<I>>, Option<Leadership>);
 
 impl<I, C, B> Election<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
@@ -158,7 +161,7 @@ where
 }
 
 /// The clone reports [changes](Election::changed) independently.
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> {
     fn clone(&self) -> Self {
         Self {
             node: self.node.clone(),
@@ -170,7 +173,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Clone for Election<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Election<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Election<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Election")
             .field("node", &self.node)
@@ -182,7 +185,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Election<I, C, B> {
 /// Leader election.
 impl<I, C, B> Handle<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
@@ -261,7 +264,7 @@ where
                 let Some(token) = token.flatten() else {
                     return (None, None);
                 };
-                let holder = format!("{}#{}", leader.id.peer_addr(), leader.id.generation());
+                let holder = format!("{}#{}", leader.id.endpoint(), leader.id.generation());
                 (Some(leader), Some(Leadership { token, holder }))
             }
             leader => (leader, None),

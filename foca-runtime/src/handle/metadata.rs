@@ -10,10 +10,10 @@ use serde::de::DeserializeOwned;
 use crate::driver::shared::Phase;
 use crate::metadata::codec::Encoded;
 use crate::metadata::user_events::UserEvents;
-use crate::{Handle, Peer};
+use crate::{Addressable, Handle};
 
 /// Metadata and user events.
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Replaces the typed metadata of this node. See [`NodeConfig::meta`](crate::NodeConfig::meta).
     ///
     /// It can be called at any rate. Peers converge on the latest value and may skip earlier ones.

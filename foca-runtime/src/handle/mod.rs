@@ -24,7 +24,7 @@ use crate::driver::event_queue::EventQueue;
 use crate::driver::leave::{FLUSH_PERIODS, LeaveError};
 use crate::driver::shared::{Phase, Shared};
 use crate::driver::stats::DriverStats;
-use crate::{Events, NodeId, Peer, Readiness, Secret};
+use crate::{Addressable, Ended, Events, NodeId, Readiness, Secret};
 
 /// A cloneable handle to a running node.
 ///
@@ -47,11 +47,13 @@ use crate::{Events, NodeId, Peer, Readiness, Secret};
 /// Dropping all handles does not stop the node. It runs until its [`Driver`](crate::Driver)
 /// completes or is dropped. After that, getters return the last known state, and `join` and
 /// `broadcast` fail with `Stopped`.
-pub struct Handle<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts>(
-    Arc<Shared<I, C, B>>,
-);
+pub struct Handle<
+    I: Addressable = NodeId,
+    C: Codec<I> = PostcardCodec,
+    B: Broadcasts<I> = NoBroadcasts,
+>(Arc<Shared<I, C, B>>);
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub(crate) const fn new(shared: Arc<Shared<I, C, B>>) -> Self {
         Self(shared)
     }
@@ -71,6 +73,29 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         self.0.command(|state, now| match state.phase {
             Phase::Running => state.node.join(now, &addr),
             Phase::Stopping | Phase::Ended => Err(AnnounceError::Stopped),
+        })
+    }
+
+    /// Applies member records from an external source, such as a registry or another node's
+    /// [`all_members`](Self::all_members), and gossips the changes.
+    ///
+    /// Outdated records are ignored. A `Down` record takes effect at once, without a suspicion
+    /// period. To restore this node's own list after a restart without gossiping it, use
+    /// [`NodeConfig::saved`](crate::NodeConfig::saved).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the driver has stopped.
+    #[doc(alias = "apply_many")]
+    pub fn merge(&self, records: impl IntoIterator<Item = Member<I>>) -> Result<(), Ended> {
+        // The iterator is application code, so run it outside the node lock.
+        let records: Vec<_> = records.into_iter().collect();
+        self.0.command(|state, now| match state.phase {
+            Phase::Running => {
+                state.node.merge(now, records);
+                Ok(())
+            }
+            Phase::Stopping | Phase::Ended => Err(Ended),
         })
     }
 
@@ -387,13 +412,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Clone for Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Clone for Handle<I, C, B> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Handle<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.0.lock();
         f.debug_struct("Handle")

@@ -8,7 +8,7 @@ use siphasher::sip::SipHasher13;
 
 use crate::metrics::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
-use crate::{Handle, MemberView, Peer, View};
+use crate::{Addressable, Handle, MemberView, View};
 
 /// Maximum number of members that left gracefully to get their own Prometheus series; the most
 /// recent are chosen. Every failed member gets one, because alerts need its name.
@@ -16,7 +16,7 @@ const LEFT_LISTED_MAX: usize = 50;
 
 impl<I, C, B> Handle<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
@@ -56,11 +56,15 @@ where
         write_counters(&mut writer, "foca", self.stats().iter());
         write_counters(&mut writer, "foca_driver", self.driver_stats().iter());
         write_counters(&mut writer, "foca_meta", self.meta_stats().iter());
+        let transport_metrics = self.shared().lock().node.transport_metrics.clone();
+        if let Some(write) = transport_metrics {
+            write(&mut writer);
+        }
         writer.finish()
     }
 }
 
-fn write_members<I: Peer>(writer: &mut PrometheusWriter, view: &View<I>) {
+fn write_members<I: Addressable>(writer: &mut PrometheusWriter, view: &View<I>) {
     writer.describe("foca_members", MetricKind::Gauge, "Members, by state.");
     for state in [State::Alive, State::Suspect, State::Down, State::Left] {
         let count = view.roster().filter(|member| member.state == state).count();
@@ -84,7 +88,7 @@ fn write_members<I: Peer>(writer: &mut PrometheusWriter, view: &View<I>) {
     );
 }
 
-fn write_departed<I: Peer>(
+fn write_departed<I: Addressable>(
     writer: &mut PrometheusWriter,
     view: &View<I>,
     state: State,
@@ -103,7 +107,7 @@ fn write_departed<I: Peer>(
         writer.describe(name, MetricKind::Gauge, help);
     }
     for member in departed {
-        let addr = member.id.peer_addr().to_string();
+        let addr = member.id.endpoint().to_string();
         let labels = [("addr", &*addr), ("name", &member.short_name())];
         writer.sample(name, &labels, unix_seconds(member.since()));
     }
@@ -135,14 +139,14 @@ fn write_counters(
     }
 }
 
-impl<I: Peer> View<I> {
+impl<I: Addressable> View<I> {
     /// Returns a hash of the identities of all active members. Nodes with equal fingerprints see
     /// the same cluster. It has 48 bits, so it is exact as an `f64`.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         let of_member = |member: &MemberView<I>| {
             let mut hasher = SipHasher13::new();
-            let id = format!("{}#{}", member.id.peer_addr(), member.id.generation());
+            let id = format!("{}#{}", member.id.endpoint(), member.id.generation());
             hasher.write(id.as_bytes());
             hasher.finish()
         };

@@ -16,10 +16,10 @@ use futures_core::Stream;
 use crate::driver::pending_queries::QueryResult;
 use crate::driver::shared::{LockedState, Phase};
 use crate::notify::{Watch, Watched};
-use crate::{Handle, NodeId, Peer};
+use crate::{Addressable, Handle, NodeId};
 
 /// Request/response queries between members.
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Sends a query to a member and waits for the response, for at most `timeout` (capped at ten
     /// minutes). The member receives it from [`queries`](Self::queries).
     ///
@@ -102,12 +102,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
 }
 
 /// Cancels an outgoing query if its future is dropped before the response arrives.
-struct CancelOnDrop<'a, I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+struct CancelOnDrop<'a, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     node: &'a Handle<I, C, B>,
     query_id: u32,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
         let LockedState {
             node,
@@ -125,12 +125,16 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> 
 /// All streams of a node share one queue, and each query goes to one of them unless it has timed
 /// out. The queue holds 4,096 queries, at most 32 per sender. When it is full, senders retry until
 /// their timeout.
-pub struct Queries<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts> {
+pub struct Queries<
+    I: Addressable = NodeId,
+    C: Codec<I> = PostcardCodec,
+    B: Broadcasts<I> = NoBroadcasts,
+> {
     node: Handle<I, C, B>,
     ended: Watch<bool>,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
     /// Waits for the next query. Returns `None` once the driver has stopped. Cancel safe.
     pub async fn next(&mut self) -> Option<Query<I, C, B>> {
         poll_fn(|cx| self.poll(cx)).await
@@ -150,7 +154,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Queries<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Queries<I, C, B> {
     fn drop(&mut self) {
         self.node.shared().command(|state, _| {
             state.query_streams -= 1;
@@ -160,7 +164,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Queries<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Stream for Queries<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Stream for Queries<I, C, B> {
     type Item = Query<I, C, B>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -168,7 +172,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Stream for Queries<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Queries<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Queries<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Queries").finish_non_exhaustive()
     }
@@ -177,7 +181,11 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Queries<I, C, B> {
 /// An incoming query, sent with [`Handle::query`]. Dropping it without a response tells the sender
 /// that this node has no handler for it.
 #[non_exhaustive]
-pub struct Query<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I> = NoBroadcasts> {
+pub struct Query<
+    I: Addressable = NodeId,
+    C: Codec<I> = PostcardCodec,
+    B: Broadcasts<I> = NoBroadcasts,
+> {
     /// The sender.
     pub from: I,
     /// The query name, which selects the handler.
@@ -189,7 +197,7 @@ pub struct Query<I: Peer = NodeId, C: Codec<I> = PostcardCodec, B: Broadcasts<I>
     reply: Reply<I, C, B>,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
     fn new(mut query: foca_meta::UserQuery<I>, node: Handle<I, C, B>) -> Self {
         Self {
             from: query.from.clone(),
@@ -228,7 +236,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Query<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Query<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Query<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Query")
             .field("from", &self.from)
@@ -239,13 +247,13 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Query<I, C, B> {
 }
 
 /// Sends the response to a query, or declines the query when dropped.
-struct Reply<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+struct Reply<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
     /// The query to respond to. `None` once a response has been sent.
     query: Option<foca_meta::UserQuery<I>>,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Reply<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Reply<I, C, B> {
     fn send(&mut self, code: u8, bytes: &[u8]) -> Result<(), QueryError> {
         if let Some(query) = &self.query {
             let shared = self.node.shared();
@@ -256,7 +264,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Reply<I, C, B> {
     }
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Drop for Reply<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Reply<I, C, B> {
     fn drop(&mut self) {
         if let Some(query) = self.query.take() {
             let shared = self.node.shared();

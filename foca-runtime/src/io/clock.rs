@@ -1,7 +1,9 @@
-//! A clock that any thread can read.
+//! Clocks and timers.
 
 use std::fmt;
 use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
 
 use foca_core::Instant;
 
@@ -25,5 +27,28 @@ impl Clock {
 impl fmt::Debug for Clock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Clock").field(&self.now()).finish()
+    }
+}
+
+/// The clock and timer of an executor, which [`TransportIo`](crate::io::TransportIo) combines with
+/// a transport. Each method has the contract of the [`Io`](crate::io::Io) method of the same name.
+pub trait TimeSource {
+    /// Returns the current time.
+    fn now(&self) -> Instant;
+
+    /// Returns `Ready` once `deadline` has passed.
+    fn poll_sleep(&mut self, cx: &mut Context<'_>, deadline: Instant) -> Poll<()>;
+
+    /// Returns the clock behind [`now`](Self::now), for use on other threads.
+    fn clock(&self) -> Clock;
+
+    /// Returns the total time that the machine has spent suspended.
+    fn suspended(&self) -> Duration {
+        crate::io::suspended()
+    }
+
+    /// Yields to the executor.
+    fn give_way(&mut self, cx: &mut Context<'_>) {
+        cx.waker().wake_by_ref();
     }
 }

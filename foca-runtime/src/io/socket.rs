@@ -2,18 +2,28 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_core::Instant;
+use foca_core::{Instant, Reject};
 
 use crate::io::clock::Clock;
+use crate::metrics::prometheus::PrometheusWriter;
 
-/// A UDP socket, a timer and a clock, as provided by an executor.
+/// A function that appends the metrics of a transport to
+/// [`Handle::prometheus`](crate::Handle::prometheus). It runs on the caller's thread, without the
+/// node lock.
+pub type WriteMetrics = Arc<dyn Fn(&mut PrometheusWriter) + Send + Sync>;
+
+/// A datagram socket with addresses of type `A`, a timer and a clock, as provided by an executor.
+///
+/// For a custom transport on a supported executor, implement the smaller
+/// [`Transport`](crate::io::Transport) instead.
 ///
 /// Every `poll_` method that returns `Pending` must arrange for the task in `cx` to be woken.
 /// Retries, backoff and error classification are left to the [`Driver`](crate::Driver).
-pub trait Io {
+pub trait Io<A = SocketAddr> {
     /// Returns the current time, which must never go backwards.
     fn now(&self) -> Instant;
 
@@ -22,11 +32,7 @@ pub trait Io {
     /// This must not return `Pending` while a datagram is in the socket buffer, so that an ack that
     /// arrived in time counts even if the process was busy. Checking only the executor's cached
     /// readiness flag is not enough.
-    fn poll_recv(
-        &mut self,
-        cx: &mut Context<'_>,
-        buf: &mut [u8],
-    ) -> Poll<io::Result<(usize, SocketAddr)>>;
+    fn poll_recv(&mut self, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<io::Result<(usize, A)>>;
 
     /// Returns whether [`poll_recv`](Self::poll_recv) truncates a datagram that exceeds its buffer
     /// instead of failing, which lets the driver use a small buffer. The default is `false`.
@@ -35,22 +41,13 @@ pub trait Io {
     }
 
     /// Sends one datagram.
-    fn poll_send(
-        &mut self,
-        cx: &mut Context<'_>,
-        datagram: &[u8],
-        to: SocketAddr,
-    ) -> Poll<io::Result<()>>;
+    fn poll_send(&mut self, cx: &mut Context<'_>, datagram: &[u8], to: A) -> Poll<io::Result<()>>;
 
     /// Receives an ICMP port unreachable error. Writes the start of the datagram that caused it to
     /// `quoted`, and returns the length written and the datagram's destination.
     ///
     /// These errors speed up the detection of crashed processes. The default never reports any.
-    fn poll_refused(
-        &mut self,
-        _: &mut Context<'_>,
-        _quoted: &mut [u8],
-    ) -> Poll<(usize, SocketAddr)> {
+    fn poll_refused(&mut self, _: &mut Context<'_>, _quoted: &mut [u8]) -> Poll<(usize, A)> {
         Poll::Pending
     }
 
@@ -83,6 +80,42 @@ pub trait Io {
     /// Without one, `Handle` methods use the time at which the driver most recently ran, and
     /// [`Handle::liveness`](crate::Handle::liveness) cannot detect a stall.
     fn clock(&self) -> Option<Clock> {
+        None
+    }
+
+    /// See [`Transport::datagram_bytes_max`](crate::io::Transport::datagram_bytes_max).
+    fn datagram_bytes_max(&self) -> Option<usize> {
+        None
+    }
+
+    /// See [`Transport::is_encrypted`](crate::io::Transport::is_encrypted).
+    fn is_encrypted(&self) -> bool {
+        false
+    }
+
+    /// See [`Transport::is_authenticated`](crate::io::Transport::is_authenticated).
+    fn is_authenticated(&self) -> bool {
+        false
+    }
+
+    /// See [`Transport::handle_verdict`](crate::io::Transport::handle_verdict).
+    fn handle_verdict(&mut self, _verdict: Result<(), Reject>) {}
+
+    /// See [`Transport::deadline`](crate::io::Transport::deadline).
+    fn deadline(&self) -> Option<Instant> {
+        None
+    }
+
+    /// See [`Transport::handle_deadline`](crate::io::Transport::handle_deadline).
+    fn handle_deadline(&mut self, _: &mut Context<'_>) {}
+
+    /// See [`Transport::is_flushed`](crate::io::Transport::is_flushed).
+    fn is_flushed(&self) -> bool {
+        true
+    }
+
+    /// See [`Transport::metrics`](crate::io::Transport::metrics).
+    fn metrics(&self) -> Option<WriteMetrics> {
         None
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod metadata;
 pub(crate) mod name_conflict;
 pub(crate) mod probe_failures;
+mod receive;
 pub(crate) mod reject_log;
 
 use std::fmt;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
     Accepted, AnnounceError, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Foca,
-    IdentityError, Instant, JoinSignal, Member, NoBroadcasts, Reject, Setup, Stats, Status, Unsent,
+    IdentityError, Instant, Member, NoBroadcasts, Setup, Stats, Status, Unsent,
 };
 use foca_meta::{Meta, MetaSettings};
 
@@ -21,6 +22,7 @@ use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
 use crate::driver::start_error::StartError;
 use crate::election::isolation::IsolationDetector;
+use crate::io::socket::WriteMetrics;
 use crate::join::progress::JoinProgress;
 use crate::join::redirects::Redirects;
 use crate::join::schedule::Seeds;
@@ -31,7 +33,7 @@ use crate::node::name_conflict::NameConflict;
 use crate::node::probe_failures::ProbeFailureLog;
 use crate::node::reject_log::RejectLog;
 use crate::view::departed::Retention;
-use crate::{NodeConfig, Peer, Secret};
+use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
 
 /// A cluster node as a sans-I/O state machine, for event loops in which [`Driver`](crate::Driver)
 /// does not fit.
@@ -39,7 +41,7 @@ use crate::{NodeConfig, Peer, Secret};
 /// It follows the contract of [`Foca`]. `now` must never go backwards. After any number of inputs
 /// and commands, drain `poll_transmit`, `poll_event` and `poll_timeout`, in that order. With
 /// metadata or user events, also drain `poll_meta_change` and `poll_user_event`.
-pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
+pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) foca: Foca<I, C, B>,
     /// Present once metadata and user events are enabled.
     pub(crate) meta: Option<Box<Meta<I>>>,
@@ -60,15 +62,18 @@ pub struct Node<I: Peer, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     was_reached: bool,
     name_conflict: NameConflict<I>,
     pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
-    reject_log: RejectLog,
+    reject_log: RejectLog<Endpoint<I>>,
     /// Throttles the warning that peers suspected this node.
     suspicion_log: LogThrottle,
     /// The most recently seen value of `Stats::refutations`, kept to notice new suspicions.
     refutations: u64,
     pub(crate) sealing: Encryption,
+    /// The transport's datagram size limit, which caps `datagram_bytes_max`.
+    pub(crate) transport_bytes_max: Option<usize>,
+    pub(crate) transport_metrics: Option<WriteMetrics>,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Creates a node. If there are seeds, its first deadline is `now`.
     ///
     /// # Errors
@@ -129,10 +134,12 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             was_reached: false,
             name_conflict: NameConflict::new(now),
             addr_of: config.addr_of,
-            reject_log: RejectLog::default(),
+            reject_log: RejectLog::new(),
             suspicion_log: LogThrottle::default(),
             refutations: 0,
             sealing,
+            transport_bytes_max: None,
+            transport_metrics: None,
         };
         node.meta = has_meta.then(|| node.new_meta(now));
         match value {
@@ -141,65 +148,6 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             None => {}
         }
         Ok(node)
-    }
-
-    /// Handles an incoming datagram.
-    ///
-    /// # Errors
-    ///
-    /// Returns the reason if the datagram is rejected. That changes only counters, and logs at most
-    /// one line per [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
-    pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
-        self.receive(now, None, datagram)
-    }
-
-    /// Handles an incoming datagram, and includes its source address in the log if it is rejected.
-    ///
-    /// # Errors
-    ///
-    /// See [`handle_datagram`](Self::handle_datagram).
-    pub fn handle_datagram_from(
-        &mut self,
-        now: Instant,
-        from: SocketAddr,
-        datagram: &[u8],
-    ) -> Result<(), Reject> {
-        self.receive(now, Some(from), datagram)
-    }
-
-    fn receive(
-        &mut self,
-        now: Instant,
-        from: Option<SocketAddr>,
-        datagram: &[u8],
-    ) -> Result<(), Reject> {
-        let unverified_datagrams = (!self.was_reached).then(|| self.unverified_datagrams());
-        let result = self.foca.handle_datagram(now, datagram);
-        if result.is_ok() {
-            self.isolation
-                .on_received(now, self.foca.config().probe_period);
-        }
-        let signal = self.foca.take_join_signal();
-        if let Some(before) = unverified_datagrams {
-            // A challenged or possibly replayed datagram does not prove that its sender can receive
-            // from us. Nor does one about an alias.
-            let is_from_member = matches!(
-                signal,
-                None | Some(JoinSignal::Feed { .. } | JoinSignal::Announced { .. })
-            );
-            self.was_reached =
-                result.is_ok() && is_from_member && self.unverified_datagrams() == before;
-        }
-        match (result, &mut self.meta) {
-            (Ok(()), Some(meta)) => meta.handle_extension(now, &mut self.foca),
-            (Ok(()), None) => {}
-            (Err(reject), _) => self.reject_log.record(now, reject, from, datagram),
-        }
-        if let Some(signal) = signal {
-            self.handle_join_signal(now, signal);
-        }
-        self.sync_status(now);
-        result
     }
 
     /// Handles all timers that have expired at `now`.
@@ -300,6 +248,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             Some(_) => with_extensions(&config)?,
             None => config,
         };
+        let config = limit_datagrams(config, self.transport_bytes_max)?;
         let has_meta = config.extensions;
         self.foca.set_config(now, config)?;
         if has_meta && self.meta.is_none() {
@@ -349,16 +298,16 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     /// Writes the next outgoing datagram to the start of `out`. Returns its destination and length.
     #[must_use]
-    pub fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
+    pub fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(Endpoint<I>, usize)> {
         if let Some(transmit) = self.foca.poll_transmit(now, out) {
-            return Some((transmit.to.clone().into(), transmit.len));
+            return Some((transmit.to.to_endpoint(), transmit.len));
         }
         // Metadata goes last, so that it never delays a probe.
         let (to, len) = self
             .meta
             .as_mut()?
             .poll_transmit(now, &mut self.foca, out)?;
-        Some((to.into(), len))
+        Some((to.to_endpoint(), len))
     }
 
     /// Returns the next membership event.
@@ -429,17 +378,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.foca.stats()
     }
 
-    /// Applies member records as if a peer had sent them.
-    #[cfg(test)]
-    pub(crate) fn merge(&mut self, now: Instant, records: impl IntoIterator<Item = Member<I>>) {
+    /// Applies member records from an external source. See [`Handle::merge`](crate::Handle::merge).
+    pub fn merge(&mut self, now: Instant, records: impl IntoIterator<Item = Member<I>>) {
         self.foca.merge(now, records);
         self.sync_status(now);
-    }
-
-    /// Returns the number of datagrams received from unverified senders or possibly replayed.
-    fn unverified_datagrams(&self) -> u64 {
-        let stats = self.foca.stats();
-        stats.challenges + stats.datagrams_old
     }
 
     /// Returns the status, but `Alone` instead of `Joined` until a peer has actually reached this
@@ -471,11 +413,19 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     }
 }
 
+/// Lowers `datagram_bytes_max` to the limit of a transport.
+pub(crate) fn limit_datagrams(config: Config, limit: Option<usize>) -> Result<Config, ConfigError> {
+    match limit.filter(|limit| *limit < config.datagram_bytes_max) {
+        Some(limit) => config.with(|settings| settings.datagram_bytes_max = limit),
+        None => Ok(config),
+    }
+}
+
 fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
     config.with(|settings| settings.extensions = true)
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Node<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Node<I, C, B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Node")
             .field("identity", self.identity())

@@ -1,4 +1,4 @@
-//! Conformance suite for executor adapters (feature `testing`).
+//! Conformance suite for executor adapters and transports (feature `testing`).
 //!
 //! Implement [`Shell`] to say how your executor binds, spawns, sleeps and blocks.
 //! [`conformance!`](crate::conformance) then generates a test for each scenario:
@@ -7,11 +7,13 @@
 //! foca_runtime::conformance!(MyShell);
 //! ```
 //!
-//! Each scenario uses real UDP sockets on loopback and takes at most a few seconds. If a condition
-//! does not hold within the [`PATIENCE`] timeout, the scenario panics and names it.
+//! Each scenario binds loopback addresses through the shell, which need not use UDP, and takes at
+//! most a few seconds. If a condition does not hold within the [`PATIENCE`] timeout, the
+//! scenario panics and names it.
 
 mod broadcast_log;
 mod icmp;
+pub mod memory;
 mod scenarios;
 mod shell;
 

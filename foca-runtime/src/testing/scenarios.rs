@@ -1,14 +1,15 @@
 //! The conformance scenarios that every executor adapter must pass.
 
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use foca_core::{Accepted, Event, Status};
 
-use crate::testing::shell::{Running, Shell, next_event, run, run_with, with_timeout, within};
+use crate::testing::shell::{
+    Running, Shell, bind_any, next_event, run, run_with, with_timeout, within,
+};
 
 /// How long the slow resolver blocks unless it is released.
 const SLOW_LOOKUP: Duration = Duration::from_secs(10);
@@ -204,8 +205,7 @@ pub fn late_names(shell: &impl Shell) {
 /// Checks that binding a port in use fails with `AddrInUse`.
 pub fn ports_in_use_are_errors(shell: &impl Shell) {
     shell.block_on(async {
-        let taken = UdpSocket::bind("127.0.0.1:0").expect("a free port on loopback");
-        let addr = taken.local_addr().expect("the address of a bound socket");
+        let (_taken, addr) = bind_any(shell);
         let error = shell.bind(addr).err().expect("the port is in use");
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     });
@@ -216,7 +216,6 @@ pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
     const GARBAGE: u64 = 500;
     shell.block_on(async {
         let [first, second, third] = three(shell, "garbage").await;
-        let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port on loopback");
         let rejected = || first.handle.stats().datagrams_rejected.total();
         for number in 0..GARBAGE {
             let length = usize::try_from(number * 7 % 1_400).unwrap_or_default();
@@ -224,8 +223,8 @@ pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
             if number % 2 == 0 && length >= 2 {
                 garbage[..2].copy_from_slice(&foca_core::MAGIC);
             }
-            socket
-                .send_to(&garbage, first.addr())
+            shell
+                .inject(&garbage, first.addr())
                 .expect("loopback takes datagrams");
             if number % 50 == 49 {
                 // Send in batches that fit into any socket buffer.
@@ -245,10 +244,8 @@ pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
 pub fn closed_ports_are_survived(shell: &impl Shell) {
     shell.block_on(async {
         let [first, second, _third] = three(shell, "closed port").await;
-        let closed: SocketAddr = {
-            let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port on loopback");
-            socket.local_addr().expect("the address of a bound socket")
-        };
+        let (io, closed) = bind_any(shell);
+        drop(io);
         for _ in 0..20 {
             first.handle.join(closed).expect("an address to join");
             shell.sleep(Duration::from_millis(20)).await;

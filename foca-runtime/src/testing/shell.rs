@@ -3,7 +3,7 @@
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
@@ -22,7 +22,9 @@ pub const PATIENCE: Duration = Duration::from_secs(20);
 /// Polling interval for conditions that have no notification.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// An executor under test.
+const ANY_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+
+/// An executor and transport under test.
 pub trait Shell {
     /// The executor's socket and timer type.
     type Io: Io + Unpin + Send + 'static;
@@ -40,6 +42,16 @@ pub trait Shell {
     ///
     /// Returns the system error.
     fn local_addr(&self, io: &Self::Io) -> io::Result<SocketAddr>;
+
+    /// Delivers arbitrary bytes to the node at `to` as one datagram, which may be empty. The default
+    /// uses UDP, so override it for any other transport.
+    ///
+    /// # Errors
+    ///
+    /// Returns the system error.
+    fn inject(&self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
+        UdpSocket::bind(ANY_PORT)?.send_to(datagram, to).map(|_| ())
+    }
 
     /// Spawns a future the way that users of the executor would. Called within
     /// [`block_on`](Self::block_on).
@@ -98,18 +110,22 @@ pub fn run(shell: &impl Shell, cluster: &str, seeds: &[SocketAddr]) -> Running {
     run_with(shell, cluster, |config| config.seeds(seeds.iter().copied()))
 }
 
+/// Binds a free port on loopback.
+pub(super) fn bind_any<S: Shell>(shell: &S) -> (S::Io, SocketAddr) {
+    let io = shell.bind(ANY_PORT).expect("a free port on loopback");
+    let addr = shell
+        .local_addr(&io)
+        .expect("the address of a bound socket");
+    (io, addr)
+}
+
 /// Like [`run`], but lets the caller adjust the configuration.
 pub(super) fn run_with(
     shell: &impl Shell,
     cluster: &str,
     change: impl FnOnce(Configured) -> Configured,
 ) -> Running {
-    let io = shell
-        .bind(SocketAddr::from(([127, 0, 0, 1], 0)))
-        .expect("a free port on loopback");
-    let addr = shell
-        .local_addr(&io)
-        .expect("the address of a bound socket");
+    let (io, addr) = bind_any(shell);
     let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
         .config(Config::lan())
         .cluster(cluster)
