@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use foca_runtime::{Broadcasts, Codec, Handle, Peer};
+use foca_runtime::{Addressable, Broadcasts, Codec, Handle};
 use http::header::ALLOW;
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
@@ -97,7 +97,7 @@ impl StatusService {
     #[must_use]
     pub fn new<I, C, B>(node: &Handle<I, C, B>) -> Self
     where
-        I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+        I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
@@ -113,7 +113,7 @@ impl StatusService {
         node: &Handle<I, C, B>,
     ) -> (Self, impl Future<Output = ()> + Send + use<I, C, B>)
     where
-        I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+        I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
@@ -123,7 +123,7 @@ impl StatusService {
 
     fn from_history<I, C, B>(node: &Handle<I, C, B>, history: Arc<History>) -> Self
     where
-        I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+        I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
@@ -249,13 +249,13 @@ trait Routes: Send + Sync {
     ) -> Result<Response<Body>, Problem>;
 }
 
-struct NodeRoutes<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+struct NodeRoutes<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     handle: Handle<I, C, B>,
     history: Arc<History>,
     rejections: Rejections,
 }
 
-impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> NodeRoutes<I, C, B> {
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> NodeRoutes<I, C, B> {
     /// Returns the handle once its methods will not block, or 503 if a stalled driver holds the
     /// node lock.
     fn unlocked(&self) -> Result<&Handle<I, C, B>, Problem> {
@@ -267,7 +267,7 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> NodeRoutes<I, C, B> {
 
 impl<I, C, B> Routes for NodeRoutes<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {

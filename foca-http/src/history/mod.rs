@@ -4,7 +4,6 @@ pub(crate) mod recorder;
 mod user_event;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -86,7 +85,7 @@ pub(crate) enum EventKind {
 
 #[derive(Serialize)]
 pub(crate) struct MemberSnapshot {
-    pub(crate) addr: SocketAddr,
+    pub(crate) addr: String,
     pub(crate) name: String,
     /// The member's tags at the time of the event. Used only for filtering.
     #[serde(skip)]
@@ -153,7 +152,11 @@ impl Entry {
             | EventKind::Accused { .. }
             | EventKind::Stalled { .. } => 0,
         };
-        size_of::<Self>() + self.member.name.len() + self.member.tags.0.len() + payload_bytes
+        size_of::<Self>()
+            + self.member.addr.len()
+            + self.member.name.len()
+            + self.member.tags.0.len()
+            + payload_bytes
     }
 }
 
@@ -263,7 +266,7 @@ mod tests {
         assert_eq!(tags.get("zone"), "a\u{FFFD}b");
         for n in 0..5_000 {
             let member = MemberSnapshot {
-                addr: ([10, 0, 0, 1], n).into(),
+                addr: format!("10.0.0.1:{n}"),
                 name: String::new(),
                 tags: tags.clone(),
             };
@@ -282,8 +285,8 @@ mod tests {
         );
         assert_eq!(log.written, 5_000);
         assert_eq!(
-            log.get(5_000).expect("newest entry").member.addr.port(),
-            4_999
+            log.get(5_000).expect("newest entry").member.addr,
+            "10.0.0.1:4999"
         );
         assert!(log.get(log.first() - 1).is_none() && log.get(5_001).is_none());
     }

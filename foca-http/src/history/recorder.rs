@@ -1,7 +1,6 @@
 //! The background task that records history. It has its own subscriptions, so the application still
 //! receives every event.
 
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Wake, Waker};
@@ -9,8 +8,8 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime};
 
 use foca_runtime::{
-    AnyEvent, Broadcasts, ChangeKind, Codec, DriverStats, Handle, MemberView, Peer, ProbeFailures,
-    Received, RosterChange, State, Updates, UserEvents,
+    Addressable, AnyEvent, Broadcasts, ChangeKind, Codec, DriverStats, Handle, MemberView,
+    ProbeFailures, Received, RosterChange, State, Updates, UserEvents,
 };
 
 use crate::history::user_event::UserEventRecord;
@@ -33,7 +32,7 @@ const STACK_BYTES: usize = 262_144;
 /// is needed.
 pub(crate) fn record<I, C, B>(node: &Handle<I, C, B>) -> Arc<History>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {
@@ -60,7 +59,7 @@ pub(crate) fn record_in_task<I, C, B>(
     node: &Handle<I, C, B>,
 ) -> (Arc<History>, impl Future<Output = ()> + Send + use<I, C, B>)
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {
@@ -79,7 +78,7 @@ where
     (history, task)
 }
 
-struct Recorder<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
+struct Recorder<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
     updates: Updates<I>,
     user_events: UserEvents<I, AnyEvent>,
@@ -95,7 +94,7 @@ struct Recorder<I: Peer, C: Codec<I>, B: Broadcasts<I>> {
 
 impl<I, C, B> Recorder<I, C, B>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
     C: Codec<I>,
     B: Broadcasts<I>,
 {
@@ -171,7 +170,7 @@ where
                 time: unix_seconds(SystemTime::now()),
                 kind: EventKind::Silent,
                 member: snapshot(
-                    current.id.peer_addr(),
+                    current.id.endpoint(),
                     view.get(current.id.addr()).or_else(gone),
                 ),
             });
@@ -186,7 +185,7 @@ where
             entries.push(Entry {
                 time: unix_seconds(SystemTime::now()),
                 kind: EventKind::User(UserEventRecord::new(event, received.time)),
-                member: snapshot(received.from.peer_addr(), sender),
+                member: snapshot(received.from.endpoint(), sender),
             });
         }
     }
@@ -210,15 +209,15 @@ where
     }
 }
 
-fn entry<I: Peer>(kind: EventKind, member: &MemberView<I>) -> Entry {
+fn entry<I: Addressable>(kind: EventKind, member: &MemberView<I>) -> Entry {
     Entry {
         time: unix_seconds(SystemTime::now()),
         kind,
-        member: snapshot(member.id.peer_addr(), Some(member)),
+        member: snapshot(member.id.endpoint(), Some(member)),
     }
 }
 
-fn record_change<I: Peer>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
+fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
     let member = change.member();
     let before = change.before.as_deref();
     let mut add = |kind, member| entries.push(entry(kind, member));
@@ -259,10 +258,10 @@ fn record_change<I: Peer>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
 
 /// Captures a member's address, name and tags for a history entry. `member` is `None` if only the
 /// address is still known.
-fn snapshot<I>(addr: SocketAddr, member: Option<&MemberView<I>>) -> MemberSnapshot {
+fn snapshot<I>(addr: impl ToString, member: Option<&MemberView<I>>) -> MemberSnapshot {
     let name = member.map_or("", MemberView::name);
     MemberSnapshot {
-        addr,
+        addr: addr.to_string(),
         name: name.chars().take(NAME_CHARS_MAX).collect(),
         tags: tags(member),
     }

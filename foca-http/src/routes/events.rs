@@ -198,7 +198,7 @@ mod tests {
             time: f64::from(n),
             kind: EventKind::Down,
             member: MemberSnapshot {
-                addr: ([10, 0, 0, 1], n).into(),
+                addr: format!("10.0.0.1:{n}"),
                 tags: Tags::new(
                     [("name", &*name), ("even", ["yes", ""][usize::from(n % 2)])].into_iter(),
                 ),

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use foca_runtime::{Broadcasts, Codec, Handle, Liveness, Peer};
+use foca_runtime::{Addressable, Broadcasts, Codec, Handle, Liveness};
 use http::{Response, StatusCode, Uri};
 
 use crate::Problem;
@@ -12,13 +12,13 @@ use crate::body::{Body, build_response};
 /// Interval at which a request polls the node lock while another thread holds it.
 const LOCK_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
-pub(crate) fn livez<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
+pub(crate) fn livez<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     node: &Handle<I, C, B>,
 ) -> Response<Body> {
     respond(not_live(node))
 }
 
-pub(crate) fn readyz<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
+pub(crate) fn readyz<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     node: &Handle<I, C, B>,
     uri: &Uri,
 ) -> Result<Response<Body>, Problem> {
@@ -40,7 +40,7 @@ pub(crate) fn readyz<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
 /// Waits until the node lock is free, or returns the reason if the driver stalls first.
 ///
 /// Blocking on the lock of a stalled driver would hang the server's thread, and `/livez` with it.
-pub(crate) fn wait_for_lock<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
+pub(crate) fn wait_for_lock<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     node: &Handle<I, C, B>,
 ) -> Result<(), String> {
     while node.is_locked() {
@@ -52,7 +52,9 @@ pub(crate) fn wait_for_lock<I: Peer, C: Codec<I>, B: Broadcasts<I>>(
     Ok(())
 }
 
-fn not_live<I: Peer, C: Codec<I>, B: Broadcasts<I>>(node: &Handle<I, C, B>) -> Option<String> {
+fn not_live<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
+    node: &Handle<I, C, B>,
+) -> Option<String> {
     let liveness = node.liveness();
     if let Liveness::Stalled(time) = liveness {
         return Some(stalled(time));

@@ -1,16 +1,15 @@
 //! The `/v1/info` route, which reports the status of the local node.
 
-use std::net::SocketAddr;
 use std::time::SystemTime;
 
-use foca_runtime::{Broadcasts, Codec, Handle, Peer, State};
+use foca_runtime::{Addressable, Broadcasts, Codec, Handle, State};
 use serde::Serialize;
 
 use crate::history::{History, unix_seconds};
 
 #[derive(Serialize)]
 pub(crate) struct Info {
-    addr: SocketAddr,
+    addr: String,
     name: String,
     cluster: String,
     version: &'static str,
@@ -43,7 +42,7 @@ struct Counts {
 impl Info {
     pub(crate) fn new<I, C, B>(node: &Handle<I, C, B>, history: &History) -> Self
     where
-        I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+        I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
         C: Codec<I>,
         B: Broadcasts<I>,
     {
@@ -60,7 +59,7 @@ impl Info {
             } += 1;
         }
         Self {
-            addr: node.identity().peer_addr(),
+            addr: node.identity().endpoint().to_string(),
             name: view.me().map_or("", |me| me.name()).to_owned(),
             cluster: node.cluster(),
             version: env!("CARGO_PKG_VERSION"),

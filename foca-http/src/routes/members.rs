@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use foca_runtime::{MemberView, Peer, State, View};
+use foca_runtime::{Addressable, MemberView, State, View};
 use http::Response;
 
 use crate::body::{Body, build_response};
@@ -19,7 +19,7 @@ const STATES: [(&str, State); 4] = [
 
 pub(crate) fn members<I>(view: &View<I>, mut params: Params) -> Result<Response<Body>, Problem>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
     let states = params
         .take("state")
@@ -43,14 +43,14 @@ where
 /// ```
 pub fn member_list<I>(view: &View<I>, filters: Vec<Filter>) -> Body
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
     list(view, STATES.map(|(_, state)| state).to_vec(), filters)
 }
 
 fn list<I>(view: &View<I>, states: Vec<State>, filters: Vec<Filter>) -> Body
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
     let is_selected = move |member: &Arc<MemberView<I>>| {
         states.contains(&member.state) && Filter::all_match(&filters, member)

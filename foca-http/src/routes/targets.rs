@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use foca_runtime::{MemberView, Peer, State, View};
+use foca_runtime::{Address as _, Addressable, MemberView, State, View};
 use http::Response;
 use serde::Serialize;
 
@@ -21,7 +21,7 @@ struct Group {
 
 /// The source of a member's scrape address.
 enum TargetSource {
-    /// The member's IP address with this port.
+    /// The member's IP address with this port. Members without one are skipped.
     Port(u16),
     /// The value of the tag with this key.
     Tag(String),
@@ -31,7 +31,7 @@ enum TargetSource {
 /// as down.
 pub(crate) fn targets<I>(view: &View<I>, mut params: Params) -> Result<Response<Body>, Problem>
 where
-    I: Peer<Addr: Send + Sync> + Send + Sync + 'static,
+    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
 {
     let source = match (params.take("port"), params.take("addr")) {
         (Some(port), None) => {
@@ -69,10 +69,12 @@ where
     ))
 }
 
-fn group<I: Peer>(member: &MemberView<I>, source: &TargetSource) -> Option<Group> {
-    let addr = member.id.peer_addr();
+fn group<I: Addressable>(member: &MemberView<I>, source: &TargetSource) -> Option<Group> {
+    let addr = member.id.endpoint();
     let target = match source {
-        TargetSource::Port(port) => SocketAddr::new(addr.ip(), *port).to_string(),
+        TargetSource::Port(port) => {
+            SocketAddr::new(member.id.addr().to_socket_addr()?.ip(), *port).to_string()
+        }
         TargetSource::Tag(key) => member.tag(key).to_owned(),
     };
     let own = [

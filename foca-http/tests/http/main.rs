@@ -3,6 +3,7 @@
 #[cfg(unix)]
 mod custom_service;
 mod health;
+mod keyed;
 mod limits;
 mod routes;
 mod support;
