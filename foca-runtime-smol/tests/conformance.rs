@@ -1,5 +1,7 @@
 //! The conformance suite on smol and on async-std.
 
+mod transport;
+
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;

@@ -1,4 +1,6 @@
-//! The conformance suite on the current-thread and multi-thread runtimes.
+//! The conformance suite on the current-thread and multi-thread runtimes, and custom transports.
+
+mod transport;
 
 use std::future::Future;
 use std::io;
