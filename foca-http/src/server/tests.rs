@@ -108,7 +108,7 @@ fn stalled_stream_reports_lost_events() {
     stream.read_exact(&mut [0; 12]).expect("response");
     for n in 0..20_000 {
         let member = MemberSnapshot {
-            addr: ([10, 0, 0, 1], 7_000).into(),
+            addr: "10.0.0.1:7000".to_owned(),
             name: format!("member {n}"),
             tags: Tags::new(std::iter::empty()),
         };

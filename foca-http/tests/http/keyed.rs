@@ -41,7 +41,7 @@ fn routes_name_members_by_key() {
     assert_eq!(get(addr, "/v1/info").json()["addr"], "01".repeat(32));
     let listed = format!("\"addr\":\"{}\"", "ab".repeat(32));
     wait("/v1/members", &listed);
-    wait("/v1/events", &listed);
+    wait("/v1/events?since=60&follow=false", &listed);
     wait("/v1/targets?addr=scrape", "two:80");
     wait("/metrics", "foca_members{state=\"alive\"} 2");
     // A key has no IP address to combine with a port.
@@ -50,5 +50,5 @@ fn routes_name_members_by_key() {
         serde_json::json!([])
     );
     peer.leave();
-    wait("/v1/events", "\"left\"");
+    wait("/v1/events?since=60&follow=false", "\"left\"");
 }
