@@ -31,6 +31,10 @@ impl Resolver {
     ) -> Self {
         Self(Arc::new(resolve))
     }
+
+    pub(crate) fn resolve(&self, name: &str) -> io::Result<Vec<SocketAddr>> {
+        (self.0)(name)
+    }
 }
 
 impl Default for Resolver {
@@ -88,7 +92,7 @@ impl Lookup {
             };
             let thread = thread::Builder::new().name("foca-names".to_owned());
             let _ = thread.spawn(move || {
-                pending.found = Some((resolver.0)(&pending.name));
+                pending.found = Some(resolver.resolve(&pending.name));
                 // Dropping reports the result, even after a panic or if the thread cannot be
                 // spawned.
                 drop(pending);
@@ -96,9 +100,14 @@ impl Lookup {
         }
     }
 
+    /// Returns whether [`poll`](Self::poll) has returned the results of all started lookups.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.running.is_empty()
+    }
+
     /// Returns the next completed lookup, or registers the waker of `cx`.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Option<Completed> {
-        if self.running.is_empty() {
+        if self.is_idle() {
             return None;
         }
         let next = |results: &mut Vec<Completed>| results.pop().map_or(Poll::Pending, Poll::Ready);

@@ -1,11 +1,14 @@
 //! Parsing and validation of seed addresses and host names.
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 use crate::io::advertised_addr::describe_non_unicast;
 use crate::macros::impl_error;
+
+/// The UDP port of bind and seed addresses that name none. See [`Addresses`](crate::Addresses).
+pub const PORT_DEFAULT: u16 = 7946;
 
 /// The address or host name of a member to join through, such as `10.0.0.5:7000`, `[::1]:7000` or
 /// `cache.default.svc:7000`.
@@ -83,6 +86,21 @@ fn invalid(problem: &str) -> SeedError {
 }
 
 impl Seed {
+    /// Parses a seed whose port is optional and defaults to 7946. An IPv6 address needs brackets
+    /// only before a port.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `text` is neither `HOST` nor `HOST:PORT`, or does not identify a single host.
+    pub fn with_default_port(text: &str) -> Result<Self, SeedError> {
+        match parse_ip(text) {
+            Some(ip) => SocketAddr::new(ip, PORT_DEFAULT).to_string().parse(),
+            // A lone number is more likely a port than an abbreviated IPv4 address.
+            None if text.contains(':') || is_numeric(text) => text.parse(),
+            None => format!("{text}:{PORT_DEFAULT}").parse(),
+        }
+    }
+
     /// Returns the socket address, or `None` if the seed is a host name.
     #[must_use]
     pub const fn addr(&self) -> Option<SocketAddr> {
@@ -135,8 +153,16 @@ impl fmt::Display for SeedError {
 
 impl_error!(SeedError, InvalidInput);
 
+/// Parses an IP address. Brackets around an IPv6 address are optional.
+pub(crate) fn parse_ip(text: &str) -> Option<IpAddr> {
+    match text.strip_prefix('[') {
+        Some(rest) => rest.strip_suffix(']')?.parse().ok().map(IpAddr::V6),
+        None => text.parse().ok(),
+    }
+}
+
 /// Returns whether `host` has only digits and dots, so that resolvers parse it as an address.
-fn is_numeric(host: &str) -> bool {
+pub(crate) fn is_numeric(host: &str) -> bool {
     host.bytes()
         .all(|byte| byte.is_ascii_digit() || byte == b'.')
 }
@@ -184,8 +210,8 @@ fn is_short_ipv4(host: &str) -> bool {
 mod tests {
     use super::*;
 
-    const V4: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 1);
-    const V6: SocketAddr = SocketAddr::new(std::net::IpAddr::V6(std::net::Ipv6Addr::LOCALHOST), 1);
+    const V4: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 1);
+    const V6: SocketAddr = SocketAddr::new(IpAddr::V6(std::net::Ipv6Addr::LOCALHOST), 1);
 
     fn parse(text: &str) -> Result<Seed, SeedError> {
         text.parse()
@@ -200,6 +226,23 @@ mod tests {
             "a.b-c.example:1",
         ] {
             assert_eq!(parse(text).expect(text).to_string(), text);
+        }
+    }
+
+    #[test]
+    fn port_can_be_optional() {
+        for (text, expected) in [
+            ("seed", "seed:7946"),
+            ("seed:1", "seed:1"),
+            ("10.0.0.5", "10.0.0.5:7946"),
+            ("fd00::5", "[fd00::5]:7946"),
+            ("[fd00::5]", "[fd00::5]:7946"),
+            ("[fd00::5]:1", "[fd00::5]:1"),
+        ] {
+            assert_eq!(Seed::with_default_port(text), parse(expected));
+        }
+        for text in ["", "8000", "10.0.5", "seed:", "0.0.0.0", "::", "[seed]"] {
+            assert!(Seed::with_default_port(text).is_err(), "{text}");
         }
     }
 

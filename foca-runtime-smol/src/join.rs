@@ -1,0 +1,31 @@
+//! Node startup in one call.
+
+use std::io;
+use std::thread::JoinHandle;
+
+use foca_runtime::{Addresses, Broadcasts, Handle, NodeConfig, NodeId, PostcardCodec};
+
+use crate::{bind, spawn};
+
+/// Binds a socket, determines the advertised address, and spawns a node on a dedicated thread.
+///
+/// `configure` sets everything except the addresses, such as the cluster name and the secret. This
+/// waits only if the advertised address depends on a seed that does not resolve or has no route
+/// yet; see [`Addresses::advertised`]. Dropping the future stops waiting and releases the port.
+///
+/// [`spawn`] describes the result. Use it with [`bind`] for a custom identity or codec.
+///
+/// # Errors
+///
+/// Fails if the addresses or the configuration are invalid, or if the socket cannot be bound.
+pub async fn join<B>(
+    addresses: Addresses,
+    configure: impl FnOnce(NodeConfig<NodeId, PostcardCodec>) -> NodeConfig<NodeId, PostcardCodec, B>,
+) -> io::Result<(Handle<NodeId, PostcardCodec, B>, JoinHandle<io::Result<()>>)>
+where
+    B: Broadcasts<NodeId, Key: Send> + Send + 'static,
+{
+    let io = bind(addresses.bind_addr()?)?;
+    let addr = addresses.advertised(io.local_addr()?).await?;
+    spawn(io, configure(addresses.node_config(addr)))
+}

@@ -1,0 +1,258 @@
+//! The bind, advertised and seed addresses of a node, with defaults and detection.
+
+pub(crate) mod error;
+mod interfaces;
+mod parse;
+mod route;
+
+use std::fmt;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use foca_codec::PostcardCodec;
+
+use crate::address::error::AddressError;
+use crate::address::interfaces::Selector;
+use crate::address::parse::Advertise;
+use crate::io::advertised_addr::advertised;
+use crate::join::resolver::Resolver;
+use crate::join::seed::PORT_DEFAULT;
+use crate::{NodeConfig, NodeId, Seed};
+
+/// Where a node listens, the address it advertises to peers, and its seeds.
+///
+/// Pass it to `join` of `foca-runtime-tokio` or `foca-runtime-smol`. The same value works on every
+/// host of a cluster, because the advertised address can be detected:
+///
+/// | `bind` | `advertise` | listens on | advertises |
+/// |---|---|---|---|
+/// | | | `127.0.0.1:7946` | the same |
+/// | `10.0.0.5` | | `10.0.0.5:7946` | the same |
+/// | `0.0.0.0` or `::` | | that wildcard | the local address that routes to the seeds |
+/// | | `10.0.0.5` or `fd00::5` | the wildcard of that IP family | that address |
+/// | | `eth0` or `10.0.0.0/8` | the wildcard of that IP family | the matching local address |
+///
+/// ```
+/// # use foca_runtime::Addresses;
+/// let addrs = Addresses::new().bind("0.0.0.0")?.seeds(["seed.example.org"])?;
+/// assert_eq!(addrs.bind_addr()?.port(), 7946);
+/// # Ok::<(), std::io::Error>(())
+/// ```
+#[derive(Clone, Default)]
+#[must_use]
+pub struct Addresses {
+    bind: Option<SocketAddr>,
+    advertise: Option<Advertise>,
+    seeds: Vec<Seed>,
+    seed_names: Vec<String>,
+    resolver: Resolver,
+    route_timeout: Option<Duration>,
+}
+
+impl Addresses {
+    /// Creates the addresses of a node on `127.0.0.1:7946`, without seeds.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the address to listen on, as `IP` or `IP:PORT`. The port defaults to 7946, and port 0
+    /// picks a free one.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`AddressError::Invalid`] if `addr` has another form.
+    pub fn bind(mut self, addr: &str) -> Result<Self, AddressError> {
+        self.bind = Some(parse::bind(addr)?);
+        Ok(self)
+    }
+
+    /// Sets the address that peers send to: `IP`, `IP:PORT`, an interface such as `eth0`, or a
+    /// subnet such as `10.0.0.0/8`. The port defaults to the bound port.
+    ///
+    /// An interface or subnet must match exactly one local address of the socket's IP family.
+    /// Without [`bind`](Self::bind), an interface uses the family of the first seed that is an IP
+    /// address, or else IPv4 if it has such an address.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`AddressError::Invalid`] if `addr` has another form.
+    pub fn advertise(mut self, addr: &str) -> Result<Self, AddressError> {
+        self.advertise = Some(parse::advertise(addr)?);
+        Ok(self)
+    }
+
+    /// Adds seeds, as `HOST` or `HOST:PORT`. The port defaults to 7946.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`AddressError::Invalid`] if a seed has another form.
+    pub fn seeds(
+        mut self,
+        seeds: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<Self, AddressError> {
+        for text in seeds {
+            let text = text.as_ref();
+            let seed = Seed::with_default_port(text);
+            self.seeds
+                .push(seed.map_err(|error| AddressError::invalid(text, error))?);
+        }
+        Ok(self)
+    }
+
+    /// Adds seed names that are passed to the [`resolver`](Self::resolver) without validation.
+    pub fn seed_names(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.seed_names.extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    /// Replaces the system resolver, like [`NodeConfig::resolver`].
+    pub fn resolver(
+        mut self,
+        resolve: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
+    ) -> Self {
+        self.resolver = Resolver::new(resolve);
+        self
+    }
+
+    /// Limits how long [`advertised`](Self::advertised) retries while no seed resolves or has a
+    /// route. The default is no limit. Each attempt, of which there is at least one, takes up to
+    /// two seconds.
+    pub fn route_timeout(mut self, timeout: Duration) -> Self {
+        self.route_timeout = Some(timeout);
+        self
+    }
+
+    /// Returns the address to bind the socket to.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it depends on an interface that does not have exactly one address.
+    pub fn bind_addr(&self) -> Result<SocketAddr, AddressError> {
+        let (ip, port) = match (self.bind, &self.advertise) {
+            (Some(bind), _) => return Ok(bind),
+            (None, None) => return Ok((Ipv4Addr::LOCALHOST, PORT_DEFAULT).into()),
+            (None, Some(Advertise::Addr(addr))) => (addr.ip(), addr.port()),
+            (None, Some(Advertise::Local(Selector::Subnet { ip, .. }))) => (*ip, 0),
+            (None, Some(Advertise::Local(selector))) => {
+                let seed = self.seeds.iter().find_map(Seed::addr);
+                (selector.select(seed.map(|seed| seed.ip()))?, 0)
+            }
+        };
+        let wildcard = match ip {
+            IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+            IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+        };
+        let port = if port == 0 { PORT_DEFAULT } else { port };
+        Ok(SocketAddr::new(wildcard, port))
+    }
+
+    /// Validates the addresses for a socket bound to `bound`, without waiting. Returns the address
+    /// to advertise, or `None` if it depends on the routes to the seeds.
+    ///
+    /// # Errors
+    ///
+    /// Fails if peers could not send to the advertised address, if an interface or subnet does not
+    /// match exactly one address, or if the socket can never reach a seed.
+    pub fn check(&self, bound: SocketAddr) -> Result<Option<SocketAddr>, AddressError> {
+        let named = match &self.advertise {
+            Some(Advertise::Addr(addr)) => Some(*addr),
+            Some(Advertise::Local(selector)) => {
+                Some(SocketAddr::new(selector.select(Some(bound.ip()))?, 0))
+            }
+            None => None,
+        };
+        let is_known = named.is_some() || !bound.ip().is_unspecified();
+        let addr = is_known.then(|| advertised(bound, named)).transpose();
+        let addr = addr.map_err(AddressError::Advertised)?;
+        for seed in &self.seeds {
+            seed.check(bound).map_err(|error| AddressError::Seed {
+                seed: seed.clone(),
+                error,
+            })?;
+        }
+        Ok(addr)
+    }
+
+    /// Returns the address to advertise for a socket bound to `bound`. Works on any executor, and
+    /// is cancel safe.
+    ///
+    /// For a wildcard without [`advertise`](Self::advertise), it is the source address of the
+    /// routes to the seeds. While no seed resolves or has a route, this logs a warning and retries.
+    /// Loopback seeds are skipped. If there are no others, the host must have exactly one address
+    /// besides loopback. Nothing is sent to the seeds.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`check`](Self::check), if several addresses qualify, or after the
+    /// [`route_timeout`](Self::route_timeout).
+    pub async fn advertised(&self, bound: SocketAddr) -> Result<SocketAddr, AddressError> {
+        if let Some(addr) = self.check(bound)? {
+            return Ok(addr);
+        }
+        let hosts = self.seeds.iter().filter(|seed| seed.addr().is_none());
+        let detection = route::Detection {
+            bound,
+            addrs: self.seeds.iter().filter_map(Seed::addr).collect(),
+            names: hosts
+                .map(Seed::to_string)
+                .chain(self.seed_names.iter().cloned())
+                .collect(),
+            timeout: self.route_timeout,
+        };
+        let ip = detection.run(self.resolver.clone()).await?;
+        Ok(SocketAddr::new(ip, bound.port()))
+    }
+
+    /// Returns the configuration of a node that starts now, advertises `addr` and joins through
+    /// these seeds.
+    pub fn node_config(self, addr: SocketAddr) -> NodeConfig<NodeId, PostcardCodec> {
+        let resolver = self.resolver;
+        NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
+            .join_through(self.seeds)
+            .seed_names(self.seed_names)
+            .resolver(move |name| resolver.resolve(name))
+    }
+}
+
+impl fmt::Debug for Addresses {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Addresses")
+            .field("bind", &self.bind)
+            .field("advertise", &self.advertise)
+            .field("seeds", &self.seeds)
+            .field("seed_names", &self.seed_names)
+            .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_addresses_and_ports_have_defaults() {
+        for (bind, advertise, bound, advertised) in [
+            (None, None, "127.0.0.1:7946", "127.0.0.1:7946"),
+            (Some("10.0.0.5"), None, "10.0.0.5:7946", "10.0.0.5:7946"),
+            (Some("[::1]"), None, "[::1]:7946", "[::1]:7946"),
+            (None, Some("10.0.0.5"), "0.0.0.0:7946", "10.0.0.5:7946"),
+            (None, Some("10.0.0.5:0"), "0.0.0.0:7946", "10.0.0.5:7946"),
+            (None, Some("10.0.0.5:9"), "0.0.0.0:9", "10.0.0.5:9"),
+            (None, Some("fd00::5"), "[::]:7946", "[fd00::5]:7946"),
+            (Some("[::]:9"), Some("[fd00::5]"), "[::]:9", "[fd00::5]:9"),
+            (Some("::"), Some("[fd00::5]:9"), "[::]:7946", "[fd00::5]:9"),
+        ] {
+            let mut addrs = Addresses::new();
+            if let Some(bind) = bind {
+                addrs = addrs.bind(bind).expect(bind);
+            }
+            if let Some(advertise) = advertise {
+                addrs = addrs.advertise(advertise).expect(advertise);
+            }
+            let found = addrs.bind_addr().expect(bound);
+            assert_eq!(found.to_string(), bound);
+            assert_eq!(addrs.check(found).expect(bound), advertised.parse().ok());
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Detection of the advertised address from the routes to the seeds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::poll_fn;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::task::{Context, Poll};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::address::error::AddressError;
+use crate::address::interfaces::{self, Selector};
+use crate::io::advertised_addr::advertised;
+use crate::join::resolver::{ADDRS_PER_NAME_MAX, Lookup, Resolver, reachable};
+use crate::log_throttle::LOG_INTERVAL;
+use crate::notify::{Watch, Watched};
+
+/// How long an attempt waits for lookups. Slower ones count towards a later attempt, so that one
+/// unresponsive name does not delay startup.
+const LOOKUP_WAIT: Duration = Duration::from_secs(2);
+
+/// Bounds of the exponential backoff between attempts.
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
+const BACKOFF_MAX: Duration = Duration::from_secs(4);
+
+/// The latest result for each seed name.
+type Resolved = BTreeMap<String, io::Result<Vec<SocketAddr>>>;
+
+/// The inputs of address detection for a socket bound to a wildcard address.
+pub(super) struct Detection {
+    pub(super) bound: SocketAddr,
+    pub(super) addrs: Vec<SocketAddr>,
+    pub(super) names: Vec<String>,
+    pub(super) timeout: Option<Duration>,
+}
+
+impl Detection {
+    /// Returns the local address that routes to the seeds, retrying while there is none.
+    pub(super) async fn run(self, resolver: Resolver) -> Result<IpAddr, AddressError> {
+        let start = Instant::now();
+        let mut lookup = Lookup::new(resolver);
+        let mut backoff = BACKOFF_MIN;
+        let mut next_warning = start;
+        loop {
+            let resolved = self.resolve(&mut lookup).await;
+            let error = match self.select(resolved) {
+                Err(error @ AddressError::NoRoute { .. }) => error,
+                outcome => return outcome,
+            };
+            let timeout = self.timeout.unwrap_or(Duration::MAX);
+            let remaining = timeout.saturating_sub(start.elapsed());
+            if remaining.is_zero() {
+                return Err(error);
+            }
+            if Instant::now() >= next_warning {
+                next_warning = Instant::now() + LOG_INTERVAL;
+                tracing::warn!("{error}, will retry");
+            }
+            let Some(timer) = Timer::start(backoff.min(remaining)) else {
+                return Err(error);
+            };
+            poll_fn(|cx| timer.poll(cx)).await;
+            backoff = BACKOFF_MAX.min(backoff * 2);
+        }
+    }
+
+    /// Looks up all names, and returns the results that arrive within `LOOKUP_WAIT`.
+    async fn resolve(&self, lookup: &mut Lookup) -> Resolved {
+        let mut resolved = Resolved::new();
+        if self.names.is_empty() {
+            return resolved;
+        }
+        lookup.start(self.names.clone());
+        let timer = Timer::start(LOOKUP_WAIT);
+        poll_fn(|cx| {
+            while let Some((name, found)) = lookup.poll(cx) {
+                resolved.insert(name, found);
+            }
+            match &timer {
+                Some(timer) if !lookup.is_idle() => timer.poll(cx),
+                Some(_) | None => Poll::Ready(()),
+            }
+        })
+        .await;
+        resolved
+    }
+
+    /// Returns the source address that all routes to the seeds share.
+    fn select(&self, mut resolved: Resolved) -> Result<IpAddr, AddressError> {
+        let mut first_error = None;
+        let mut failed = |seed: String, error| {
+            first_error.get_or_insert(AddressError::NoRoute { seed, error });
+        };
+        let mut seeds = self.addrs.clone();
+        for name in BTreeSet::from_iter(&self.names) {
+            let pending = || Err(io::Error::new(ErrorKind::TimedOut, "the lookup is pending"));
+            let found = resolved.remove(name).unwrap_or_else(pending);
+            match found.and_then(|addrs| reachable(self.bound, addrs)) {
+                Ok(addrs) => seeds.extend(addrs.into_iter().take(ADDRS_PER_NAME_MAX)),
+                Err(error) => failed(name.clone(), error),
+            }
+        }
+        // Many hosts resolve their own name to loopback.
+        seeds.retain(|seed| !seed.ip().to_canonical().is_loopback());
+        let mut sources = BTreeSet::new();
+        for seed in seeds {
+            match source_ip(self.bound.ip(), seed) {
+                Ok(ip) => drop(sources.insert(ip)),
+                Err(error) => failed(seed.to_string(), error),
+            }
+        }
+        match (sources.first(), first_error) {
+            (Some(ip), _) if sources.len() == 1 => Ok(*ip),
+            (Some(_), _) => {
+                let mut candidates = interfaces::list()?;
+                candidates.retain(|addr| sources.contains(&addr.ip));
+                Err(AddressError::Ambiguous(candidates))
+            }
+            (None, Some(error)) => Err(error),
+            (None, None) => Selector::External.select(Some(self.bound.ip())),
+        }
+    }
+}
+
+/// Returns the source address of datagrams to `seed`. Connecting a UDP socket sends nothing.
+fn source_ip(wildcard: IpAddr, seed: SocketAddr) -> io::Result<IpAddr> {
+    let socket = UdpSocket::bind((wildcard, 0))?;
+    socket.connect(seed)?;
+    let source = socket.local_addr()?;
+    // Until an interface is configured, the system falls back to link-local or loopback addresses.
+    if advertised(source, None).is_err() || source.ip().is_loopback() {
+        let problem = format!("its route starts at {}", source.ip());
+        return Err(io::Error::new(ErrorKind::AddrNotAvailable, problem));
+    }
+    Ok(source.ip())
+}
+
+/// A one-shot timer on its own thread, because no executor's timers are available before the node
+/// has started.
+struct Timer(Watch<bool>);
+
+impl Timer {
+    /// Returns `None` if the thread cannot be spawned.
+    fn start(duration: Duration) -> Option<Self> {
+        let has_fired = Watched::new(false);
+        let timer = Self(has_fired.watch());
+        let thread = thread::Builder::new().name("foca-timer".to_owned());
+        let spawned = thread.spawn(move || {
+            thread::sleep(duration);
+            has_fired.change(|has_fired| *has_fired = true);
+        });
+        spawned.ok().map(|_| timer)
+    }
+
+    fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
+        self.0.poll(cx, |has_fired| match has_fired {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        })
+    }
+}
