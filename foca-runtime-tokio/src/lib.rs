@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
 
+mod join;
 mod socket;
 mod spawn;
 mod time;
@@ -8,6 +9,7 @@ mod transport;
 
 #[doc(inline)]
 pub use foca_runtime::*;
+pub use join::join;
 pub use socket::TokioIo;
 pub use spawn::{bind, spawn};
 pub use time::TokioTime;

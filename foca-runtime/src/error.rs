@@ -6,6 +6,7 @@ pub use foca_codec::KeysError;
 pub use foca_core::{AnnounceError, BroadcastError, ConfigError, IdentityError};
 pub use foca_meta::{EventError, FlushError, MetaError};
 
+pub use crate::address::error::{AddressError, InterfaceAddr};
 pub use crate::crypto::error::SecretError;
 pub use crate::driver::leave::LeaveError;
 pub use crate::driver::start_error::StartError;

@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
 
+mod address;
 mod compat;
 mod config;
 pub mod crypto;
@@ -28,6 +29,7 @@ pub mod testing;
 pub mod text;
 mod view;
 
+pub use address::Addresses;
 pub use compat::*;
 pub use config::NodeConfig;
 pub use crypto::secret::Secret;

@@ -15,6 +15,7 @@ pub use crate::driver::poll::{
 };
 pub use crate::join::resolver::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
 pub use crate::join::schedule::SEEDS_PER_ROUND_MAX;
+pub use crate::join::seed::PORT_DEFAULT;
 pub use crate::log_throttle::LOG_INTERVAL;
 pub use crate::node::probe_failures::PROBE_FAILURES_MAX;
 pub use crate::view::departed::{GONE_BYTES_MAX, GONE_MAX};
