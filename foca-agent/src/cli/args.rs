@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{
-    Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum,
+    ArgMatches, Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand,
+    ValueEnum,
 };
 
 #[cfg(unix)]
 use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
-use crate::cli::effective::{BIND_ADDR, Settings};
+use crate::cli::effective::{BIND, BIND_ADDR, Settings};
 #[cfg(unix)]
 use crate::handlers::spec::{Handler, parse_handler};
 use crate::tags::parse::parse_tag;
@@ -39,7 +41,7 @@ Examples:
 
   On a network, encrypt and authenticate traffic with a shared secret:
     foca-agent secret secret.txt
-    foca-agent run 192.0.2.7:8000 --secret-file secret.txt
+    foca-agent run 0.0.0.0 -a seed.example.org --secret-file secret.txt
 
 See 'foca-agent run --help' for all options of the agent.";
 
@@ -65,11 +67,22 @@ impl Arguments {
         let run = command
             .find_subcommand(RUN)
             .zip(matches.subcommand_matches(RUN));
+        if let (Some(file), Some((_, run))) = (&file, run)
+            && !has_address(run)
+        {
+            // Silently falling back to loopback would hide an empty or truncated file.
+            return Err(invalid_file(config_file::describe_missing(
+                &file.path, BIND, "IP:PORT",
+            )));
+        }
         let settings = run.map(|(command, run)| Settings::from_matches(command, run));
         let mut arguments = Self::from_arg_matches_mut(&mut matches)?;
         if let (Action::Run(options), Some(settings)) = (&mut arguments.action, settings) {
             options.settings = settings;
             options.file = file;
+            if let Some(bind) = options.bind.take() {
+                options.run.bind_addr = bind;
+            }
         }
         Ok(arguments)
     }
@@ -90,17 +103,21 @@ fn merge_config_file(line: &mut Vec<OsString>) -> clap::error::Result<Option<Con
     Ok(None)
 }
 
+/// Returns whether `run` was given a bind address or an advertised address.
+fn has_address(run: &ArgMatches) -> bool {
+    let is_given = |id: &&str| run.value_source(id) == Some(ValueSource::CommandLine);
+    [BIND_ADDR, BIND, "identity"].iter().any(is_given)
+}
+
 fn invalid_file(problem: String) -> clap::Error {
     clap::Error::raw(ErrorKind::ValueValidation, problem + "\n")
 }
 
-/// Returns the clap command with `BIND_ADDR` optional, because the config file may supply it.
+/// Returns the clap command with the arguments of `run` defined, for matching config keys.
 pub(crate) fn lenient() -> Command {
-    // The deferred subcommand has no arguments to modify yet, so it is replaced.
     Arguments::command().mut_subcommand(RUN, |deferred| {
         AgentOptions::augment_args(Command::new(RUN))
             .about(deferred.get_about().cloned().unwrap_or_default())
-            .mut_arg(BIND_ADDR, |argument| argument.required(false))
     })
 }
 
@@ -150,8 +167,12 @@ pub(crate) struct AgentOptions {
     #[command(flatten)]
     pub(crate) run: RunOptions,
 
-    /// TOML config file. Its keys are the long option names, and `bind` for BIND_ADDR. Command-line
-    /// options take precedence. Reloaded on SIGHUP.
+    /// The same as BIND_ADDR.
+    #[arg(long, value_name = "ADDR", conflicts_with = BIND_ADDR)]
+    bind: Option<String>,
+
+    /// TOML config file. Its keys are the long option names. Command-line options take precedence.
+    /// Reloaded on SIGHUP.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
 
@@ -257,6 +278,7 @@ impl From<RunOptions> for AgentOptions {
     fn from(run: RunOptions) -> Self {
         Self {
             run,
+            bind: None,
             config: None,
             check: false,
             log: LogFormat::Text,
@@ -312,7 +334,7 @@ pub(crate) struct SecretOptions {
     after_help = "Exits with 1 if a member does not respond, lacks a secret, or does not encrypt with the first one."
 )]
 pub(crate) struct KeysOptions {
-    /// Members to check, as HOST:PORT. Every address of a host name is checked.
+    /// Members to check, as HOST or HOST:PORT. Every address of a host name is checked.
     #[arg(value_name = "ADDR", required = true)]
     pub(crate) members: Vec<String>,
 

@@ -12,14 +12,18 @@ pub const MEMBERS_MIN: u8 = 2;
 /// Maximum size of the demo cluster.
 pub const MEMBERS_MAX: u8 = 50;
 
+/// The default `BIND_ADDR`, which lets the advertised address decide.
+pub(crate) const BIND_AUTO: &str = "auto";
+
 const RUN_EXAMPLES: &str = "\
 Examples:
   Start the first member, and a second one that joins through it:
-    foca-agent run 127.0.0.1:8000
-    foca-agent run 127.0.0.1:8001 -a 127.0.0.1:8000
+    foca-agent run
+    foca-agent run 127.0.0.1:8001 -a 127.0.0.1
 
-  Listen on all interfaces, and write the member list to a file:
-    foca-agent run 0.0.0.0:8000 -i 192.0.2.7:8000 -a seed:8000 -f members --secret-file secret
+  On every host, advertise the address that routes to the seed, or the address of an interface:
+    foca-agent run 0.0.0.0 -a seed.example.org --secret-file secret
+    foca-agent run -i eth0 -a dnssrv+_gossip._udp.example.org --secret-file secret
 
 Logs go to stderr. Set the level with RUST_LOG, such as RUST_LOG=debug or RUST_LOG=warn.
 
@@ -33,11 +37,11 @@ Exit codes:
   3  invalid address on the command line
   4  cannot bind BIND_ADDR, --http or --control, for example because the port is in use
   5  a seed has an invalid host name, or an address that the socket cannot send to
-  6  peers could not reach the advertised address: -i is missing or wrong
+  6  peers could not reach the advertised address, or it is ambiguous: see -i
   7  the file of -f, --members-json or --state is unusable, or shared with another option
   8  the secret cannot be read, written or used
   9  the tags cannot be read or used
-  130 or 143  a second SIGINT or SIGTERM interrupted the graceful leave
+  130 or 143  SIGINT or SIGTERM interrupted startup, or a second one the graceful leave
 
 Without a secret, traffic is not encrypted or authenticated. Block the port for untrusted hosts.";
 
@@ -64,18 +68,21 @@ pub enum Command {
 #[derive(Args, Clone, Debug)]
 #[command(after_help = RUN_EXAMPLES)]
 pub struct RunOptions {
-    /// UDP address to bind, such as 127.0.0.1:8000. Port 0 picks a free port.
-    #[arg(value_name = "BIND_ADDR")]
+    /// UDP address to bind, as IP or IP:PORT. The port defaults to 7946, and 0 picks a free one.
+    /// `auto` is 127.0.0.1, or with -i the wildcard address of the same IP family.
+    #[arg(value_name = "BIND_ADDR", default_value = BIND_AUTO)]
     pub bind_addr: String,
 
-    /// Seed to join through, as HOST:PORT. Can be repeated. A seed is retried while it is not in
-    /// the cluster. Host names are resolved on each attempt and need not exist yet. The agent's own
-    /// address is allowed.
-    #[arg(short, long, value_name = "ADDR")]
+    /// Seed to join through, as HOST, HOST:PORT or dnssrv+NAME for SRV records. The port defaults
+    /// to 7946. Can be repeated. A seed is retried while it is not in the cluster. Names are
+    /// resolved on each attempt and need not exist yet. The agent's own address is allowed.
+    #[arg(short, long, visible_alias = "join", value_name = "ADDR")]
     pub announce: Vec<String>,
 
-    /// Address to advertise to peers, if it differs from BIND_ADDR. Port 0 means the bound port.
-    #[arg(short, long, value_name = "ADDR")]
+    /// Address to advertise to peers: IP, IP:PORT, an interface such as eth0, or a subnet such as
+    /// 10.0.0.0/8. The port defaults to the bound port. Without this option the agent advertises
+    /// BIND_ADDR, or if that is 0.0.0.0 or ::, the local address that routes to the seeds.
+    #[arg(short, long, visible_alias = "advertise", value_name = "ADDR")]
     pub identity: Option<String>,
 
     /// Write the addresses of the active members, including this agent, to this file: sorted, one

@@ -1,7 +1,7 @@
 //! The TOML config file. Keys are translated into command-line arguments, so that clap validates
 //! both in the same way.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -54,7 +54,13 @@ impl ConfigFile {
         } = &mut failure
         {
             let name = option.split_once("--").map_or(BIND, |(_, name)| name);
-            if self.arguments.contains(&argument(name, text).into()) {
+            let alias = match name {
+                "announce" => "join",
+                "identity" => "advertise",
+                name => name,
+            };
+            let is_here = |name: &&str| self.arguments.contains(&argument(name, text).into());
+            if let Some(name) = [name, alias].into_iter().find(is_here) {
                 *problem += &format!("; correct {name} in {}", self.path.display());
             }
         }
@@ -146,7 +152,7 @@ impl<'a> Parser<'a> {
     fn arguments(&mut self) -> Result<Vec<OsString>, Diagnostic> {
         let mut entries: Vec<_> = self.root.iter().collect();
         entries.sort_by_key(|(key, _)| key.span().start);
-        let mut seen = BTreeSet::new();
+        let mut seen = BTreeMap::new();
         let mut arguments = Vec::new();
         for (key, value) in entries {
             let name = normalize(key.get_ref());
@@ -159,8 +165,11 @@ impl<'a> Parser<'a> {
             let Some(option) = self.option(&name) else {
                 return Err(diagnostic(self.unknown_key(&name, value)));
             };
-            if !seen.insert(name.clone()) {
-                return Err(diagnostic(format!("duplicate key {name}")));
+            if let Some(earlier) = seen.insert(option.get_id(), name.clone()) {
+                return Err(diagnostic(match earlier == name {
+                    true => format!("duplicate key {name}"),
+                    false => format!("{name} and {earlier} are the same option: remove one"),
+                }));
             }
             let mut values = self.values(&name, option, key, value)?;
             self.validate(&name, &values).map_err(diagnostic)?;
@@ -177,13 +186,13 @@ impl<'a> Parser<'a> {
 
     fn option(&self, name: &str) -> Option<&'a Arg> {
         self.options()
-            .find(|option| settings::key(option) == Some(name))
+            .find(|option| settings::keys(option).any(|key| key == name))
     }
 
     /// Returns the top-level option that a key inside a table resembles, if any.
     fn misplaced_option(&self, key: &Key<'_>) -> Option<&'a str> {
         let letters = normalize(key.get_ref()).replace('-', "");
-        let names = self.options().filter_map(settings::key);
+        let names = self.options().flat_map(settings::keys);
         names
             .filter(|name| !COMMAND_LINE_ONLY.contains(name))
             .find(|name| name.replace('-', "") == letters)
@@ -267,7 +276,7 @@ impl<'a> Parser<'a> {
         if name == BIND && text.starts_with('-') {
             return Err(Diagnostic::new(
                 start,
-                "bind must be IP:PORT, such as \"0.0.0.0:7946\"",
+                "bind must be IP:PORT or IP, such as \"0.0.0.0:7946\"",
             ));
         }
         if is_path && DISABLING.contains(&&*text) && (name, &*text) != ("control", "none") {
@@ -392,7 +401,9 @@ impl<'a> Parser<'a> {
                 !tag.split_once('=')
                     .is_some_and(|(key, _)| given.contains(key.trim()))
             });
-        } else if self.given.value_source(id) == Some(ValueSource::CommandLine) {
+        } else if self.given.value_source(id) == Some(ValueSource::CommandLine)
+            || (name == BIND && self.given.contains_id(BIND))
+        {
             // A service unit may pass `--name` without the operator being aware of it.
             if name == "name"
                 && let Some(given) = self.given.get_one::<String>(id)
@@ -426,14 +437,14 @@ pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
     else {
         return None;
     };
-    let (name, example) = match missing.first()?.strip_prefix("--") {
-        Some(option) => (option.split(' ').next()?, "..."),
-        None => (BIND, "IP:PORT"),
-    };
-    Some(format!(
-        "{}: {name} is missing: add {name} = \"{example}\" above the first table",
-        path.display()
-    ))
+    let name = missing.first()?.strip_prefix("--")?.split(' ').next()?;
+    Some(describe_missing(path, name, "..."))
+}
+
+/// Describes a key that the config file at `path` lacks.
+pub(crate) fn describe_missing(path: &Path, name: &str, example: &str) -> String {
+    let path = path.display();
+    format!("{path}: {name} is missing: add {name} = \"{example}\" above the first table")
 }
 
 /// Returns the message of a clap error on one line, without the usage text.
@@ -506,6 +517,22 @@ mod tests {
         let line = ["0.0.0.0:2", "-a", "c:3", "--tag", "role=db", "--cluster=x"];
         let left = ["--secret-file=/x", "--tag=rack=7"];
         assert_eq!(read(&text, &line).expect("valid"), left);
+    }
+
+    #[test]
+    fn aliases_are_the_same_option() {
+        let text = "bind = '::'\njoin = ['a']\nadvertise = 'eth0'";
+        let expected = ["::", "--join=a", "--advertise=eth0"];
+        assert_eq!(read(text, &[]).expect("valid"), expected);
+        let line = ["--bind", "::1", "-a", "b", "--identity", "eth1"];
+        assert_eq!(read(text, &line), Ok(Vec::new()));
+        let error = read("announce = 'a'\njoin = 'b'", &[]).expect_err("a duplicate");
+        assert_eq!(
+            error,
+            "2:1: join and announce are the same option: remove one"
+        );
+        let tags = load("[tag]\njoin = 'a'\nadvertise = 'b'", &[]).expect("valid tags");
+        assert_eq!((tags.arguments.len(), tags.warnings.len()), (2, 2));
     }
 
     #[test]
@@ -651,6 +678,7 @@ mod tests {
                 tags.iter()
                     .map(|(key, value)| format!("--tag={key}={value}")),
             );
+            expected.push("auto".to_owned());
             let saved = text_file::decode(&random.save(&text)).unwrap();
             let mut arguments = read(&saved, &[]).expect(&saved);
             arguments.sort();

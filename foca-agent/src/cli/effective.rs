@@ -10,7 +10,7 @@ pub(crate) const BIND_ADDR: &str = "bind_addr";
 pub(crate) const TAG: &str = "tag";
 pub(crate) const HANDLER: &str = "handler";
 
-/// The config key of the positional `BIND_ADDR` argument.
+/// The config key of the positional `BIND_ADDR` argument, and the ID of its alias `--bind`.
 pub(crate) const BIND: &str = "bind";
 
 /// The options of `run` that have a value, including defaults.
@@ -32,6 +32,9 @@ impl Settings {
             .filter(|setting| setting.get_action().takes_values());
         let settings = options.filter_map(|option| {
             let id = option.get_id().as_str();
+            if id == BIND_ADDR && run.contains_id(BIND) {
+                return None;
+            }
             let key = key(option)?;
             let values = run
                 .get_raw(id)?
@@ -97,6 +100,12 @@ pub(crate) fn key(option: &Arg) -> Option<&str> {
         BIND_ADDR => Some(BIND),
         _ => option.get_long(),
     }
+}
+
+/// Returns the config key of an option, followed by its aliases.
+pub(crate) fn keys(option: &Arg) -> impl Iterator<Item = &str> {
+    let aliases = option.get_visible_aliases().unwrap_or_default();
+    key(option).into_iter().chain(aliases)
 }
 
 /// Renders a JSON object as a TOML inline table.

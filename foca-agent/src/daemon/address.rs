@@ -1,8 +1,9 @@
-//! Parsing and validation of the bind, advertised and seed addresses.
+//! Parsing of addresses, and their errors in terms of the command line.
 
 use std::net::SocketAddr;
 
-use foca_runtime_tokio::{AdvertisedError, Seed, SeedError};
+use foca_runtime_tokio::error::AddressError;
+use foca_runtime_tokio::{AdvertisedError, Seed};
 
 use crate::Failure;
 
@@ -24,44 +25,47 @@ pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Fa
     })
 }
 
-/// Parses a seed address.
+/// Parses a seed address, whose port is optional.
 pub(crate) fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> {
-    text.parse()
-        .map_err(|error: SeedError| Failure::BadAddress {
-            argument,
-            text: text.to_owned(),
-            problem: error.to_string(),
-        })
-}
-
-/// Rejects a seed that a socket bound to `bound` can never reach.
-pub(crate) fn check(seed: &Seed, bound: SocketAddr) -> Result<(), Failure> {
-    seed.check(bound).map_err(|error| Failure::Seed {
-        // Escaped, so that the error stays on one line.
-        seed: seed.to_string().escape_debug().to_string(),
+    Seed::with_default_port(text).map_err(|error| Failure::BadAddress {
+        argument,
+        text: text.to_owned(),
         problem: error.to_string(),
     })
 }
 
-/// Returns the address to advertise for a socket bound to `bound`.
-///
-/// # Errors
-///
-/// If peers cannot send to the address, or its family differs from the socket's.
-pub(crate) fn advertised(
-    bound: SocketAddr,
-    identity: Option<SocketAddr>,
-) -> Result<SocketAddr, Failure> {
-    foca_runtime_tokio::advertised(bound, identity).map_err(|error| {
-        let hint = match (error, identity) {
-            (AdvertisedError::Family { .. }, _) => {
-                "BIND_ADDR and -i/--identity must both be IPv4 or both IPv6"
-            }
-            (_, None) => "set -i/--identity to the address at which they reach this agent",
-            (_, Some(_)) => "set -i/--identity to a reachable address of this host",
+/// Converts an error in the value of `argument`.
+pub(crate) fn invalid(argument: &'static str, error: AddressError) -> Failure {
+    let AddressError::Invalid { text, problem } = error else {
+        return unusable(error);
+    };
+    Failure::BadAddress {
+        argument,
+        text,
+        problem,
+    }
+}
+
+/// Converts an error in validating or detecting addresses, and adds a remedy.
+pub(crate) fn unusable(error: AddressError) -> Failure {
+    if let AddressError::Seed { seed, error } = error {
+        return Failure::Seed {
+            // Escaped, so that the error stays on one line.
+            seed: seed.to_string().escape_debug().to_string(),
+            problem: error.to_string(),
         };
-        Failure::Identity(format!("{error}: {hint}"))
-    })
+    }
+    let hint = if matches!(
+        error,
+        AddressError::Advertised(AdvertisedError::Family { .. })
+    ) {
+        "BIND_ADDR and -i/--identity must both be IPv4 or both IPv6"
+    } else if matches!(error, AddressError::Ambiguous(_)) {
+        "select one with -i/--identity, by address, interface or subnet"
+    } else {
+        "set -i/--identity to a reachable address of this host"
+    };
+    Failure::Identity(format!("{error}: {hint}"))
 }
 
 /// Returns whether `seed` is the socket bound to `bound` itself.
@@ -83,7 +87,7 @@ mod tests {
     #[test]
     fn errors_name_the_flag_to_change() {
         for (bound, identity, hint) in [
-            ("0.0.0.0:8000", None, "set -i/--identity to the address"),
+            ("224.0.0.1:8000", None, "set -i/--identity to a reachable"),
             (
                 "127.0.0.1:8000",
                 Some("0.0.0.0:8000"),
@@ -95,7 +99,8 @@ mod tests {
                 "must both be IPv4",
             ),
         ] {
-            let failure = advertised(addr(bound), identity.map(addr)).expect_err(bound);
+            let error = foca_runtime_tokio::advertised(addr(bound), identity.map(addr));
+            let failure = unusable(AddressError::Advertised(error.expect_err(bound)));
             assert_eq!(failure.exit_code(), 6);
             assert!(failure.to_string().contains(hint), "{failure}");
         }

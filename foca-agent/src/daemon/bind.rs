@@ -1,121 +1,155 @@
 //! Binding of the node's UDP socket.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
-use foca_runtime_tokio::{Seed, TokioIo};
+use foca_runtime_tokio::error::AddressError;
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioIo};
 use tracing::{info, warn};
 
-use crate::daemon::address;
+use crate::cli::compat::BIND_AUTO;
+use crate::daemon::address::{self, invalid, unusable};
 use crate::daemon::node::bind_to;
 use crate::util::names::members;
-use crate::{Failure, RunOptions};
+use crate::{Failure, RunOptions, srv};
 
-/// A bound UDP socket with its validated addresses.
-pub(crate) struct Endpoint {
-    pub(crate) socket: TokioIo,
-    /// The socket's local address.
-    pub(crate) bound: SocketAddr,
-    /// The address advertised to peers.
-    pub(crate) addr: SocketAddr,
-    /// The seeds, excluding this node.
-    pub(crate) seeds: Vec<Seed>,
-}
+const ANNOUNCE: &str = "-a/--announce";
 
 /// The bind, advertised and seed addresses from the options.
 pub(crate) struct Addresses {
-    bind: SocketAddr,
-    identity: Option<SocketAddr>,
+    inner: foca_runtime_tokio::Addresses,
+    /// The address to bind, or the socket's local address once it is bound.
+    local: SocketAddr,
+    /// Excludes this node once the socket is bound.
     seeds: Vec<Seed>,
+    srv_seeds: Vec<String>,
 }
 
 impl Addresses {
     pub(crate) fn parse(options: &RunOptions) -> Result<Self, Failure> {
-        let bind = address::parse("BIND_ADDR", &options.bind_addr)?;
-        let identity = options
-            .identity
-            .as_deref()
-            .map(|text| address::parse("-i/--identity", text))
-            .transpose()?;
-        let seeds = options
-            .announce
-            .iter()
-            .map(|text| address::seed("-a/--announce", text));
+        let mut inner = foca_runtime_tokio::Addresses::new().resolver(srv::resolve);
+        if options.bind_addr != BIND_AUTO {
+            inner = inner
+                .bind(&options.bind_addr)
+                .map_err(|error| invalid("BIND_ADDR", error))?;
+        }
+        if let Some(text) = &options.identity {
+            inner = inner
+                .advertise(text)
+                .map_err(|error| invalid("-i/--identity", error))?;
+        }
+        let mut seeds = Vec::new();
+        let mut srv_seeds = Vec::new();
+        for text in &options.announce {
+            if text.starts_with(srv::PREFIX) {
+                srv::check(ANNOUNCE, text)?;
+                srv_seeds.push(text.clone());
+            } else {
+                seeds.push(address::seed(ANNOUNCE, text)?);
+            }
+        }
+        let inner = inner
+            .seed_names(&srv_seeds)
+            .seeds(seeds.iter().map(Seed::to_string))
+            .map_err(unusable)?;
         Ok(Self {
-            bind,
-            identity,
-            seeds: seeds.collect::<Result<_, Failure>>()?,
+            local: inner.bind_addr().map_err(unusable)?,
+            inner,
+            seeds,
+            srv_seeds,
         })
     }
 
-    /// Validates the addresses against a socket bound to `bound`, and returns the advertised one.
-    fn advertised(&self, bound: SocketAddr) -> Result<SocketAddr, Failure> {
-        let addr = address::advertised(bound, self.identity)?;
-        for seed in &self.seeds {
-            address::check(seed, bound)?;
-        }
-        Ok(addr)
-    }
-
     pub(crate) const fn bind_addr(&self) -> SocketAddr {
-        self.bind
+        self.local
     }
 
-    /// Validates the addresses without binding, and returns the advertised one.
-    pub(crate) fn check(&self) -> Result<SocketAddr, Failure> {
-        let mut bound = self.bind;
+    /// Validates the addresses without binding, and returns the advertised one. Returns `None`
+    /// where [`advertised`](Self::advertised) would wait.
+    pub(crate) async fn check(&self) -> Result<Option<SocketAddr>, Failure> {
+        let mut bound = self.local;
         if bound.port() == 0 {
             // Stands in for the port that the OS will assign.
             bound.set_port(1);
         }
-        let addr = self.advertised(bound)?;
+        let once = self.inner.clone().route_timeout(Duration::ZERO);
+        let addr = match once.advertised(bound).await {
+            Ok(addr) => Some(addr),
+            Err(error @ AddressError::NoRoute { .. }) => {
+                warn!("{error}: the agent would wait for one");
+                None
+            }
+            Err(error) => return Err(unusable(error)),
+        };
         for seed in &self.seeds {
             warn_if_unreachable(bound, seed);
         }
         Ok(addr)
     }
 
-    /// Binds the socket, and removes this node from the seeds.
-    pub(crate) fn bind(mut self) -> Result<Endpoint, Failure> {
-        let (socket, bound) = bind_to(self.bind)?;
-        let addr = self.advertised(bound)?;
+    /// Binds the socket, validates the other addresses, and removes this node from the seeds.
+    pub(crate) fn bind(&mut self) -> Result<TokioIo, Failure> {
+        let (socket, bound) = bind_to(self.local)?;
+        self.local = bound;
+        self.inner.check(bound).map_err(unusable)?;
         let is_local = |seed: &Seed| {
             let addr = seed.addr();
             addr.is_some_and(|addr| address::is_local(addr, bound))
         };
         self.seeds.retain(|seed| !is_local(seed));
-        Ok(Endpoint {
-            socket,
-            bound,
-            addr,
-            seeds: self.seeds,
-        })
+        Ok(socket)
+    }
+
+    /// Returns the advertised address of the bound socket. If it depends on the route to a seed,
+    /// this waits until there is one.
+    pub(crate) async fn advertised(&self) -> Result<SocketAddr, Failure> {
+        self.inner.advertised(self.local).await.map_err(unusable)
+    }
+
+    /// Adds the seeds to `config`.
+    pub(crate) fn add_seeds(
+        &self,
+        config: NodeConfig<NodeId, PostcardCodec>,
+    ) -> NodeConfig<NodeId, PostcardCodec> {
+        config
+            .join_through(self.seeds.iter().cloned())
+            .seed_names(&self.srv_seeds)
+            .resolver(srv::resolve)
     }
 }
 
 /// Logs the listen address, the seeds and the number of peers saved in the state file.
 pub(crate) fn log_startup(
     options: &RunOptions,
-    bound: SocketAddr,
+    addresses: &Addresses,
     addr: SocketAddr,
-    seeds: &[Seed],
     saved_peers: usize,
 ) {
+    let Addresses {
+        local: bound,
+        seeds,
+        srv_seeds,
+        ..
+    } = addresses;
     let cluster = options.cluster.as_deref().map_or_else(
         || "the unnamed cluster".to_owned(),
         |name| format!("cluster {name:?}"),
     );
-    if bound == addr {
+    if *bound == addr {
         info!("listening on {bound}, member of {cluster}");
     } else {
         info!("listening on {bound}, member of {cluster} as {addr}");
     }
     for seed in seeds {
-        warn_if_unreachable(bound, seed);
+        warn_if_unreachable(*bound, seed);
+        info!("announcing to {seed}");
+    }
+    for seed in srv_seeds {
         info!("announcing to {seed}");
     }
     if saved_peers > 0 {
         info!("announcing to {} from the state file", members(saved_peers));
-    } else if seeds.is_empty() {
+    } else if seeds.is_empty() && srv_seeds.is_empty() {
         info!("no seeds: peers can join with -a {addr}");
     }
 }

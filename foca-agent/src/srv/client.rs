@@ -1,0 +1,241 @@
+//! A blocking DNS client for SRV queries, which the system resolver does not offer portably.
+
+use std::fs;
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
+use std::time::{Duration, Instant};
+
+use simple_dns::rdata::RData;
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
+
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+const DNS_PORT: u16 = 53;
+
+/// Limits of the `timeout` and `attempts` options, as in resolv.conf(5).
+const TIMEOUT_SECS_MAX: u32 = 30;
+const ATTEMPTS_MAX: u32 = 5;
+
+/// Size of the receive buffer. Without EDNS, a conforming server sends at most 512 bytes.
+const DATAGRAM_BYTES_MAX: usize = 4_096;
+
+/// An SRV record.
+pub(super) struct Record {
+    pub(super) priority: u16,
+    pub(super) port: u16,
+    /// A fully qualified host name, with its trailing dot.
+    pub(super) target: String,
+}
+
+/// The name servers, search domains and options of the system.
+pub(super) struct Client(resolv_conf::Config);
+
+impl Client {
+    pub(super) fn from_system() -> io::Result<Self> {
+        let text = fs::read(RESOLV_CONF).map_err(|error| {
+            let problem = format!("SRV lookups need the name servers in {RESOLV_CONF}: {error}");
+            io::Error::new(error.kind(), problem)
+        })?;
+        // The system resolver also ignores lines that it does not understand.
+        let (config, _) = resolv_conf::Config::parse_with_errors(&text);
+        Ok(Self(config))
+    }
+
+    /// Returns the records of the first name in the search list that has any.
+    pub(super) fn lookup(&self, name: &str) -> io::Result<Vec<Record>> {
+        let mut failure = io::Error::new(ErrorKind::NotFound, "no SRV records");
+        for name in self.search_list(name) {
+            match self.query(&name) {
+                Ok(records) if records.is_empty() => {}
+                Ok(records) => return Ok(records),
+                // Another name would only wait for the same servers again.
+                Err(error) if error.kind() == ErrorKind::TimedOut => return Err(error),
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// Returns the fully qualified names to try, in the order that resolv.conf(5) specifies.
+    fn search_list(&self, name: &str) -> Vec<String> {
+        if let Some(absolute) = name.strip_suffix('.') {
+            return vec![absolute.to_owned()];
+        }
+        let mut names: Vec<String> = self
+            .0
+            .get_last_search_or_domain()
+            .map(|domain| domain.trim_matches('.'))
+            .filter(|domain| !domain.is_empty())
+            .map(|domain| format!("{name}.{domain}"))
+            .collect();
+        let is_qualified = name.matches('.').count() >= self.0.ndots as usize;
+        let index = if is_qualified { 0 } else { names.len() };
+        names.insert(index, name.to_owned());
+        names
+    }
+
+    /// Queries the servers in turn, until one returns the records or confirms that there are none.
+    fn query(&self, name: &str) -> io::Result<Vec<Record>> {
+        let timeout = Duration::from_secs(self.0.timeout.clamp(1, TIMEOUT_SECS_MAX).into());
+        let mut failure = io::Error::other(format!("{RESOLV_CONF} lists no name server"));
+        for _ in 0..self.0.attempts.clamp(1, ATTEMPTS_MAX) {
+            for server in &self.0.nameservers {
+                match Query::new(name)?.send(&server.to_string(), timeout) {
+                    Ok(records) => return Ok(records),
+                    Err(error) => {
+                        let problem = format!("name server {server}: {error}");
+                        failure = io::Error::new(error.kind(), problem);
+                    }
+                }
+            }
+        }
+        Err(failure)
+    }
+}
+
+/// One SRV query with a random ID.
+struct Query<'a> {
+    id: u16,
+    name: Name<'a>,
+    bytes: Vec<u8>,
+}
+
+impl<'a> Query<'a> {
+    fn new(name: &'a str) -> io::Result<Self> {
+        let mut id = [0; 2];
+        getrandom::fill(&mut id)?;
+        let id = u16::from_be_bytes(id);
+        let name = Name::new(name).map_err(io::Error::other)?;
+        let question = Question::new(name.clone(), TYPE::SRV.into(), CLASS::IN.into(), false);
+        let mut packet = Packet::new_query(id);
+        packet.set_flags(PacketFlag::RECURSION_DESIRED);
+        packet.questions.push(question);
+        let bytes = packet.build_bytes_vec().map_err(io::Error::other)?;
+        Ok(Self { id, name, bytes })
+    }
+
+    /// Sends the query over UDP, and again over TCP if the response is truncated.
+    fn send(&self, server: &str, timeout: Duration) -> io::Result<Vec<Record>> {
+        // Unlike `parse`, this understands the interface name in `fe80::1%eth0`.
+        let server = (server, DNS_PORT).to_socket_addrs()?.next();
+        let server = server.ok_or(ErrorKind::AddrNotAvailable)?;
+        let mut response = self.over_udp(server, Instant::now() + timeout)?;
+        if has_flag(&response, PacketFlag::TRUNCATION) {
+            response = self.over_tcp(server, Instant::now() + timeout)?;
+        }
+        self.records(&response)
+    }
+
+    fn over_udp(&self, server: SocketAddr, deadline: Instant) -> io::Result<Vec<u8>> {
+        let socket = match server {
+            SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)),
+            SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)),
+        }?;
+        // A connected socket drops datagrams from other senders.
+        socket.connect(server)?;
+        socket.send(&self.bytes)?;
+        let mut buffer = [0; DATAGRAM_BYTES_MAX];
+        loop {
+            socket.set_read_timeout(Some(remaining(deadline)?))?;
+            match socket.recv(&mut buffer) {
+                Ok(len) if self.matches(&buffer[..len]) => return Ok(buffer[..len].to_vec()),
+                Err(error) if !is_transient(&error) => return Err(error),
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+
+    fn over_tcp(&self, server: SocketAddr, deadline: Instant) -> io::Result<Vec<u8>> {
+        let mut stream = TcpStream::connect_timeout(&server, remaining(deadline)?)?;
+        let len = u16::try_from(self.bytes.len()).map_err(io::Error::other)?;
+        stream.write_all(&[&len.to_be_bytes(), &self.bytes[..]].concat())?;
+        let mut len = [0; 2];
+        read_exact(&mut stream, &mut len, deadline)?;
+        let mut response = vec![0; u16::from_be_bytes(len).into()];
+        read_exact(&mut stream, &mut response, deadline)?;
+        match self.matches(&response) {
+            true => Ok(response),
+            false => Err(io::Error::other("the response is for another query")),
+        }
+    }
+
+    /// Returns whether `message` is a response to this query. Only the header is required, because
+    /// truncated responses and errors may omit the rest.
+    fn matches(&self, message: &[u8]) -> bool {
+        let is_ours = |question: &Question<'_>| {
+            question.qname == self.name && question.qtype == TYPE::SRV.into()
+        };
+        header_buffer::id(message).is_ok_and(|id| id == self.id)
+            && has_flag(message, PacketFlag::RESPONSE)
+            && Packet::parse(message).map_or(true, |packet| packet.questions.iter().all(is_ours))
+    }
+
+    fn records(&self, response: &[u8]) -> io::Result<Vec<Record>> {
+        let packet = Packet::parse(response)
+            .map_err(|error| io::Error::other(format!("malformed response: {error}")))?;
+        let code = packet.rcode();
+        if code != RCODE::NoError && code != RCODE::NameError {
+            return Err(io::Error::other(format!("{code:?} for {}", self.name)));
+        }
+        // The owner of a record is not compared, because it differs after a CNAME.
+        let records = packet.answers.iter().filter_map(|answer| {
+            let RData::SRV(srv) = &answer.rdata else {
+                return None;
+            };
+            Some(Record {
+                priority: srv.priority,
+                port: srv.port,
+                target: format!("{}.", srv.target),
+            })
+        });
+        Ok(records.collect())
+    }
+}
+
+fn has_flag(message: &[u8], flag: PacketFlag) -> bool {
+    header_buffer::has_flags(message, flag).unwrap_or(false)
+}
+
+/// Fills `buffer` by `deadline`. The socket's own timeout would restart with every byte.
+fn read_exact(stream: &mut TcpStream, mut buffer: &mut [u8], deadline: Instant) -> io::Result<()> {
+    while !buffer.is_empty() {
+        stream.set_read_timeout(Some(remaining(deadline)?))?;
+        match stream.read(buffer) {
+            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+            Ok(len) => buffer = &mut buffer[len..],
+            Err(error) if is_transient(&error) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+/// Returns the time until `deadline`, or a timeout error once it has passed.
+fn remaining(deadline: Instant) -> io::Result<Duration> {
+    match deadline.saturating_duration_since(Instant::now()) {
+        Duration::ZERO => Err(ErrorKind::TimedOut.into()),
+        remaining => Ok(remaining),
+    }
+}
+
+/// Returns whether a read ended because of a signal or the socket's timeout.
+fn is_transient(error: &io::Error) -> bool {
+    use ErrorKind::{Interrupted, TimedOut, WouldBlock};
+    matches!(error.kind(), Interrupted | TimedOut | WouldBlock)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_domains_follow_resolv_conf() {
+        let list = |config: &str, name: &str| {
+            let config = resolv_conf::Config::parse(config).expect(config);
+            Client(config).search_list(name).join(" ")
+        };
+        assert_eq!(list("search a b.", "_s.x"), "_s.x _s.x.a _s.x.b");
+        assert_eq!(list("search a\noptions ndots:5", "_s.x"), "_s.x.a _s.x");
+        assert_eq!(list("search a\noptions ndots:5", "_s.x."), "_s.x");
+        assert_eq!(list("search .", "_s"), "_s");
+    }
+}
