@@ -14,6 +14,7 @@ mod handlers;
 mod keyring;
 mod logging;
 mod persist;
+mod srv;
 mod tags;
 mod util;
 

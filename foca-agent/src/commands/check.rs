@@ -2,7 +2,7 @@
 //! changing any file.
 
 use std::io::ErrorKind;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
 use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
 use tracing::warn;
@@ -19,11 +19,14 @@ use crate::persist::snapshot_load::OnDamage;
 use crate::tags::parse as tags;
 use crate::util::stdout::put;
 
+/// Stands in for an advertised address that cannot be detected yet.
+const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
+
 /// Validates the options and all files, and prints the effective settings without the secret.
 pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
-    let advertised = addresses.check()?;
+    let advertised = addresses.check().await?;
     warn_if_not_local(addresses.bind_addr());
     if let Some(text) = &options.http {
         let addr = address::parse("--http", text).map_err(locate)?;
@@ -39,7 +42,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     Files::probe(options, &startup.state)?;
     // Only the node knows whether the name and the saved tags still fit beside the others.
     let config = startup
-        .node_config(options, advertised)
+        .node_config(options, advertised.unwrap_or(UNDETECTED))
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {
@@ -72,6 +75,10 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
         _ => "# no secret: nothing is encrypted or authenticated\n".to_owned(),
     };
     let mut text = options.settings.to_toml(&startup.layers.configured) + &sealed;
+    if let Some(addr) = advertised {
+        let bind = addresses.bind_addr();
+        text += &format!("# listens on {bind}, advertises {}\n", addr.ip());
+    }
     if let (None, Some(name)) = (&options.name, &startup.owner.name) {
         text += &format!("# name {name}, from {DEFAULT_NAME_VAR}\n");
     }

@@ -49,13 +49,15 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     let cluster = cluster_tag(options.cluster.as_deref());
     let keys = source.read(cluster)?.keys(cluster);
     let keys = Arc::new(keys.map_err(|error| Failure::Secret(error.to_string()))?);
-    for member in &options.members {
-        address::seed("ADDR", member)?;
-    }
+    let members = options
+        .members
+        .iter()
+        .map(|text| address::seed("ADDR", text));
+    let members: Vec<_> = members.collect::<Result<_, _>>()?;
 
-    let tasks = options.members.iter().map(|member| {
+    let tasks = members.iter().map(|member| {
         let keys = Arc::clone(&keys);
-        spawn(check_host(member.clone(), keys, cluster))
+        spawn(check_host(member.to_string(), keys, cluster))
     });
     // Spawn all checks before awaiting the first.
     let tasks: Vec<_> = tasks.collect();

@@ -45,8 +45,10 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         .map_err(signal_failure)?;
 
     let locate = |failure| options.locate(failure);
-    let endpoint = Addresses::parse(&options.run).map_err(locate)?.bind()?;
-    let listeners = Listeners::bind(options, endpoint.bound).map_err(locate)?;
+    let mut addresses = Addresses::parse(&options.run).map_err(locate)?;
+    let socket = addresses.bind()?;
+    let bound = addresses.bind_addr();
+    let listeners = Listeners::bind(options, bound).map_err(locate)?;
 
     let policy = EncryptionPolicy::from_options(options)?;
     let read_tags = tags::read(&options.tag, options.tags.as_deref());
@@ -56,28 +58,27 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
     let startup = Startup::load(options, configured_tags, OnDamage::SetAside)?;
-    let saved_peers = startup.state.seeds(endpoint.bound);
-    let config = startup
-        .node_config(options, endpoint.addr)
-        .join_through(endpoint.seeds.iter().cloned())
+    // After the other checks, because this can wait indefinitely.
+    let addr = tokio::select! {
+        biased;
+        addr = addresses.advertised() => addr?,
+        caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
+    };
+    let saved_peers = startup.state.seeds(bound);
+    let config = addresses
+        .add_seeds(startup.node_config(options, addr))
         .seeds(saved_peers.iter().copied());
-    let files = Files::create(options, endpoint.addr, &startup.state, startup.owner)?;
+    let files = Files::create(options, addr, &startup.state, startup.owner)?;
 
-    let node = Member::start(policy.configure(config, secret), endpoint.socket)?;
+    let node = Member::start(policy.configure(config, secret), socket)?;
     startup.state.restore(&node.handle);
-    log_startup(
-        &options.run,
-        endpoint.bound,
-        endpoint.addr,
-        &endpoint.seeds,
-        saved_peers.len(),
-    );
+    log_startup(&options.run, &addresses, addr, saved_peers.len());
     let merged_tags = startup.layers.merged();
     if !merged_tags.is_empty() {
         info!("{}", tags::describe(&merged_tags));
     }
 
-    let rotation = policy.start(&options.run, endpoint.bound, &node.handle);
+    let rotation = policy.start(&options.run, bound, &node.handle);
     let context = Context {
         handle: node.handle.clone(),
         options: Arc::new(options.clone()),
