@@ -4,13 +4,16 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::CommandFactory as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::args::{Action, Arguments};
 #[cfg(unix)]
 use crate::commands;
 use crate::commands::check::check;
+use crate::commands::completions::completions;
 use crate::commands::keys::keys;
+use crate::commands::man::man;
 use crate::commands::run::run_with_options;
 use crate::keyring::source::new_secret;
 use crate::logging::{log_as, log_if_asked, log_warnings};
@@ -78,6 +81,8 @@ fn execute(action: Action) -> Result<(), Failure> {
             builder.worker_threads(2);
             block_on(builder, demo(&options))
         }
+        Action::Completions { shell } => completions(Arguments::command(), shell),
+        Action::Man { directory } => man(Arguments::command(), &directory),
     }
 }
 

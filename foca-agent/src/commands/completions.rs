@@ -1,0 +1,20 @@
+//! `completions`, which prints a shell completion script.
+
+use clap::Command;
+use clap_complete::Shell;
+
+use crate::Failure;
+use crate::util::stdout::put;
+
+/// Prints the script that completes the subcommands and options of `command` in `shell`.
+pub(crate) fn completions(mut command: Command, shell: Shell) -> Result<(), Failure> {
+    let name = command.get_name().to_owned();
+    // The bash generator completes nothing after a subcommand if the program's name has a hyphen.
+    let placeholder = match shell == Shell::Bash {
+        true => name.replace('-', "_"),
+        false => name.clone(),
+    };
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut command, &placeholder, &mut script);
+    put(&String::from_utf8_lossy(&script).replace(&placeholder, &name))
+}
