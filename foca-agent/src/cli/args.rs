@@ -160,9 +160,21 @@ pub(crate) enum Action {
     Keys(KeysOptions),
     /// Run a demo cluster in this process, showing a join, a crash, a restart and a leave.
     Demo(DemoOptions),
+    /// Print a shell completion script.
+    Completions {
+        /// Shell to generate the script for.
+        shell: clap_complete::Shell,
+    },
+    /// Write man pages for all commands.
+    Man {
+        /// Directory for the pages, such as /usr/local/share/man/man1.
+        directory: PathBuf,
+    },
 }
 
 #[derive(Args, Clone, Debug)]
+// The doc comment of the flattened `RunOptions` would otherwise describe the command.
+#[command(about = "Run the agent")]
 pub(crate) struct AgentOptions {
     #[command(flatten)]
     pub(crate) run: RunOptions,

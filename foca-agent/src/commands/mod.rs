@@ -1,6 +1,7 @@
 //! The subcommands, one per file.
 
 pub(crate) mod check;
+pub(crate) mod completions;
 pub(crate) mod demo;
 #[cfg(unix)]
 pub(crate) mod event;
@@ -13,6 +14,7 @@ pub(crate) mod info_member;
 pub(crate) mod keys;
 #[cfg(unix)]
 pub(crate) mod log;
+pub(crate) mod man;
 #[cfg(unix)]
 pub(crate) mod members;
 #[cfg(unix)]

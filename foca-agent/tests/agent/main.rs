@@ -12,6 +12,7 @@ mod dns;
 mod doc_examples;
 #[cfg(target_os = "linux")]
 mod full_socket;
+mod generated;
 mod handlers;
 mod harness;
 mod http;
