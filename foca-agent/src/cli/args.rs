@@ -239,7 +239,8 @@ pub(crate) struct AgentOptions {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) retain_left: Option<Duration>,
 
-    /// Serve the read-only HTTP API and dashboard at this address, such as 127.0.0.1:7947.
+    /// Serve the read-only HTTP API and dashboard at this address, such as 127.0.0.1:7947. The port
+    /// defaults to 7947, and :PORT listens on all interfaces.
     #[arg(long, value_name = "ADDR")]
     pub(crate) http: Option<String>,
 

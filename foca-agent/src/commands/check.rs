@@ -9,7 +9,6 @@ use tracing::warn;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
-use crate::daemon::address;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http;
 use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
@@ -29,7 +28,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let advertised = addresses.check().await?;
     warn_if_not_local(addresses.bind_addr());
     if let Some(text) = &options.http {
-        let addr = address::parse("--http", text).map_err(locate)?;
+        let addr = http::parse_addr(text, addresses.bind_addr()).map_err(locate)?;
         warn_if_not_local(addr);
         http::warn_if_public(addr);
     }

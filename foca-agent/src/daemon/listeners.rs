@@ -23,13 +23,9 @@ impl Listeners {
     /// Binds the listeners. Call this before joining, so that peers never see a failed start.
     ///
     /// `bound` is the node's UDP address, after which the default control socket is named.
-    #[cfg_attr(
-        not(unix),
-        expect(unused_variables, reason = "there is no control socket")
-    )]
     pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
-            http: HttpServer::bind(options)?,
+            http: HttpServer::bind(options, bound)?,
             #[cfg(unix)]
             control: Control::bind(options, bound)?,
         })
