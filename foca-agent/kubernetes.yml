@@ -10,7 +10,9 @@ spec:
   # Agents must find each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app: foca}
-  ports: [{name: gossip, port: 7946, protocol: UDP}]
+  ports:
+  - {name: gossip, port: 7946, protocol: UDP}
+  - {name: http, port: 7947}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -24,26 +26,49 @@ spec:
   template:
     metadata: {labels: {app: foca}}
     spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        # Makes the secret readable for this group.
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
       containers:
       - name: foca-agent
-        image: foca-agent:0.1.1   # replace with your own image
+        image: foca-agent:0.1.1   # build it from the Dockerfile
         command: [foca-agent, run]
         args:
-        - 0.0.0.0:7946
-        - --identity=$(POD_IP):7946
-        - --announce=foca:7946
+        - --identity=$(POD_IP)
+        - --announce=foca
         - --name=$(POD_NAME)
         - --cluster=prod
         - --secret-file=/etc/foca/secret.txt
-        - --http=0.0.0.0:7947
+        - --control=/run/foca/agent.sock
+        - --http=:7947
+        # Requests for other host names are rejected, to prevent DNS rebinding.
+        - --http-host=foca
+        - --http-host=foca.$(POD_NAMESPACE).svc
+        - --http-host=foca.$(POD_NAMESPACE).svc.cluster.local
         env:
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+        - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         ports:
         - {name: gossip, containerPort: 7946, protocol: UDP}
         - {name: http, containerPort: 7947}
         readinessProbe: {httpGet: {path: "/readyz?strict", port: http}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /livez, port: http}}
-        volumeMounts: [{name: secret, mountPath: /etc/foca, readOnly: true}]
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - {name: secret, mountPath: /etc/foca, readOnly: true}
+        - {name: run, mountPath: /run/foca}
+        # Scratch space for handlers.
+        - {name: tmp, mountPath: /tmp}
       volumes:
-      - {name: secret, secret: {secretName: foca, defaultMode: 0400}}
+      - {name: secret, secret: {secretName: foca, defaultMode: 0440}}
+      - {name: run, emptyDir: {}}
+      - {name: tmp, emptyDir: {}}
