@@ -1,5 +1,6 @@
 //! The `sd_notify` protocol and the systemd unit file.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::os::linux::net::SocketAddrExt as _;
@@ -8,6 +9,29 @@ use std::process::Command;
 use std::time::Instant;
 
 use crate::harness::{Agent, TIMEOUT, command, directory, has_tool, run_to_completion};
+use crate::namespace::is_isolated;
+
+const UNIT: &str = include_str!("../../foca-agent.service");
+
+/// The highest acceptable exposure from `systemd-analyze security`, in tenths. "OK" ends at 49.
+const EXPOSURE_MAX: u32 = 25;
+
+/// Exercises the agent in `$0`: TCP, name resolution, the state file, the control socket, a
+/// handler, a reload and a graceful leave.
+const WORKLOAD: &str = r#"
+"$0" secret secret.txt
+"$0" run 127.0.0.1:7946 -a localhost:7946 --name a --secret-file secret.txt --state state.json \
+    -f members --http 127.0.0.1 --control agent.sock \
+    --handler 'query:copy=cp state.json new && mv new old && grep -c kernel old; ip link >/dev/null' &
+export FOCA_AGENT=agent.sock
+until [ -S agent.sock ]; do sleep 0.1; done
+"$0" tags drain=kernel
+"$0" query copy
+bash -c 'exec 3<>/dev/tcp/127.0.0.1/7947; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; cat <&3'
+kill -HUP $!
+kill -TERM $!
+wait $!
+"#;
 
 /// Waits for a notification that starts with `prefix`, and returns it.
 fn wait_for_notification(socket: &UnixDatagram, prefix: &str) -> String {
@@ -79,13 +103,12 @@ fn systemd_is_notified_of_each_state() {
 
 #[test]
 fn unit_file_is_valid() {
-    let unit = include_str!("../../foca-agent.service");
     if !has_tool("systemd-analyze", &["systemd-analyze", "--version"]) {
         return;
     }
     // `systemd-analyze` requires the unit's executables to exist.
     let installed = env!("CARGO_BIN_EXE_foca-agent");
-    let unit = unit.replace("/usr/local/bin/foca-agent", installed);
+    let unit = UNIT.replace("/usr/local/bin/foca-agent", installed);
     let path = directory("unit").join("foca-agent.service");
     fs::write(&path, unit).expect("a file");
     let mut verify = Command::new("systemd-analyze");
@@ -96,4 +119,84 @@ fn unit_file_is_valid() {
         output.status.success() && !report.contains("foca-agent.service"),
         "{report}"
     );
+}
+
+#[test]
+fn unit_file_has_a_low_exposure() {
+    let offline = ["systemd-analyze", "--offline=true", "--version"];
+    if !has_tool("systemd 250", &offline) {
+        return;
+    }
+    let mut security = Command::new("systemd-analyze");
+    security
+        .args(["security", "--offline=true"])
+        .arg(format!("--threshold={EXPOSURE_MAX}"))
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/foca-agent.service"));
+    let output = run_to_completion(TIMEOUT, security);
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{report}");
+}
+
+/// Returns the words of a setting in the unit file.
+fn setting(key: &str) -> impl Iterator<Item = &'static str> {
+    UNIT.lines()
+        .filter_map(move |line| line.strip_prefix(key)?.strip_prefix('='))
+        .flat_map(str::split_whitespace)
+}
+
+/// Adds a system call to `calls`, or all those of a group such as `@system-service`.
+fn add_system_calls(name: &str, calls: &mut BTreeSet<String>) {
+    if !calls.insert(name.to_owned()) || !name.starts_with('@') {
+        return;
+    }
+    let mut list = Command::new("systemd-analyze");
+    list.args(["syscall-filter", name]);
+    let output = run_to_completion(TIMEOUT, list);
+    for line in String::from_utf8_lossy(&output.stdout).lines() {
+        add_system_calls(line.trim(), calls);
+    }
+}
+
+#[test]
+fn unit_file_allows_the_system_calls_and_sockets_in_use() {
+    if !has_tool("systemd-analyze", &["systemd-analyze", "--version"])
+        || !has_tool("strace", &["strace", "true"])
+        || !is_isolated("systemd::unit_file_allows_the_system_calls_and_sockets_in_use")
+    {
+        return;
+    }
+    let directory = directory("sandbox");
+    let mut strace = Command::new("strace");
+    strace
+        .args(["-f", "-o", "trace", "sh", "-ec", WORKLOAD])
+        .arg(env!("CARGO_BIN_EXE_foca-agent"))
+        .current_dir(&directory);
+    let output = run_to_completion(3 * TIMEOUT, strace);
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{output:?}");
+    assert!(
+        stdout.contains("a: 1\n") && stdout.contains("200 OK"),
+        "{stdout}"
+    );
+
+    let mut allowed = BTreeSet::new();
+    for name in setting("SystemCallFilter") {
+        add_system_calls(name, &mut allowed);
+    }
+    let trace = fs::read_to_string(directory.join("trace")).expect("a trace");
+    let mut families = BTreeSet::new();
+    for line in trace.lines() {
+        // A system call is logged as `PID name(argument, ...`.
+        let call = line.split_whitespace().nth(1);
+        let Some((name, argument)) = call.and_then(|call| call.split_once('(')) else {
+            continue;
+        };
+        assert!(allowed.contains(name), "{line}");
+        if name.starts_with("socket") {
+            families.insert(argument.trim_end_matches(','));
+        }
+    }
+    let allowed: BTreeSet<_> = setting("RestrictAddressFamilies").collect();
+    assert!(families.contains("AF_NETLINK"), "{families:?}");
+    assert!(families.is_subset(&allowed), "{families:?}");
 }
