@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::client::schema::MemberRef;
-use crate::daemon::status::{Silent, Status};
+use crate::daemon::status::{Status, UnresponsivePeer};
 
 /// Age in seconds below which a probe failure counts as recent.
 pub(crate) const HOUR: u64 = 3_600;
@@ -34,7 +34,7 @@ impl FailureReports {
     pub(crate) fn to(&self, addr: &str) -> Vec<ProbeFailure> {
         let mut failures: Vec<ProbeFailure> = self
             .all_failures()
-            .filter(|(_, silent)| silent.0.to_string() == addr)
+            .filter(|(_, silent)| silent.addr.to_string() == addr)
             .map(|(from, silent)| self.failure(from, silent))
             .collect();
         failures.sort_by_key(|failure| failure.ago);
@@ -44,7 +44,7 @@ impl FailureReports {
     /// Returns the members that `addr` failed to probe, most recent first.
     pub(crate) fn from(&self, addr: &str) -> Vec<ProbeFailure> {
         let own = self.all_failures().filter(|(from, _)| *from == addr);
-        own.map(|(_, silent)| self.failure(&silent.0.to_string(), silent))
+        own.map(|(_, silent)| self.failure(&silent.addr.to_string(), silent))
             .collect()
     }
 
@@ -53,29 +53,31 @@ impl FailureReports {
     pub(crate) fn unreachable_only_from(&self, addr: &str) -> Vec<String> {
         // Ignore departed members and failures from before a restart. Often only one peer fails to
         // probe a crashed member, because the others stop probing once they are notified.
-        let uptime = |silent: &Silent| self.uptimes.get(&silent.0.to_string());
-        let is_recent =
-            |silent: &Silent| uptime(silent).is_some_and(|uptime| silent.2 < HOUR.min(*uptime));
+        let uptime = |silent: &UnresponsivePeer| self.uptimes.get(&silent.addr.to_string());
+        let is_recent = |silent: &UnresponsivePeer| {
+            uptime(silent).is_some_and(|uptime| silent.ago < HOUR.min(*uptime))
+        };
         let recent = || self.all_failures().filter(|(_, silent)| is_recent(silent));
         let own = recent().filter(|(from, _)| *from == addr);
-        let is_only_reporter =
-            |silent: &Silent| !recent().any(|(from, other)| from != addr && other.0 == silent.0);
+        let is_only_reporter = |silent: &UnresponsivePeer| {
+            !recent().any(|(from, other)| from != addr && other.addr == silent.addr)
+        };
         own.filter(|(_, silent)| is_only_reporter(silent))
-            .map(|(_, silent)| self.member_ref(&silent.0.to_string()).label().to_owned())
+            .map(|(_, silent)| self.member_ref(&silent.addr.to_string()).label().to_owned())
             .collect()
     }
 
     /// Iterates over all probe failures, each with the address of the member that reported it.
-    fn all_failures(&self) -> impl Iterator<Item = (&str, &Silent)> {
+    fn all_failures(&self) -> impl Iterator<Item = (&str, &UnresponsivePeer)> {
         let all = self.statuses.iter();
         all.flat_map(|(from, status)| status.silent.iter().map(move |failure| (&**from, failure)))
     }
 
-    fn failure(&self, addr: &str, silent: &Silent) -> ProbeFailure {
+    fn failure(&self, addr: &str, silent: &UnresponsivePeer) -> ProbeFailure {
         ProbeFailure {
             member: self.member_ref(addr),
-            times: silent.1,
-            ago: silent.2,
+            times: silent.times,
+            ago: silent.ago,
         }
     }
 
@@ -112,9 +114,11 @@ mod tests {
                 ],
             ),
         ] {
-            let silent = silent
-                .into_iter()
-                .map(|(n, times, ago)| Silent(addr(n).parse().expect("an address"), times, ago));
+            let silent = silent.into_iter().map(|(n, times, ago)| UnresponsivePeer {
+                addr: addr(n).parse().expect("an address"),
+                times,
+                ago,
+            });
             let status = Status {
                 silent: silent.collect(),
                 ..Status::default()

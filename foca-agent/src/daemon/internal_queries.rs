@@ -19,8 +19,13 @@ pub(crate) struct Dispatcher {
     handle: Handle,
     queries: Queries,
     events: UserEvents<NodeId, AnyEvent>,
-    /// The cached status response and its expiry.
-    status: Option<(Instant, Vec<u8>)>,
+    status: Option<CachedStatus>,
+}
+
+/// A response to the status query, which is reused until it expires.
+struct CachedStatus {
+    json: Vec<u8>,
+    expiry: Instant,
 }
 
 impl Dispatcher {
@@ -66,12 +71,14 @@ impl Dispatcher {
             return;
         }
         let now = Instant::now();
-        let status = self.status.take_if(|(expiry, _)| now < *expiry);
-        let (expiry, status) =
-            status.unwrap_or_else(|| (now + STATUS_TTL, Status::capture(&self.handle).into_json()));
+        let status = self.status.take_if(|status| now < status.expiry);
+        let status = status.unwrap_or_else(|| CachedStatus {
+            json: Status::capture(&self.handle).into_json(),
+            expiry: now + STATUS_TTL,
+        });
         // If the response is too large, the runtime notifies the sender.
-        let _ = query.respond(&status);
-        self.status = Some((expiry, status));
+        let _ = query.respond(&status.json);
+        self.status = Some(status);
     }
 }
 

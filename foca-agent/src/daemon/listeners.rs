@@ -12,6 +12,15 @@ use crate::daemon::context::Context;
 use crate::daemon::http::HttpServer;
 use crate::daemon::tasks::Tasks;
 
+/// The HTTP API, as each listener serves it.
+pub(crate) struct StatusServices {
+    /// For `--http`, which any host may reach.
+    pub(crate) public: StatusService,
+    /// For the control socket. It includes the commands of handlers.
+    #[cfg_attr(not(unix), expect(dead_code, reason = "there is no control socket"))]
+    pub(crate) private: StatusService,
+}
+
 /// The configured listeners, bound but not yet serving.
 pub(crate) struct Listeners {
     http: Option<HttpServer>,
@@ -37,7 +46,7 @@ impl Listeners {
         self.control.as_ref().map(Control::path)
     }
 
-    /// Serves `public` over TCP and `private` on the control socket.
+    /// Starts serving requests on each listener.
     ///
     /// Without any listener no clone of the services is kept, which stops their history recorder.
     #[cfg_attr(
@@ -47,14 +56,13 @@ impl Listeners {
     pub(crate) fn serve(
         self,
         context: &Context,
-        public: &StatusService,
-        private: StatusService,
+        status: StatusServices,
         tasks: &mut Tasks,
     ) -> Result<(), Failure> {
         #[cfg(unix)]
         if let Some(control) = self.control {
-            tasks.spawn(control.serve(private, context.clone()));
+            tasks.spawn(control.serve(status.private, context.clone()));
         }
-        self.http.map_or(Ok(()), |http| http.serve(public))
+        self.http.map_or(Ok(()), |http| http.serve(&status.public))
     }
 }

@@ -49,22 +49,25 @@ impl Services {
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
         let mut leave_handlers = Tasks::default();
         #[cfg(unix)]
-        let [public, private] = {
+        let status = {
             let socket = listeners.control_path();
             let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
-            let services = handlers.extend_services(&service);
+            let status = handlers.extend_services(&service);
             tasks.spawn(handlers.dispatch(dispatcher));
-            services
+            status
         };
         #[cfg(not(unix))]
-        let [public, private] = {
+        let status = {
             tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
-            [service.clone(), service]
+            crate::daemon::listeners::StatusServices {
+                public: service.clone(),
+                private: service,
+            }
         };
 
         // Before the listeners, because the control socket flushes the state file through the tags.
         let writers = files.spawn_writers(&context.handle, &mut context.tags);
-        listeners.serve(&context, &public, private, &mut tasks)?;
+        listeners.serve(&context, status, &mut tasks)?;
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {
             notifier,

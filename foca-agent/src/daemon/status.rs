@@ -23,12 +23,34 @@ pub(crate) struct Status {
     /// Number of times the process stalled.
     pub(crate) stalls: u64,
     /// Peers that failed this agent's probes, most recent first.
-    pub(crate) silent: Vec<Silent>,
+    pub(crate) silent: Vec<UnresponsivePeer>,
 }
 
-/// An unresponsive peer: its address, the number of failed probes and the seconds since the last.
+/// A peer that failed an agent's probes.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(crate) struct Silent(pub(crate) SocketAddr, pub(crate) u64, pub(crate) u64);
+#[serde(from = "WirePeer", into = "WirePeer")]
+pub(crate) struct UnresponsivePeer {
+    pub(crate) addr: SocketAddr,
+    /// Number of failed probes.
+    pub(crate) times: u64,
+    /// Seconds since the last failed probe.
+    pub(crate) ago: u64,
+}
+
+/// The encoding of [`UnresponsivePeer`]: an array, so that more of them fit in a response.
+type WirePeer = (SocketAddr, u64, u64);
+
+impl From<WirePeer> for UnresponsivePeer {
+    fn from((addr, times, ago): WirePeer) -> Self {
+        Self { addr, times, ago }
+    }
+}
+
+impl From<UnresponsivePeer> for WirePeer {
+    fn from(peer: UnresponsivePeer) -> Self {
+        (peer.addr, peer.times, peer.ago)
+    }
+}
 
 impl Status {
     pub(crate) fn capture(handle: &Handle) -> Self {
@@ -36,7 +58,11 @@ impl Status {
         let failures = handle.probe_failures();
         let silent = failures.iter().map(|member| {
             let ago = member.last.elapsed().unwrap_or_default();
-            Silent(member.id.socket_addr(), member.times, ago.as_secs())
+            UnresponsivePeer {
+                addr: member.id.socket_addr(),
+                times: member.times,
+                ago: ago.as_secs(),
+            }
         });
         Self {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -61,11 +87,11 @@ impl Status {
 
 /// Merges entries with the same address, and keeps the first [`SILENT_MAX`]. Input and output are
 /// ordered most recent first.
-fn merge_by_addr(peers: impl Iterator<Item = Silent>) -> Vec<Silent> {
-    let mut silent: Vec<Silent> = Vec::new();
+fn merge_by_addr(peers: impl Iterator<Item = UnresponsivePeer>) -> Vec<UnresponsivePeer> {
+    let mut silent: Vec<UnresponsivePeer> = Vec::new();
     for peer in peers {
-        match silent.iter_mut().find(|other| other.0 == peer.0) {
-            Some(later) => later.1 += peer.1,
+        match silent.iter_mut().find(|other| other.addr == peer.addr) {
+            Some(later) => later.times += peer.times,
             None => silent.push(peer),
         }
     }
@@ -79,21 +105,39 @@ mod tests {
 
     #[test]
     fn restarted_peer_is_listed_once() {
-        let silent = [(1, 2, 5), (2, 1, 6), (1, 3, 7)]
-            .map(|(port, times, ago)| Silent(([10, 0, 0, 1], port).into(), times, ago));
+        let silent = [(1, 2, 5), (2, 1, 6), (1, 3, 7)].map(|(port, times, ago)| UnresponsivePeer {
+            addr: ([10, 0, 0, 1], port).into(),
+            times,
+            ago,
+        });
         let silent = merge_by_addr(silent.into_iter());
         let silent: Vec<_> = silent
             .iter()
-            .map(|peer| (peer.0.port(), peer.1, peer.2))
+            .map(|peer| (peer.addr.port(), peer.times, peer.ago))
             .collect();
         assert_eq!(silent, [(1, 5, 5), (2, 1, 6)]);
+    }
+
+    #[test]
+    fn unresponsive_peer_is_encoded_as_an_array() {
+        let json = r#"["10.0.0.1:7946",2,5]"#;
+        let peer: UnresponsivePeer = serde_json::from_str(json).expect("valid");
+        assert_eq!((peer.addr.port(), peer.times, peer.ago), (7946, 2, 5));
+        assert_eq!(serde_json::to_string(&peer).expect("valid"), json);
     }
 
     #[test]
     fn status_fits_in_a_response() {
         let peers_that_fit = |addr: &str| {
             let addr: SocketAddr = addr.parse().expect(addr);
-            let silent = vec![Silent(addr, 12, 86_400); SILENT_MAX];
+            let silent = vec![
+                UnresponsivePeer {
+                    addr,
+                    times: 12,
+                    ago: 86_400
+                };
+                SILENT_MAX
+            ];
             let status = Status {
                 silent,
                 ..Status::default()

@@ -19,17 +19,18 @@ use tokio::sync::mpsc;
 
 use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
+use crate::daemon::listeners::StatusServices;
 use crate::daemon::tasks::Tasks;
 use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
 pub(crate) use spec::{Handler, is_valid_name};
-use user_events::{QUEUE_CAPACITY, QueuedEvent};
+use user_events::{QUEUE_CAPACITY, RunningHandler};
 
-/// The running handlers of an agent, each with its user event queue. Clones share them.
+/// The running handlers of an agent. Clones share them.
 #[derive(Clone)]
-pub(crate) struct Handlers(Arc<[(Arc<Runner>, mpsc::Sender<QueuedEvent>)]>);
+pub(crate) struct Handlers(Arc<[RunningHandler]>);
 
 /// The fields that handlers add to `/v1/info`.
 #[derive(Serialize)]
@@ -59,7 +60,7 @@ impl Handlers {
                 false => handler,
             };
             let runner = Arc::new(Runner::new(handler, handle, socket));
-            let (sender, events) = mpsc::channel(QUEUE_CAPACITY);
+            let (queue, events) = mpsc::channel(QUEUE_CAPACITY);
             let member_runner = Arc::clone(&runner);
             let event_runner = Arc::clone(&runner);
             if runner.handler.is_list_handler() {
@@ -70,7 +71,7 @@ impl Handlers {
                 tasks.spawn(async move { member_events::run(&member_runner).await });
             }
             tasks.spawn(async move { user_events::run(&event_runner, events).await });
-            (runner, sender)
+            RunningHandler { runner, queue }
         };
         Self(options.handler.iter().map(spawn).collect())
     }
@@ -82,34 +83,41 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Adds the handlers' counters to the HTTP API.
-    ///
-    /// Returns the public service, which hides the command lines, followed by the service for the
-    /// control socket, which includes them.
-    pub(crate) fn extend_services(&self, service: &StatusService) -> [StatusService; 2] {
-        let commands: [fn(&Handler) -> Option<String>; 2] =
-            [|_| None, |handler| Some(handler.command.clone())];
-        commands.map(|command| {
-            let handlers = Arc::clone(&self.0);
-            let info = move || Info {
-                handlers: (1..)
-                    .zip(handlers.iter())
-                    .map(|(number, (runner, _))| {
-                        runner
-                            .counters
-                            .info(number, &runner.handler, command(&runner.handler))
-                    })
-                    .collect(),
-            };
-            let handlers = Arc::clone(&self.0);
-            let metrics = move || {
-                metrics(
-                    handlers
-                        .iter()
-                        .map(|(runner, _)| (&runner.handler, &runner.counters)),
-                )
-            };
-            service.with_extension(info, metrics)
-        })
+    /// Adds the handlers' counters to the HTTP API. Only the control socket shows their commands.
+    pub(crate) fn extend_services(&self, service: &StatusService) -> StatusServices {
+        StatusServices {
+            public: self.extend(service, |_| None),
+            private: self.extend(service, |handler| Some(handler.command.clone())),
+        }
+    }
+
+    fn extend(
+        &self,
+        service: &StatusService,
+        command: fn(&Handler) -> Option<String>,
+    ) -> StatusService {
+        let handlers = self.clone();
+        let info = move || Info {
+            handlers: (1..)
+                .zip(handlers.runners())
+                .map(|(number, runner)| {
+                    let handler = &runner.handler;
+                    runner.counters.info(number, handler, command(handler))
+                })
+                .collect(),
+        };
+        let handlers = self.clone();
+        let metrics = move || {
+            metrics(
+                handlers
+                    .runners()
+                    .map(|runner| (&runner.handler, &runner.counters)),
+            )
+        };
+        service.with_extension(info, metrics)
+    }
+
+    fn runners(&self) -> impl Iterator<Item = &Runner> {
+        self.0.iter().map(|running| &*running.runner)
     }
 }

@@ -19,6 +19,12 @@ pub(crate) const QUEUE_CAPACITY: usize = 64;
 /// Appended to a truncated response.
 const TRUNCATION_NOTICE: &str = "\n(response truncated to 1,024 bytes)";
 
+/// A handler and the queue of its user events.
+pub(crate) struct RunningHandler {
+    pub(crate) runner: Arc<Runner>,
+    pub(crate) queue: mpsc::Sender<QueuedEvent>,
+}
+
 /// A user event that is waiting for its handler.
 pub(crate) struct QueuedEvent {
     from: NodeId,
@@ -28,12 +34,12 @@ pub(crate) struct QueuedEvent {
 
 /// Queues a user event for every handler that subscribes to it.
 pub(crate) fn dispatch_event(
-    handlers: &[(Arc<Runner>, mpsc::Sender<QueuedEvent>)],
+    handlers: &[RunningHandler],
     from: NodeId,
     time: u32,
     event: &NamedEvent,
 ) {
-    for (runner, queue) in handlers {
+    for RunningHandler { runner, queue } in handlers {
         let handler = &runner.handler;
         let is_wanted =
             handler.subscribes_to(USER) || handler.subscribes_to_name(USER, &event.name);
@@ -64,11 +70,11 @@ pub(crate) async fn run(runner: &Runner, mut events: mpsc::Receiver<QueuedEvent>
 /// subscribes to all queries.
 ///
 /// If there is none, the query is dropped, which tells the sender that it is unhandled.
-pub(crate) fn dispatch_query(handlers: &[(Arc<Runner>, mpsc::Sender<QueuedEvent>)], query: Query) {
+pub(crate) fn dispatch_query(handlers: &[RunningHandler], query: Query) {
     if !is_user_name(&query.name) {
         return;
     }
-    let runners = || handlers.iter().map(|(runner, _)| runner);
+    let runners = || handlers.iter().map(|running| &running.runner);
     let mut candidates = runners().filter(|runner| runner.accepts_from(&query.from));
     let named = candidates
         .clone()
@@ -136,14 +142,14 @@ mod tests {
         let handler = parse_handler("user:deploy=true").expect("valid");
         let runner = Arc::new(Runner::new(handler, &handle, None));
         let (queue, events) = mpsc::channel(QUEUE_CAPACITY);
-        let handlers = [(runner, queue)];
+        let handlers = [RunningHandler { runner, queue }];
         for name in ["other", "deploy"] {
             for _ in 0..QUEUE_CAPACITY + 3 {
                 let event = NamedEvent::new(name, "v2");
                 dispatch_event(&handlers, handle.identity(), 1, &event);
             }
         }
-        let [(runner, _)] = &handlers;
+        let runner = &handlers[0].runner;
         let info = serde_json::to_value(runner.counters.info(1, &runner.handler, None));
         assert_eq!(info.expect("an object")["dropped"], 3);
         assert_eq!(events.len(), QUEUE_CAPACITY);
@@ -160,7 +166,8 @@ mod tests {
         let handle = alone();
         let handler = parse_handler(&command).expect("valid");
         let (queue, _events) = mpsc::channel(1);
-        let handlers = [(Arc::new(Runner::new(handler, &handle, None)), queue)];
+        let runner = Arc::new(Runner::new(handler, &handle, None));
+        let handlers = [RunningHandler { runner, queue }];
         let mut queries = handle.queries();
         let tasks = [(); 9].map(|()| {
             let handle = handle.clone();
