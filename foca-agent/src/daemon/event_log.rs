@@ -1,20 +1,19 @@
 //! Log lines about membership events.
 
 use std::future::pending;
-use std::time::Duration;
 
-use foca_runtime_tokio::{ChangeKind, Event, MemberView, NodeId, RosterChange, State, Update};
+use foca_runtime_tokio::Instant as NodeInstant;
+use foca_runtime_tokio::{
+    ChangeKind, Event, LogThrottle, MemberView, NodeId, RosterChange, State, Update,
+};
 use tokio::time::{Instant, sleep_until};
 use tracing::{Level, error, info, warn};
 
 use crate::cli::args::LogFormat;
 use crate::util::names::{name, with_name};
 
-/// Maximum number of events logged per [`LINES_INTERVAL`]. The rest are counted in a summary line.
+/// Maximum number of events logged per minute. The rest are counted in a summary line.
 const LINES_MAX: u32 = 1_000;
-
-/// The window of the rate limit.
-const LINES_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A log of membership events, one per line.
 ///
@@ -22,9 +21,9 @@ const LINES_INTERVAL: Duration = Duration::from_secs(60);
 /// fail as fast as datagrams arrive.
 pub(crate) struct EventLog {
     format: LogFormat,
-    window_end: Instant,
-    lines: u32,
-    suppressed: u64,
+    throttle: LogThrottle,
+    /// The origin of the throttle's clock.
+    start: Instant,
     has_roster: bool,
 }
 
@@ -32,9 +31,8 @@ impl EventLog {
     pub(crate) fn new(format: LogFormat) -> Self {
         Self {
             format,
-            window_end: Instant::now() + LINES_INTERVAL,
-            lines: 0,
-            suppressed: 0,
+            throttle: LogThrottle::new(LINES_MAX),
+            start: Instant::now(),
             has_roster: false,
         }
     }
@@ -78,36 +76,29 @@ impl EventLog {
 
     /// Counts a line against the rate limit, and returns whether it may be logged.
     fn admit(&mut self) -> bool {
-        if Instant::now() >= self.window_end {
+        let now = NodeInstant::ZERO + self.start.elapsed();
+        if now >= self.throttle.window_end() {
             self.flush_summary();
         }
-        let is_admitted = self.lines < LINES_MAX;
-        self.lines += u32::from(is_admitted);
-        self.suppressed += u64::from(!is_admitted);
-        is_admitted
+        self.throttle.admit(now)
     }
 
     /// Waits until a summary of suppressed events is due. Never completes if there are none.
     pub(crate) async fn summary_due(&self) {
-        if self.suppressed == 0 {
-            pending().await
-        } else {
-            sleep_until(self.window_end).await;
+        match self.throttle.summary_due() {
+            Some(due) => sleep_until(self.start + due.duration_since(NodeInstant::ZERO)).await,
+            None => pending().await,
         }
     }
 
-    /// Logs the number of suppressed events, if any, and starts a new window.
+    /// Logs the number of suppressed events, if any.
     pub(crate) fn flush_summary(&mut self) {
-        if self.suppressed > 0 {
-            let suppressed = self.suppressed;
+        let suppressed = self.throttle.take_suppressed();
+        if suppressed > 0 {
             warn!(
                 "suppressed {suppressed} more events in the last minute; the member list is unaffected"
             );
         }
-        *self = Self {
-            has_roster: self.has_roster,
-            ..Self::new(self.format)
-        };
     }
 }
 
@@ -166,6 +157,7 @@ fn describe(event: &Event<NodeId>) -> Option<(Level, String)> {
 mod tests {
     use super::*;
     use foca_runtime_tokio::View;
+    use foca_runtime_tokio::limits::LOG_INTERVAL;
     use std::collections::BTreeMap;
     use std::io;
     use std::sync::{Arc, Mutex};
@@ -213,7 +205,7 @@ mod tests {
 
         let start = Instant::now();
         event_log.summary_due().await;
-        assert!(start.elapsed() >= LINES_INTERVAL);
+        assert!(start.elapsed() >= LOG_INTERVAL);
         event_log.flush_summary();
         event_log.log_member("down", member);
         let lines = log.take();
