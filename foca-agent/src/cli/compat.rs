@@ -12,9 +12,6 @@ pub const MEMBERS_MIN: u8 = 2;
 /// Maximum size of the demo cluster.
 pub const MEMBERS_MAX: u8 = 50;
 
-/// The default `BIND_ADDR`, which lets the advertised address decide.
-pub(crate) const BIND_AUTO: &str = "auto";
-
 const RUN_EXAMPLES: &str = "\
 Examples:
   Start the first member, and a second one that joins through it:
@@ -70,7 +67,7 @@ pub enum Command {
 pub struct RunOptions {
     /// UDP address to bind, as IP or IP:PORT. The port defaults to 7946, and 0 picks a free one.
     /// `auto` is 127.0.0.1, or with -i the wildcard address of the same IP family.
-    #[arg(value_name = "BIND_ADDR", default_value = BIND_AUTO)]
+    #[arg(value_name = "BIND_ADDR", default_value = "auto")]
     pub bind_addr: String,
 
     /// Seed to join through, as HOST, HOST:PORT or dnssrv+NAME for SRV records. The port defaults

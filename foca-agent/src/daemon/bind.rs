@@ -7,7 +7,6 @@ use foca_runtime_tokio::error::AddressError;
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioIo};
 use tracing::{info, warn};
 
-use crate::cli::compat::BIND_AUTO;
 use crate::daemon::address::{self, invalid, unusable};
 use crate::daemon::node::bind_to;
 use crate::util::names::members;
@@ -27,12 +26,10 @@ pub(crate) struct Addresses {
 
 impl Addresses {
     pub(crate) fn parse(options: &RunOptions) -> Result<Self, Failure> {
-        let mut inner = foca_runtime_tokio::Addresses::new().resolver(srv::resolve);
-        if options.bind_addr != BIND_AUTO {
-            inner = inner
-                .bind(&options.bind_addr)
-                .map_err(|error| invalid("BIND_ADDR", error))?;
-        }
+        let mut inner = foca_runtime_tokio::Addresses::new()
+            .resolver(srv::resolve)
+            .bind(&options.bind_addr)
+            .map_err(|error| invalid("BIND_ADDR", error))?;
         if let Some(text) = &options.identity {
             inner = inner
                 .advertise(text)

@@ -57,13 +57,13 @@ impl Addresses {
     }
 
     /// Sets the address to listen on, as `IP` or `IP:PORT`. The port defaults to 7946, and port 0
-    /// picks a free one.
+    /// picks a free one. `auto` is the default, which follows from [`advertise`](Self::advertise).
     ///
     /// # Errors
     ///
     /// Fails with [`AddressError::Invalid`] if `addr` has another form.
     pub fn bind(mut self, addr: &str) -> Result<Self, AddressError> {
-        self.bind = Some(parse::bind(addr)?);
+        self.bind = (addr != "auto").then(|| parse::bind(addr)).transpose()?;
         Ok(self)
     }
 
@@ -239,7 +239,7 @@ mod tests {
             (None, Some("10.0.0.5"), "0.0.0.0:7946", "10.0.0.5:7946"),
             (None, Some("10.0.0.5:0"), "0.0.0.0:7946", "10.0.0.5:7946"),
             (None, Some("10.0.0.5:9"), "0.0.0.0:9", "10.0.0.5:9"),
-            (None, Some("fd00::5"), "[::]:7946", "[fd00::5]:7946"),
+            (Some("auto"), Some("fd00::5"), "[::]:7946", "[fd00::5]:7946"),
             (Some("[::]:9"), Some("[fd00::5]"), "[::]:9", "[fd00::5]:9"),
             (Some("::"), Some("[fd00::5]:9"), "[::]:7946", "[fd00::5]:9"),
         ] {
