@@ -1,0 +1,250 @@
+//! Default addresses, and detection of the advertised address.
+
+use std::fs;
+use std::net::{SocketAddr, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use crate::harness::{
+    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, run_to_completion, signal,
+    wait_until,
+};
+use crate::namespace::{bind_mount, is_isolated, run};
+
+/// Returns `foca-agent run` with the arguments in `line`, and without a control socket.
+pub(crate) fn agent(line: &str) -> Command {
+    let mut command = command(&["run", "--control", "none"]);
+    command.args(line.split_whitespace());
+    command
+}
+
+/// Replaces a file in `/etc` for this namespace, and returns the path for changing it.
+pub(crate) fn replace_etc(directory: &Path, name: &str, text: &str) -> PathBuf {
+    let path = directory.join(name);
+    fs::write(&path, text).expect("a file");
+    bind_mount(&path, &format!("/etc/{name}"));
+    path
+}
+
+/// Returns the exit code and the output of an agent that exits by itself.
+pub(crate) fn outcome(line: &str) -> (Option<i32>, String) {
+    let output = run_to_completion(TIMEOUT, agent(line));
+    let text = String::from_utf8([output.stdout, output.stderr].concat());
+    (output.status.code(), text.expect("UTF-8"))
+}
+
+pub(crate) fn wait_for_text(log: impl Fn() -> Vec<String>, text: &str) {
+    let is_logged = || log().iter().any(|line| line.contains(text));
+    wait_until(TIMEOUT, text, || is_logged().then_some(()));
+}
+
+fn addr(text: &str) -> SocketAddr {
+    text.parse().expect(text)
+}
+
+/// Returns a shell command that creates an interface with an IPv4 address.
+fn interface(name: &str, address: &str) -> String {
+    format!(
+        "ip link add {name} type veth peer name {name}p && ip link set {name}p up && \
+         ip link set {name} up && ip addr add {address} dev {name}"
+    )
+}
+
+/// Asserts that `run` and `run --check` both choose these addresses.
+fn assert_chosen(directory: &Path, line: &str, bound: &str, advertised: &str) {
+    let (code, report) = outcome(&format!("{line} --check"));
+    let expected = format!(
+        "# listens on {bound}, advertises {}\n",
+        addr(advertised).ip()
+    );
+    assert!(
+        code == Some(0) && report.contains(&expected),
+        "{line}: {report}"
+    );
+    let agent = Agent::spawn(agent(line), directory.join("members"));
+    assert_eq!(agent.addr, addr(bound), "{line}");
+    agent.wait_for_file(&[addr(advertised)]);
+}
+
+/// Asserts that `run` and `run --check` both exit with 6 and the same error.
+fn assert_undetermined(line: &str, problem: &str) {
+    let (code, error) = outcome(line);
+    assert!(
+        code == Some(6) && error.contains(problem),
+        "{line}: {error}"
+    );
+    assert_eq!(outcome(&format!("{line} --check")), (code, error));
+}
+
+/// A network namespace that is connected to the bridge `lan` through `eth0`.
+struct Host(String);
+
+impl Host {
+    /// The host also has an interface that leads nowhere, as a container engine would create.
+    fn new(directory: &Path, number: u8, address: &str, decoy: &str) -> Self {
+        let path = directory.join(format!("net{number}")).display().to_string();
+        let nodad = if address.contains(':') { "nodad" } else { "" };
+        let decoy = interface("docker0", &format!("{decoy} {nodad}"));
+        run(&format!(
+            "touch '{path}' && unshare --net='{path}' true && \
+             ip link add port{number} type veth peer name eth0 netns '{path}' && \
+             ip link set port{number} master lan up && \
+             nsenter --net='{path}' sh -c 'ip link set lo up && {decoy} && \
+             ip link set eth0 up && ip addr add {address} dev eth0 {nodad}'"
+        ));
+        Self(path)
+    }
+
+    fn start(&self, config: &Path) -> Agent {
+        let inner = agent("--config");
+        let mut command = Command::new("nsenter");
+        command
+            .arg(format!("--net={}", self.0))
+            .arg(inner.get_program())
+            .args(inner.get_args())
+            .arg(config);
+        for (name, value) in inner.get_envs() {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
+        Agent::spawn(command, format!("{}.members", self.0).into())
+    }
+}
+
+/// Forms a cluster of the hosts `{network}1` to `{network}3` with each of `configs`.
+fn form_clusters(test: &str, network: &str, prefix: u8, decoy: &str, configs: &[&str]) {
+    let directory = directory(test);
+    replace_etc(
+        &directory,
+        "hosts",
+        "10.1.0.3 seed.test\nfd00::3 seed.test\n",
+    );
+    run("ip link add lan type bridge && ip link set lan up");
+    let hosts =
+        [1, 2, 3].map(|n| Host::new(&directory, n, &format!("{network}{n}/{prefix}"), decoy));
+    let members = [1, 2, 3].map(|n| {
+        let ip = format!("{network}{n}").parse().expect("an IP address");
+        SocketAddr::new(ip, 7946)
+    });
+    let config = directory.join("agent.toml");
+    for text in configs {
+        fs::write(&config, text).expect("a file");
+        // The seed starts last.
+        let agents = hosts.each_ref().map(|host| host.start(&config));
+        for agent in &agents {
+            agent.wait_for_file(&members);
+        }
+    }
+}
+
+#[test]
+fn three_hosts_share_one_config_over_ipv4() {
+    if !is_isolated("addresses::three_hosts_share_one_config_over_ipv4") {
+        return;
+    }
+    let configs = [
+        "bind = '0.0.0.0'\nannounce = ['seed.test']",
+        "advertise = 'eth0'\njoin = ['10.1.0.3']",
+    ];
+    form_clusters("hosts-ipv4", "10.1.0.", 24, "172.17.0.1/16", &configs);
+}
+
+#[test]
+fn three_hosts_share_one_config_over_ipv6() {
+    if !has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"])
+        || !is_isolated("addresses::three_hosts_share_one_config_over_ipv6")
+    {
+        return;
+    }
+    let configs = [
+        "bind = '::'\nannounce = ['seed.test']",
+        "advertise = 'fd00::/64'\njoin = ['fd00::3']",
+    ];
+    form_clusters("hosts-ipv6", "fd00::", 64, "fd17::1/64", &configs);
+}
+
+#[test]
+fn run_and_check_choose_the_same_addresses() {
+    if !is_isolated("addresses::run_and_check_choose_the_same_addresses") {
+        return;
+    }
+    let directory = directory("chosen-addresses");
+    let chosen = |line, bound, advertised| assert_chosen(&directory, line, bound, advertised);
+    replace_etc(&directory, "hosts", "127.0.1.1 self.test\n");
+    chosen("", "127.0.0.1:7946", "127.0.0.1:7946");
+    chosen("--bind 127.0.0.2", "127.0.0.2:7946", "127.0.0.2:7946");
+    chosen("-i 10.9.9.9", "0.0.0.0:7946", "10.9.9.9:7946");
+    assert_undetermined("0.0.0.0", "no IPv4 address that other hosts can reach");
+
+    let any = "0.0.0.0:7946";
+    run(&interface("eth0", "10.1.0.5/24"));
+    wait_until(TIMEOUT, "the interface is up", || {
+        (outcome("0.0.0.0 --check").0 == Some(0)).then_some(())
+    });
+    chosen("0.0.0.0 -a self.test", any, "10.1.0.5:7946");
+
+    run(&interface("eth1", "10.2.0.5/24"));
+    let both = "ambiguous between 10.1.0.5 (eth0), 10.2.0.5 (eth1): select one with -i";
+    assert_undetermined("-i 10.0.0.0/8", both);
+    assert_undetermined("0.0.0.0 -a 10.1.0.9 -a 10.2.0.9", both);
+    assert_undetermined(
+        "-i eth2",
+        "no address on an interface named \"eth2\", only ",
+    );
+    chosen("0.0.0.0 -a self.test -a 10.2.0.9", any, "10.2.0.5:7946");
+    chosen("0.0.0.0 -a 10.3.0.9 --join 10.1.0.9", any, "10.1.0.5:7946");
+    chosen("0.0.0.0:9 --advertise eth1", "0.0.0.0:9", "10.2.0.5:9");
+    chosen("-i 10.1.0.0/16", any, "10.1.0.5:7946");
+    wait_until(TIMEOUT, "the second interface is up", || {
+        (outcome("0.0.0.0 --check").0 == Some(6)).then_some(())
+    });
+    assert_undetermined("0.0.0.0 -a 127.0.0.1:8000", both);
+}
+
+#[test]
+fn agent_waits_for_a_route_to_a_seed() {
+    if !is_isolated("addresses::agent_waits_for_a_route_to_a_seed") {
+        return;
+    }
+    let directory = directory("late-route");
+    let hosts = replace_etc(&directory, "hosts", "");
+    replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    let start_waiting = |seed: &str| {
+        let mut command = agent(&format!("0.0.0.0 -a {seed}"));
+        let mut child = KillOnDrop(command.stderr(Stdio::piped()).spawn().expect("it starts"));
+        let log = Lines::new(child.0.stderr.take().expect("piped"));
+        wait_for_text(
+            || log.snapshot(),
+            &format!("a route to a seed ({seed}:7946: "),
+        );
+        (child, log)
+    };
+    let (code, report) = outcome("0.0.0.0 -a seed.test --check");
+    assert!(code == Some(0) && report.contains("would wait"), "{report}");
+    assert_eq!(
+        outcome("0.0.0.0 -a seed.test --tags /nonexistent").0,
+        Some(9)
+    );
+
+    let (child, log) = start_waiting("10.1.0.9");
+    run(&interface("eth0", "10.1.0.5/24"));
+    wait_for_text(|| log.snapshot(), " as 10.1.0.5:7946");
+    drop(child);
+
+    let (child, log) = start_waiting("seed.test");
+    fs::write(&hosts, "10.1.0.9 seed.test\n").expect("a file");
+    wait_for_text(|| log.snapshot(), " as 10.1.0.5:7946");
+    drop(child);
+
+    // A lookup that outlasts the test delays neither the log, nor a signal, nor other seeds.
+    let options = "nameserver 127.0.0.1\noptions timeout:30\n";
+    fs::write(directory.join("resolv.conf"), options).expect("a file");
+    let _unresponsive = UdpSocket::bind("127.0.0.1:53").expect("a free port");
+    let (mut child, _log) = start_waiting("slow.test");
+    signal(child.0.id(), "TERM");
+    assert_eq!(child.wait().code(), Some(143));
+    let command = agent("0.0.0.0 -a slow.test -a seed.test");
+    Agent::spawn(command, directory.join("members")).wait_for_file(&[addr("10.1.0.5:7946")]);
+}

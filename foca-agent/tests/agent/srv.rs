@@ -1,0 +1,196 @@
+//! SRV seeds, against mock name servers.
+
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::sync::{Arc, Mutex};
+use std::{fs, thread};
+
+use simple_dns::rdata::{RData, SRV};
+use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
+
+use crate::addresses::{agent, outcome, replace_etc, wait_for_text};
+use crate::harness::{Agent, directory};
+use crate::namespace::{is_isolated, run};
+
+const SERVICE: &str = "_gossip._udp.example.test";
+
+/// The target and port of each SRV record.
+type Records = &'static [(&'static str, u16)];
+
+/// Builds a response from a zone in which `SERVICE` has `records`, and `seed.test` is 10.1.0.5.
+fn respond<'a>(query: &Packet<'a>, records: Records) -> Packet<'a> {
+    let question = &query.questions[0];
+    let mut response = query.clone().into_reply();
+    response.set_flags(PacketFlag::RECURSION_AVAILABLE);
+    let record = |data| ResourceRecord::new(question.qname.clone(), CLASS::IN, 0, data);
+    match &*question.qname.to_string() {
+        SERVICE => response
+            .answers
+            .extend(records.iter().map(|(target, port)| {
+                record(RData::SRV(SRV {
+                    priority: 0,
+                    weight: 0,
+                    port: *port,
+                    target: Name::new_unchecked(target),
+                }))
+            })),
+        "seed.test" if question.qtype == TYPE::A.into() => {
+            let ip = Ipv4Addr::new(10, 1, 0, 5);
+            response.answers.push(record(RData::A(ip.into())));
+        }
+        "seed.test" => {}
+        _ => *response.rcode_mut() = RCODE::NameError,
+    }
+    response
+}
+
+fn encode(packet: &Packet<'_>) -> Vec<u8> {
+    packet.build_bytes_vec_compressed().expect("a valid packet")
+}
+
+/// Starts a name server that sends the datagrams of `handle_srv` for each SRV query.
+fn serve_udp(ip: &str, handle_srv: impl Fn(&Packet<'_>) -> Vec<Vec<u8>> + Send + 'static) {
+    let socket = UdpSocket::bind((ip, 53)).expect("the port is free in this namespace");
+    thread::spawn(move || {
+        let mut buffer = [0; 512];
+        while let Ok((len, client)) = socket.recv_from(&mut buffer) {
+            let query = Packet::parse(&buffer[..len]).expect("a valid query");
+            let responses = match query.questions[0].qtype == TYPE::SRV.into() {
+                true => handle_srv(&query),
+                false => vec![encode(&respond(&query, &[]))],
+            };
+            for response in responses {
+                socket.send_to(&response, client).expect("a local client");
+            }
+        }
+    });
+}
+
+fn serve_tcp(ip: &str, records: Records) {
+    let listener = TcpListener::bind((ip, 53)).expect("the port is free in this namespace");
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let mut len = [0; 2];
+            stream.read_exact(&mut len).expect("a length");
+            let mut query = vec![0; u16::from_be_bytes(len).into()];
+            stream.read_exact(&mut query).expect("a query");
+            let response = encode(&respond(&Packet::parse(&query).expect("valid"), records));
+            let len = u16::try_from(response.len()).expect("a short response");
+            for part in [&len.to_be_bytes()[..], &response[..9], &response[9..]] {
+                stream.write_all(part).expect("a local client");
+            }
+        }
+    });
+}
+
+#[test]
+fn lookup_survives_failing_servers_stray_responses_and_truncation() {
+    if !is_isolated("srv::lookup_survives_failing_servers_stray_responses_and_truncation") {
+        return;
+    }
+    let directory = directory("srv-faults");
+    run("ip addr add 10.1.0.5/32 dev lo");
+    // The second server is not running.
+    let servers = (1..=5).map(|n| format!("nameserver 127.0.0.{n}\n"));
+    let config = servers.collect::<String>() + "options timeout:1 attempts:1 unknown\n";
+    replace_etc(&directory, "resolv.conf", &config);
+    serve_udp("127.0.0.1", |_| Vec::new());
+    serve_udp("127.0.0.3", |query| {
+        let mut response = respond(query, &[]);
+        *response.rcode_mut() = RCODE::ServerFailure;
+        vec![encode(&response)]
+    });
+    let stray: Records = &[("seed.test", 9)];
+    serve_udp("127.0.0.4", move |query| {
+        let response = encode(&respond(query, stray));
+        vec![response[..response.len() - 3].to_vec()]
+    });
+    serve_udp("127.0.0.5", move |query| {
+        let [mut other_id, mut other_name, mut truncated] = [(); 3].map(|()| respond(query, stray));
+        other_id.set_id(!query.id());
+        other_name.questions[0].qname = Name::new_unchecked("other.test");
+        truncated.set_flags(PacketFlag::TRUNCATION);
+        let mut truncated = encode(&truncated);
+        truncated.truncate(truncated.len() - 3);
+        vec![
+            vec![0],
+            encode(query),
+            encode(&other_id),
+            encode(&other_name),
+            truncated,
+        ]
+    });
+    serve_tcp(
+        "127.0.0.5",
+        &[(".", 1), ("gone.test", 1), ("seed.test", 8000)],
+    );
+
+    let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
+    // The advertised address is detected from the target, too.
+    let joiner = agent(&format!("0.0.0.0 -a dnssrv+{SERVICE}"));
+    let joiner = Agent::spawn(joiner, directory.join("joiner"));
+    joiner.wait_for_file(&[seed.addr, ([10, 1, 0, 5], 7946).into()]);
+}
+
+#[test]
+fn records_can_appear_late_and_change() {
+    if !is_isolated("srv::records_can_appear_late_and_change") {
+        return;
+    }
+    let directory = directory("srv-changes");
+    run("ip addr add 10.1.0.5/32 dev lo");
+    let config = "nameserver 127.0.0.1\nsearch other.test example.test\noptions ndots:5\n";
+    replace_etc(&directory, "resolv.conf", config);
+    let records: Arc<Mutex<Records>> = Arc::new(Mutex::new(&[(".", 1)]));
+    let zone = Arc::clone(&records);
+    serve_udp("127.0.0.1", move |query| {
+        vec![encode(&respond(query, *zone.lock().expect("no panic")))]
+    });
+    let joiner = agent("10.1.0.5 -a dnssrv+_gossip._udp");
+    let joiner = Agent::spawn(joiner, directory.join("joiner"));
+    joiner.wait_for_line("its SRV records say that the service is not available");
+
+    let versions: [Records; 2] = [&[("seed.test", 8000)], &[("seed.test", 8001)]];
+    for version in versions {
+        let seed = agent(&format!("10.1.0.5:{}", version[0].1));
+        let seed = Agent::spawn(seed, directory.join("seed"));
+        *records.lock().expect("no panic") = version;
+        joiner.wait_for_file(&[seed.addr, joiner.addr]);
+        seed.signal("TERM");
+        joiner.wait_for_file(&[joiner.addr]);
+    }
+}
+
+#[test]
+fn lookup_errors_name_their_cause() {
+    if !is_isolated("srv::lookup_errors_name_their_cause") {
+        return;
+    }
+    let directory = directory("srv-errors");
+    let config = replace_etc(&directory, "resolv.conf", "");
+    serve_udp("127.0.0.1", |_| Vec::new());
+    serve_udp("127.0.0.2", |query| vec![encode(&respond(query, &[]))]);
+    let line = format!("-a dnssrv+{SERVICE}");
+    for (text, problem) in [
+        ("", "/etc/resolv.conf lists no name server"),
+        (
+            "nameserver 127.0.0.1\noptions timeout:1 attempts:1",
+            "name server 127.0.0.1: timed out",
+        ),
+        ("nameserver 127.0.0.2", "no SRV records"),
+    ] {
+        fs::write(&config, text).expect("a file");
+        let agent = Agent::spawn(agent(&line), directory.join("members"));
+        wait_for_text(|| agent.log(), problem);
+    }
+    for name in ["", "a..b", "_gossip._udp.example.test:7946"] {
+        assert_eq!(outcome(&format!("-a dnssrv+{name}")).0, Some(3), "{name}");
+    }
+    // As on Windows, which has no such file.
+    run("mount -t tmpfs tmpfs /etc");
+    for line in [format!("{line} --check"), line] {
+        let (code, error) = outcome(&line);
+        let is_clear = error.contains("need the name servers in /etc/resolv.conf");
+        assert!(code == Some(5) && is_clear, "{error}");
+    }
+}
