@@ -1,11 +1,11 @@
-//! Tests of `SmolIo`.
+//! Tests of `SmolIo` and `join`.
 
 use std::future::poll_fn;
 use std::net::{SocketAddr, UdpSocket};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime_smol::{Instant, Io as _, bind};
+use foca_runtime_smol::{Addresses, Instant, Io as _, bind, join};
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
@@ -60,4 +60,20 @@ fn deadlines_of_any_size_are_accepted() {
     }
     assert!(io.poll_sleep(&mut context, Instant::MAX).is_pending());
     with_timeout(poll_fn(|cx| io.poll_sleep(cx, Instant::ZERO)));
+}
+
+#[test]
+fn join_starts_a_member_in_one_call() {
+    with_timeout(async {
+        let member = async |seeds: &[String]| {
+            let addrs = Addresses::new().bind("127.0.0.1:0")?.seeds(seeds)?;
+            join(addrs, |config| config.cluster("join")).await
+        };
+        let (first, _) = member(&[]).await.expect("a free port");
+        let seed = first.identity().socket_addr().to_string();
+        let (second, _) = member(&[seed]).await.expect("a free port");
+        second.wait_for_members(2).await.expect("a running node");
+        first.stop();
+        second.stop();
+    });
 }

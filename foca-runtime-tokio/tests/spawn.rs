@@ -1,4 +1,4 @@
-//! Tests of `bind`, `spawn` and `TokioIo`.
+//! Tests of `bind`, `spawn`, `join` and `TokioIo`.
 
 use std::future::{Future, poll_fn};
 use std::io::ErrorKind;
@@ -9,8 +9,8 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use foca_runtime_tokio::{
-    Config, Event, Handle, Instant, Io as _, NodeConfig, NodeId, PostcardCodec, TokioIo, bind,
-    spawn,
+    Addresses, Config, Event, Handle, Instant, Io as _, NodeConfig, NodeId, PostcardCodec, TokioIo,
+    bind, join, spawn,
 };
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -141,4 +141,24 @@ async fn custom_socket_works_without_icmp_errors() {
     let refused = poll_fn(|cx| io.poll_refused(cx, &mut [0; 64]));
     let refused = timeout(Duration::from_millis(100), refused).await;
     assert!(refused.is_err(), "{refused:?}");
+}
+
+#[tokio::test]
+async fn join_starts_a_member_in_one_call() {
+    let member = async |seeds: &[String]| {
+        let addrs = Addresses::new().bind("127.0.0.1:0")?.seeds(seeds)?;
+        join(addrs, |config| config.cluster("join")).await
+    };
+    let (first, _) = member(&[]).await.expect("a free port");
+    let seed = first.identity().socket_addr().to_string();
+    let (second, _) = member(&[seed]).await.expect("a free port");
+    let joined = timeout(TIMEOUT, second.wait_for_members(2)).await;
+    joined.expect("in time").expect("a running node");
+    // The future can be spawned, and reports errors in the addresses.
+    let addrs = Addresses::new()
+        .bind("127.0.0.1:0")
+        .and_then(|addrs| addrs.advertise("::1"));
+    let outcome = tokio::spawn(join(addrs.expect("valid"), |config| config)).await;
+    let error = outcome.expect("no panic").expect_err("another IP family");
+    assert_eq!(error.kind(), ErrorKind::InvalidInput);
 }

@@ -43,7 +43,7 @@ fn version_matches_the_package() {
 #[test]
 fn invalid_command_line_exits_with_2() {
     assert!(cli(&[], 2).contains("Usage:"));
-    assert!(cli(&["run"], 2).contains("BIND_ADDR"));
+    assert!(cli(&["run", "127.0.0.1:0", "--bind", "127.0.0.2:0"], 2).contains("BIND_ADDR"));
     assert!(cli(&["run", "127.0.0.1:0", "--profile", "moon"], 2).contains("lan, wan, local"));
     assert!(cli(&["demo", "--members", "51"], 2).contains("2..=50"));
 }

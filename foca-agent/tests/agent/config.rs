@@ -145,10 +145,12 @@ fn check_prints_startup_warnings() {
 
 #[test]
 fn bad_address_names_the_file_and_the_key() {
-    let (code, text) = check_as_service("bad-address", "bind = 7946");
-    assert_eq!(code, Some(3), "{text}");
-    assert!(
-        text.contains("correct bind in ") && text.ends_with("agent.toml\n"),
-        "{text}"
-    );
+    for key in ["bind", "identity", "advertise"] {
+        let (code, text) = check_as_service("bad-address", &format!("{key} = 7946"));
+        assert_eq!(code, Some(3), "{text}");
+        assert!(
+            text.contains(&format!("correct {key} in ")) && text.ends_with("agent.toml\n"),
+            "{text}"
+        );
+    }
 }

@@ -21,18 +21,18 @@ fn invalid_addresses_are_rejected() {
         &["localhost:8000"],
         3,
         "bad address \"localhost:8000\" for BIND_ADDR: \
-         expected IP:PORT, such as 127.0.0.1:8000 or [::1]:8000",
+         expected IP:PORT or IP, such as 127.0.0.1:8000, [::1]:8000 or 0.0.0.0",
     );
     assert_rejected(
-        &["127.0.0.1:0", "-i", "here"],
+        &["127.0.0.1:0", "-i", "here:8000"],
         3,
-        "bad address \"here\" for -i/--identity: \
-         expected IP:PORT, such as 127.0.0.1:8000 or [::1]:8000",
+        "bad address \"here:8000\" for -i/--identity: \
+         expected IP:PORT, IP, an interface such as eth0, or a subnet such as 10.0.0.0/8",
     );
     assert_rejected(
-        &["127.0.0.1:0", "-a", "localhost"],
+        &["127.0.0.1:0", "-a", "8000"],
         3,
-        "bad address \"localhost\" for -a/--announce: \
+        "bad address \"8000\" for -a/--announce: \
          expected HOST:PORT, such as seed.example.org:8000 or [::1]:8000",
     );
     for extra_args in [&[][..], &["--check"]] {
@@ -118,11 +118,11 @@ fn unreachable_identity_is_rejected() {
         .expect("a port that was free a moment ago")
         .port();
     assert_rejected(
-        &[&format!("0.0.0.0:{port}")],
+        &[&format!("127.0.0.1:{port}"), "-i", "0.0.0.0"],
         6,
         &format!(
             "other members cannot send to 0.0.0.0:{port}, which stands for every address of a \
-             host: set -i/--identity to the address at which they reach this agent"
+             host: set -i/--identity to a reachable address of this host"
         ),
     );
     assert_rejected(

@@ -2,6 +2,8 @@
 
 #![cfg(unix)]
 
+#[cfg(target_os = "linux")]
+mod addresses;
 mod cluster;
 mod command_line;
 mod config;
@@ -32,6 +34,8 @@ mod secrets;
 mod seed_aliases;
 mod serf;
 mod shutdown;
+#[cfg(target_os = "linux")]
+mod srv;
 mod state_file;
 #[cfg(target_os = "linux")]
 mod systemd;
