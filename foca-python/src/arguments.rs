@@ -2,11 +2,35 @@
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use foca_runtime_tokio::{AdvertisedError, Config, Plaintext, Seed, StartError};
+use foca_runtime_tokio::{Config, Plaintext, StartError};
 use pyo3::exceptions::{PyOSError, PyValueError};
 use pyo3::prelude::*;
+use pyo3::pybacked::PyBackedStr;
+
+use crate::member::Meta;
+
+/// The arguments of `join`, read from a dictionary.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct Options {
+    pub(crate) addr: String,
+    pub(crate) seeds: Vec<String>,
+    pub(crate) folder: Option<PathBuf>,
+    pub(crate) cluster: Option<String>,
+    /// Borrowed, so that no copy remains in freed memory.
+    pub(crate) secret: Option<PyBackedStr>,
+    pub(crate) plaintext: Option<String>,
+    pub(crate) advertise: Option<String>,
+    pub(crate) profile: String,
+    pub(crate) name: Option<String>,
+    pub(crate) meta: Option<Meta>,
+    pub(crate) join_timeout: f64,
+    pub(crate) retain_departed: f64,
+    pub(crate) random_seed: u64,
+}
 
 pub(crate) fn addr(argument: &str, text: &str) -> PyResult<SocketAddr> {
     text.parse().map_err(|_| {
@@ -14,28 +38,6 @@ pub(crate) fn addr(argument: &str, text: &str) -> PyResult<SocketAddr> {
             "{argument}={text:?}: expected IP:PORT, such as 127.0.0.1:7000 or [::1]:7000"
         ))
     })
-}
-
-/// Returns the address to advertise to peers.
-pub(crate) fn advertised(bound: SocketAddr, advertise: Option<SocketAddr>) -> PyResult<SocketAddr> {
-    foca_runtime_tokio::advertised(bound, advertise).map_err(|error| {
-        let hint = match error {
-            AdvertisedError::Family { .. } => "both must be IPv4, or both IPv6",
-            AdvertisedError::Unusable { .. } | _ => {
-                "set advertise=\"IP:PORT\" to an address that peers can reach"
-            }
-        };
-        PyValueError::new_err(format!("{error}: {hint}"))
-    })
-}
-
-pub(crate) fn seeds(texts: &[String], bound: SocketAddr) -> PyResult<Vec<Seed>> {
-    let seed = |text: &String| {
-        let seed = text.parse();
-        let seed = seed.and_then(|seed: Seed| seed.check(bound).map(|()| seed));
-        seed.map_err(|error| PyValueError::new_err(format!("seed {text:?}: {error}")))
-    };
-    texts.iter().map(seed).collect()
 }
 
 pub(crate) fn cluster(name: &str) -> PyResult<&str> {

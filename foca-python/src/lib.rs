@@ -1,5 +1,6 @@
 //! Native module of `foca_cluster`, which runs each node on a thread that never takes the GIL.
 
+mod address;
 mod arguments;
 mod discovery;
 mod election;

@@ -47,6 +47,17 @@ impl Log {
             .with_writer(move || writer.clone());
         Ok((Self { lines, wakeup }, Dispatch::new(subscriber.finish())))
     }
+
+    /// Logs the queued lines from the calling thread, for use before the node has started.
+    pub(crate) fn forward(&self, py: Python<'_>) -> PyResult<()> {
+        for line in self.poll().unwrap_or_default() {
+            let logger = py
+                .import("logging")?
+                .call_method1("getLogger", ("foca_cluster",))?;
+            logger.call_method1("warning", ("%s", line))?;
+        }
+        Ok(())
+    }
 }
 
 #[pymethods]

@@ -67,30 +67,36 @@ pub(crate) fn send_event(node: &Handle, name: String, payload: Vec<u8>) -> PyRes
 
 /// A subscription to incoming queries.
 #[pyclass(module = "foca_cluster._native")]
-pub(crate) struct Queries(Pollable<Option<Vec<runtime::Query>>>, Arc<Lifecycle>);
+pub(crate) struct Queries {
+    incoming: Pollable<Option<Vec<runtime::Query>>>,
+    lifecycle: Arc<Lifecycle>,
+}
 
 impl Queries {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
-        let mut questions = node.queries();
+        let mut queries = node.queries();
         let next = Pollable::new(lifecycle, move |cx| {
-            pin!(questions.next())
+            pin!(queries.next())
                 .poll(cx)
-                .map(|question| Some(vec![question?]))
+                .map(|query| Some(vec![query?]))
         });
-        Ok(Self(next?, Arc::clone(lifecycle)))
+        Ok(Self {
+            incoming: next?,
+            lifecycle: Arc::clone(lifecycle),
+        })
     }
 }
 
 #[pymethods]
 impl Queries {
     fn poll(&mut self) -> PyResult<Option<Vec<Query>>> {
-        let questions = self.0.next()?;
-        let question = |question| Query::new(question, &self.1);
-        Ok(questions.map(|all| all.into_iter().map(question).collect()))
+        let queries = self.incoming.next()?;
+        let query = |query| Query::new(query, &self.lifecycle);
+        Ok(queries.map(|all| all.into_iter().map(query).collect()))
     }
 
     fn fileno(&self) -> i32 {
-        self.0.fileno()
+        self.incoming.fileno()
     }
 }
 

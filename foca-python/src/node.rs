@@ -5,7 +5,6 @@ use std::io;
 use std::net::UdpSocket;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -24,7 +23,8 @@ use tracing::Dispatch;
 use tracing::dispatcher::with_default;
 
 use crate::EndedError;
-use crate::arguments::{self, os_error, seconds};
+use crate::address;
+use crate::arguments::{self, Options, os_error, seconds};
 use crate::discovery::{DiscoveryDir, Registration};
 use crate::election::Election;
 use crate::lifecycle::Lifecycle;
@@ -68,52 +68,44 @@ impl Node {
 #[pymethods]
 impl Node {
     #[new]
-    #[expect(clippy::too_many_arguments, reason = "mirrors the arguments of `join`")]
-    fn new(
-        py: Python<'_>,
-        addr: &str,
-        seeds: Vec<String>,
-        folder: Option<PathBuf>,
-        cluster: Option<&str>,
-        sealing: (Option<&str>, Option<&str>),
-        advertise: Option<&str>,
-        profile: &str,
-        about: (Option<&str>, Option<Meta>),
-        waits: (f64, f64),
-        random_seed: u64,
-    ) -> PyResult<Self> {
-        let advertise = advertise.map(|text| arguments::addr("advertise", text));
-        let config = arguments::profile(profile)?;
-        let socket = arguments::bind(py, arguments::addr("addr", addr)?)?;
+    fn new(py: Python<'_>, options: Options) -> PyResult<Self> {
+        let join_timeout = seconds("join_timeout", options.join_timeout)?;
+        let retain_departed = seconds("retain_departed", options.retain_departed)?;
+        let config = arguments::profile(&options.profile)?;
+        let addresses =
+            address::parse(&options.addr, options.advertise.as_deref(), &options.seeds)?
+                // `join` blocks an event loop, so it must not wait forever.
+                .route_timeout(join_timeout);
+        let socket = arguments::bind(py, addresses.bind_addr().map_err(address::exception)?)?;
         enable_icmp_errors(&socket);
-        let bound = socket.local_addr()?;
-        let addr = arguments::advertised(bound, advertise.transpose()?)?;
-        let mut node = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
+        let (log, to_log) = Log::new()?;
+        let addr = address::advertised(py, &addresses, socket.local_addr()?, &log, &to_log)?;
+        let mut node = addresses
+            .node_config(addr)
             .config(config)
-            .join_through(arguments::seeds(&seeds, bound)?)
-            .join_timeout(seconds("join_timeout", waits.0)?)
-            .retain_departed(seconds("retain_departed", waits.1)?)
-            .random_seed(random_seed)
+            .join_timeout(join_timeout)
+            .retain_departed(retain_departed)
+            .random_seed(options.random_seed)
             // The binding reads views instead of membership events.
             .events_max(1);
-        if let Some(name) = cluster {
+        if let Some(name) = &options.cluster {
             node = node.cluster(arguments::cluster(name)?);
         }
-        if let (_, Some(meta)) = about {
+        if let Some(meta) = options.meta {
             node = node.tags(meta);
         }
-        if let (Some(name), _) = about {
+        if let Some(name) = options.name {
             node = node.name(name);
         }
-        if let (_, Some(plaintext)) = sealing {
+        if let Some(plaintext) = &options.plaintext {
             node = node.plaintext(arguments::plaintext(plaintext)?);
         }
-        if let (Some(secret), _) = sealing {
-            node = node.secret(secret);
+        if let Some(secret) = &options.secret {
+            node = node.secret(&**secret);
         }
         let mut files = vec![device_and_inode(socket.try_clone()?)?];
         let mut registration = None;
-        if let Some(path) = folder {
+        if let Some(path) = options.folder {
             let raised = |error| os_error(py, error, &path.display().to_string());
             let folder = DiscoveryDir::open(&path).map_err(raised)?;
             let own = folder.enter(addr).map_err(raised)?;
@@ -121,7 +113,6 @@ impl Node {
             files.push(device_and_inode(own.lock.try_clone()?)?);
             registration = Some(own);
         }
-        let (log, to_log) = Log::new()?;
         let started = start(socket, registration, node, to_log);
         let (handle, lifecycle) = started.map_err(arguments::start_error)?;
         Ok(Self {

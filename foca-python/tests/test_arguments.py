@@ -14,9 +14,9 @@ ANY = "127.0.0.1:0"
     ("arguments", "words"),
     [
         ({"addr": "localhost:7000"}, "expected IP:PORT"),
-        ({"addr": "0.0.0.0:0"}, "advertise="),
+        ({"addr": ANY, "advertise": "0.0.0.0"}, "advertise="),
         ({"addr": ANY, "advertise": "[::1]:0"}, "both must be IPv4"),
-        ({"addr": ANY, "seeds": ["10.0.0.5"]}, 'seed "10.0.0.5": expected HOST:PORT'),
+        ({"addr": ANY, "seeds": ["7000"]}, 'seed "7000": expected HOST:PORT'),
         ({"addr": ANY, "seeds": ["a b:7000"]}, "no host can have the name"),
         ({"addr": ANY, "cluster": ""}, "cluster must have a name"),
         ({"addr": ANY, "secret": "letmein"}, "at least 12 characters"),

@@ -36,7 +36,7 @@ Raw = TypeVar("Raw")
 
 
 def join(
-    addr: str,
+    addr: str = "auto",
     *,
     seeds: Iterable[str] = (),
     folder: PathLike[str] | str | None = None,
@@ -56,10 +56,12 @@ def join(
     """Join a cluster, and leave it at the end of the ``async with`` block.
 
     Args:
-        addr: the address to bind, as ``"IP:PORT"``. With port 0 the OS assigns a port.
-        seeds: members to join through, as ``"HOST:PORT"``. One reachable seed is enough. Seeds are
-            retried until they are members, and host names are resolved on each attempt, so nodes
-            can start in any order. The list may include this node.
+        addr: the address to bind, as ``"IP"`` or ``"IP:PORT"``. The port defaults to 7946, and with
+            port 0 the OS assigns one. ``"auto"`` is ``"127.0.0.1"``, or with ``advertise`` the
+            wildcard address of the same IP family.
+        seeds: members to join through, as ``"HOST"`` or ``"HOST:PORT"``. One reachable seed is
+            enough. Seeds are retried until they are members, and host names are resolved on each
+            attempt, so nodes can start in any order. The list may include this node.
         folder: a directory for discovery on a single host, instead of ``seeds``. Each running node
             keeps a file there. It is created if missing, and must not be writable by other users.
         cluster: the cluster name. Datagrams from other clusters are rejected. This guards against
@@ -68,8 +70,11 @@ def join(
             ``foca-agent secret`` or ``secrets.token_hex(32)``.
         plaintext: ``"send"`` or ``"accept"``, to allow unencrypted traffic while rolling out a
             secret to a running cluster.
-        advertise: the address that peers use, if it differs from ``addr``, as in a container or
-            when binding ``"0.0.0.0:7000"``. Port 0 means the bound port.
+        advertise: the address that peers use: ``"IP"``, ``"IP:PORT"``, an interface such as
+            ``"eth0"``, or a subnet such as ``"10.0.0.0/8"``. The port defaults to the bound port.
+            Without it the node advertises ``addr``, or if that is ``"0.0.0.0"`` or ``"::"``, the
+            local address that routes to the seeds. This call then blocks until a seed resolves and
+            has a route, for about ``join_timeout`` at most.
         profile: the timing preset: ``"lan"``, ``"wan"``, or ``"local"`` for tests on one machine.
             Use the same profile on all members.
         name: a unique name that is stable across restarts, such as the pod's host name.
@@ -84,13 +89,28 @@ def join(
 
     Raises:
         OSError: if ``addr`` cannot be bound; ``errno`` has the reason.
-        ValueError: if an argument is invalid.
+        TimeoutError: if the address to advertise depends on a seed that has no route.
+        ValueError: if an argument is invalid, or the address to advertise is ambiguous.
 
     """
-    sealing = (secret, plaintext)
-    about = (name, meta)
-    waits = _compat.join_timeouts(join_timeout, retain_departed, patience, keep_gone)
-    return Node(start(addr, seeds, folder, cluster, sealing, advertise, profile, about, waits))
+    join_timeout, retain_departed = _compat.join_timeouts(
+        join_timeout, retain_departed, patience, keep_gone
+    )
+    native = start(
+        addr,
+        seeds=seeds,
+        folder=folder,
+        cluster=cluster,
+        secret=secret,
+        plaintext=plaintext,
+        advertise=advertise,
+        profile=profile,
+        name=name,
+        meta=meta,
+        join_timeout=join_timeout,
+        retain_departed=retain_departed,
+    )
+    return Node(native)
 
 
 class Node(RunningNode):

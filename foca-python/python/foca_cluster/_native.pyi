@@ -1,5 +1,5 @@
 from os import PathLike
-from typing import TypeAlias, final
+from typing import TypeAlias, TypedDict, final, type_check_only
 
 from ._members import Kind, State
 
@@ -14,21 +14,25 @@ class EndedError(Exception):
 class UnansweredError(Exception):
     """A query failed. The message gives the reason."""
 
+@type_check_only
+class Options(TypedDict):
+    addr: str
+    seeds: list[str]
+    folder: PathLike[str] | str | None
+    cluster: str | None
+    secret: str | None
+    plaintext: str | None
+    advertise: str | None
+    profile: str
+    name: str | None
+    meta: dict[str, str] | None
+    join_timeout: float
+    retain_departed: float
+    random_seed: int
+
 @final
 class Node:
-    def __new__(
-        cls,
-        addr: str,
-        seeds: list[str],
-        folder: PathLike[str] | str | None,
-        cluster: str | None,
-        sealing: tuple[str | None, str | None],
-        advertise: str | None,
-        profile: str,
-        about: tuple[str | None, dict[str, str] | None],
-        waits: tuple[float, float],
-        random_seed: int,
-    ) -> Node: ...
+    def __new__(cls, options: Options) -> Node: ...
     @property
     def addr(self) -> str: ...
     @property

@@ -40,14 +40,18 @@ _worker_finalizer: Finalize | None = None
 
 def start(
     addr: str,
+    *,
     seeds: Iterable[str],
     folder: PathLike[str] | str | None,
     cluster: str | None,
-    sealing: tuple[str | None, Plaintext | None],
+    secret: str | None,
+    plaintext: Plaintext | None,
     advertise: str | None,
     profile: Profile,
-    about: tuple[str | None, Mapping[str, str] | None],
-    waits: tuple[float | None, float],
+    name: str | None,
+    meta: Mapping[str, str] | None,
+    join_timeout: float | None,
+    retain_departed: float,
 ) -> _native.Node:
     """Start a node on a dedicated thread; see ``join`` for the arguments."""
     if not isinstance(addr, str):
@@ -56,28 +60,28 @@ def start(
     if seeds is None or isinstance(seeds, str):
         msg = f'seeds must be a list of addresses such as ["10.0.0.5:7000"], not {seeds!r}'
         raise TypeError(msg)
-    seeds = list(seeds)
-    name, meta = about
     if name is not None and not isinstance(name, str):
         msg = f"name must be text, not {name!r}"
         raise TypeError(msg)
-    checked = (name, None if meta is None else checked_meta(meta))
-    join_timeout, retain_departed = waits
     if join_timeout is None:
         join_timeout = 1 if folder else 10
-    # Seed from the OS, because a forked child would inherit the state of the Rust generator.
-    random_seed = secrets.randbits(64)
     native = _native.Node(
-        addr,
-        seeds,
-        folder,
-        cluster,
-        sealing,
-        advertise,
-        profile,
-        checked,
-        (join_timeout, retain_departed),
-        random_seed,
+        {
+            "addr": addr,
+            "seeds": list(seeds),
+            "folder": folder,
+            "cluster": cluster,
+            "secret": secret,
+            "plaintext": plaintext,
+            "advertise": advertise,
+            "profile": profile,
+            "name": name,
+            "meta": None if meta is None else checked_meta(meta),
+            "join_timeout": join_timeout,
+            "retain_departed": retain_departed,
+            # From the OS, because a forked child would inherit the state of the Rust generator.
+            "random_seed": secrets.randbits(64),
+        }
     )
     _running.add(native)
     _running.difference_update([other for other in _running.copy() if other.has_ended])

@@ -41,7 +41,7 @@ Item = TypeVar("Item")
 
 
 def join(
-    addr: str,
+    addr: str = "auto",
     *,
     seeds: Iterable[str] = (),
     folder: PathLike[str] | str | None = None,
@@ -62,10 +62,24 @@ def join(
 
     ``foca_cluster.join`` describes the arguments and errors.
     """
-    sealing = (secret, plaintext)
-    about = (name, meta)
-    waits = _compat.join_timeouts(join_timeout, retain_departed, patience, keep_gone)
-    return Node(start(addr, seeds, folder, cluster, sealing, advertise, profile, about, waits))
+    join_timeout, retain_departed = _compat.join_timeouts(
+        join_timeout, retain_departed, patience, keep_gone
+    )
+    native = start(
+        addr,
+        seeds=seeds,
+        folder=folder,
+        cluster=cluster,
+        secret=secret,
+        plaintext=plaintext,
+        advertise=advertise,
+        profile=profile,
+        name=name,
+        meta=meta,
+        join_timeout=join_timeout,
+        retain_departed=retain_departed,
+    )
+    return Node(native)
 
 
 class Node(RunningNode):

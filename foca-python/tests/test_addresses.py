@@ -1,0 +1,68 @@
+"""Default addresses and detection of the advertised one, each in its own network namespace."""
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Callable
+
+import pytest
+from conftest import PRELUDE, Program
+
+UNSHARE = ["unshare", "--map-root-user", "--net", "sh", "-c"]
+
+NETWORK = """
+set -e
+ip link set lo up
+ip link add eth0 type veth peer name eth1
+for n in 0 1; do ip link set eth$n up; ip addr add 10.$n.0.5/24 dev eth$n; done
+"""
+
+
+@pytest.fixture
+def host(run: Callable[..., Program]) -> Callable[[str], Program]:
+    """Start a Python program on a host with the addresses 10.0.0.5 and 10.1.0.5."""
+    if subprocess.run(["env", *UNSHARE, NETWORK], check=False).returncode != 0:
+        assert os.environ.get("CI") != "true", "needs `unshare` and `ip`"
+        pytest.skip("needs `unshare` and `ip`")
+    python = [*UNSHARE, NETWORK + 'exec "$@"', "sh", sys.executable, "-c"]
+    return lambda code: run(*python, PRELUDE + code)
+
+
+def test_addresses_have_defaults_and_are_detected(host: Callable[[str], Program]) -> None:
+    program = host("""
+for arguments in [
+    {},
+    {"addr": "0.0.0.0", "seeds": ["127.0.0.1:1", "10.1.0.9"], "join_timeout": 0},
+    {"advertise": "eth0"},
+    {"addr": "0.0.0.0:9", "advertise": "10.1.0.0/16"},
+    {"addr": "0.0.0.0", "seeds": ["10.0.0.9", "10.1.0.9"]},
+    {"addr": "0.0.0.0", "seeds": ["10.2.0.9"], "join_timeout": 0.3},
+]:
+    try:
+        with blocking.join(**arguments) as node:
+            print(node.addr)
+    except (TimeoutError, ValueError) as error:
+        print(repr(error))
+""")
+    assert program.stdout is not None
+    *addrs, ambiguous, no_route = program.stdout.read().splitlines()
+    assert addrs == ["127.0.0.1:7946", "10.1.0.5:7946", "10.0.0.5:7946", "10.1.0.5:9"]
+    for words in ["ValueError", "10.0.0.5 (eth0)", "10.1.0.5 (eth1)", "advertise="]:
+        assert words in ambiguous
+    assert no_route.startswith("TimeoutError")
+    assert "10.2.0.9:7946" in no_route
+
+
+def test_waiting_for_a_route_is_logged_and_interruptible(host: Callable[[str], Program]) -> None:
+    program = host("""
+logging.basicConfig(stream=sys.stdout)
+try:
+    blocking.join("0.0.0.0", seeds=["10.2.0.9"], join_timeout=60)
+except KeyboardInterrupt:
+    sys.exit(7)
+""")
+    assert program.stdout is not None
+    assert "without a route to a seed" in program.stdout.readline()
+    program.send_signal(signal.SIGINT)
+    assert program.wait(20) == 7
