@@ -32,6 +32,10 @@ const UNANNOUNCED_MAX: usize = 2;
 /// Maximum number of consecutive requests for a metadata value or event that bring no new bytes.
 const ATTEMPTS_MAX: u8 = 8;
 
+/// Retries to the peer that has sent part of a value. A random peer may respond with an older
+/// version, which discards that part.
+const PARTIAL_RETRIES: u8 = ATTEMPTS_MAX / 2;
+
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Stage {
     /// The request will be queued at `due`, unless the missing data has arrived by then.
@@ -318,8 +322,12 @@ impl<I: Clone + PartialEq> Pulls<I> {
                     continue;
                 }
                 self.repeated += 1;
-                // Retry the same peer once, then a random one. An unverified peer gets no retry.
-                if pull.attempts > 1 || pull.from.as_ref().is_some_and(Peer::is_unverified) {
+                // Retry the same peer, then a random one. An unverified peer gets no retry.
+                let retries = match pull.partial {
+                    Some(_) => PARTIAL_RETRIES,
+                    None => 1,
+                };
+                if pull.attempts > retries || pull.from.as_ref().is_some_and(Peer::is_unverified) {
                     pull.from = None;
                 }
             }
