@@ -12,6 +12,7 @@ use crate::config::{EVENT_BYTES_MAX, EVENTS_PENDING_MAX, VALUE_BYTES_MAX};
 use crate::error::{EventError, MetaError};
 use crate::flush::state::{Flush, LocalItems};
 use crate::gossip::pull::Pulls;
+use crate::gossip::push::GossipPacer;
 use crate::outbox::{Batch, Message, Outbox, Peer};
 use crate::path_mtu::{PathMtu, ResponseId};
 use crate::query::incoming::IncomingQueries;
@@ -65,6 +66,7 @@ pub struct Meta<I: Identity> {
     /// Keys of the metadata values and events to announce in the next gossip rounds.
     pub(crate) gossip_queue: VecDeque<Key>,
     pub(crate) gossip_at: Instant,
+    pub(crate) gossip_pacer: GossipPacer,
     pub(crate) anti_entropy_at: Instant,
     pub(crate) anti_entropy_interval_max: Duration,
     /// When a peer most recently reported a digest of its whole store that equalled ours.
@@ -115,6 +117,7 @@ impl<I: Identity> Meta<I> {
             store: Store::new(),
             gossip_queue: VecDeque::new(),
             gossip_at: Instant::MAX,
+            gossip_pacer: GossipPacer::new(),
             anti_entropy_at: Instant::MAX,
             anti_entropy_interval_max: Duration::MAX,
             last_in_sync: None,
@@ -269,11 +272,11 @@ impl<I: Identity> Meta<I> {
         self.publish_value(now, foca);
         self.publish_events(now, foca);
         self.events.handle_timeout(now);
-        if self.gossip_at <= now {
-            self.gossip(now, foca);
-        }
         if self.anti_entropy_at <= now {
             self.run_anti_entropy(now, foca);
+        }
+        if self.gossip_at <= now {
+            self.gossip(now, foca);
         }
         if self.pulls.due() <= now && self.pulls.handle_timeout(now) {
             self.idle_rounds = 0;

@@ -2,7 +2,7 @@
 
 use alloc::sync::Arc;
 
-use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Member};
 
 use crate::meta::Meta;
 use crate::outbox::Peer;
@@ -67,9 +67,13 @@ impl<I: Identity> Meta<I> {
             self.local.on_change(item.bytes.len());
         }
         self.store.insert(key, item);
-        if owner_status == OwnerStatus::Active {
+        if !is_hidden {
             self.changes.insert(owner.addr().clone());
             self.show_and_gossip(now, key, foca);
+        } else if is_gossip && foca.member(owner.addr()).is_some() {
+            // The sender offers only values of active members, so the owner has restarted. The
+            // membership update may take another gossip interval to get here.
+            foca.merge(now, [Member::alive(owner)]);
         }
     }
 

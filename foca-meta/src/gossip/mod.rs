@@ -6,7 +6,7 @@
 mod anti_entropy;
 mod apply;
 pub(crate) mod pull;
-mod push;
+pub(crate) mod push;
 mod receive;
 mod request;
 mod sync_check;

@@ -2,14 +2,17 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::mem::take;
 use core::time::Duration;
 
+use foca_base::random::Random;
+use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::meta::Meta;
 use crate::outbox::{Message, Peer};
 use crate::store::Item;
-use crate::store::key::Key;
+use crate::store::key::{Key, is_event, position};
 use crate::user_events::Age;
 
 /// Peers contacted per gossip round.
@@ -28,6 +31,37 @@ const PEERLESS_ATTEMPTS_MAX: u32 = 8;
 
 /// Interval between gossip rounds for metadata and events if membership gossip is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
+
+/// Limits gossip to one round per interval on average, while allowing a short burst.
+///
+/// In a quiet cluster a new item is therefore forwarded at once, so that each hop takes a few
+/// network delays. In a busy cluster items wait for the next round and share its datagrams.
+pub(crate) struct GossipPacer {
+    /// When the rounds so far would have ended at one per interval.
+    busy_until: Instant,
+    /// Whether the next round forwards a new item without delay.
+    is_immediate: bool,
+}
+
+impl GossipPacer {
+    pub(crate) const fn new() -> Self {
+        Self {
+            busy_until: Instant::ZERO,
+            is_immediate: false,
+        }
+    }
+
+    /// Returns how long the next round has to wait. Rounds may run one interval ahead.
+    fn delay(&self, now: Instant, interval: Duration) -> Duration {
+        self.busy_until.duration_since(now).saturating_sub(interval)
+    }
+
+    fn on_round(&mut self, now: Instant, interval: Duration, random: &mut Random) {
+        // All members get the first item at nearly the same time. The jitter keeps their later
+        // rounds out of lockstep.
+        self.busy_until = (self.busy_until + interval).max(now + random.within(interval));
+    }
+}
 
 impl<I: Identity> Meta<I> {
     /// Publishes the pending local metadata, if the rate limit allows it.
@@ -111,21 +145,49 @@ impl<I: Identity> Meta<I> {
             if !self.gossip_queue.contains(&key) {
                 self.gossip_queue.push_back(key);
             }
-            self.schedule_gossip(now, foca);
+            self.expedite_gossip(now, foca);
         }
         is_new
     }
 
-    /// Schedules a gossip round if one is needed, with jitter so that members do not send in
-    /// lockstep.
+    /// Resumes gossip that stopped for lack of a peer.
     pub(crate) fn schedule_gossip<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
         foca: &Foca<I, C, B>,
     ) {
         if self.gossip_at == Instant::MAX && !self.gossip_queue.is_empty() {
-            self.gossip_at = now + self.random.within(gossip_interval(foca));
+            self.expedite_gossip(now, foca);
         }
+    }
+
+    /// Starts the next gossip round as soon as the pacer allows it.
+    fn expedite_gossip<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &Foca<I, C, B>,
+    ) {
+        let delay = self.gossip_pacer.delay(now, gossip_interval(foca));
+        self.gossip_pacer.is_immediate |= delay.is_zero() && self.gossip_at > now;
+        self.gossip_at = self.gossip_at.min(now + delay);
+    }
+
+    /// Returns the owner of the next value after ours, with the keys of all values as a ring.
+    ///
+    /// It skips the values that are about to be announced, because their owners have them already,
+    /// and a member that has just joined does not know its own successor.
+    fn successor(&self) -> Option<&I> {
+        let from_ours = Range {
+            first: position(self.local_key),
+            last: u32::MAX,
+        };
+        self.store
+            .list(from_ours)
+            .filter(|(key, _)| *key > self.local_key)
+            .chain(self.store.list(Range::ALL))
+            .filter(|(key, _)| !is_event(*key) && *key != self.local_key)
+            .find(|(_, item)| item.rounds_left < ROUNDS)
+            .map(|(_, item)| &item.owner)
     }
 
     /// Runs one gossip round: announces the queued metadata values and events to a few random
@@ -137,7 +199,13 @@ impl<I: Identity> Meta<I> {
     ) {
         self.gossip_at = Instant::MAX;
         let mut targets: Vec<I> = Vec::new();
-        for _ in 0..FANOUT {
+        if take(&mut self.gossip_pacer.is_immediate) {
+            // Forwarding to random peers alone misses one member in seventeen, which would have to
+            // wait for a later round. Every member is the successor of another one.
+            let is_supported = |id: &&I| foca.is_extended(id) != Some(false);
+            targets.extend(self.successor().filter(is_supported).cloned());
+        }
+        for _ in targets.len()..FANOUT {
             targets.extend(foca.draw_extended().filter(|id| !targets.contains(id)));
         }
         if targets.is_empty() {
@@ -164,8 +232,10 @@ impl<I: Identity> Meta<I> {
             keys.iter()
                 .for_each(|key| self.outbox.push(&to, Message::Announce(*key)));
         }
+        let interval = gossip_interval(foca);
+        self.gossip_pacer.on_round(now, interval, &mut self.random);
         if !self.gossip_queue.is_empty() {
-            self.gossip_at = now + gossip_interval(foca);
+            self.gossip_at = now + interval + self.random.within(interval / 2);
         }
     }
 }

@@ -107,7 +107,9 @@ impl<I: Identity> Meta<I> {
             if ours.digest == version.digest {
                 return;
             }
-            if ours.rank() > version.rank() && self.store.get(key).is_some() {
+            // A restarted member counts from 1 again, and we may not know of the restart yet.
+            let may_be_restart = is_gossip && version.version == 1;
+            if ours.rank() > version.rank() && self.store.get(key).is_some() && !may_be_restart {
                 if !is_gossip {
                     self.outbox.push(from, Message::Have(key));
                 }

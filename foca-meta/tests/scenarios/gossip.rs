@@ -1,11 +1,15 @@
 //! Dissemination of metadata changes.
 
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
 use foca_core::Instant;
 use foca_sim_network::{Link, Network};
 
 use crate::support::{
-    Host, addr, all_see, clear_records, cluster, insert_converged, join, millis, seconds, set,
-    value, with_value,
+    Host, Hosts, addr, all_see, clear_records, cluster, insert_converged, join, millis, seconds,
+    set, value, with_value,
 };
 
 /// Rule: META-3
@@ -27,6 +31,83 @@ fn change_reaches_all_members_within_a_second() {
         changes.all(|changes| changes == 20),
         "each is reported once"
     );
+}
+
+/// Runs `action` for several members of a quiet cluster of 50. Returns the sorted times until all
+/// members had the value that it returned.
+fn spread_times(loss_per_million: u32, action: fn(&mut Hosts, u16) -> Vec<u8>) -> Vec<Duration> {
+    let mut times = Vec::new();
+    for seed in 1..=3 {
+        let mut network = cluster(50, seed);
+        network.set_link(Link {
+            loss_per_million,
+            ..Link::default()
+        });
+        for n in 1..=6 {
+            let start = network.now();
+            let bytes = action(&mut network, n);
+            while !all_see(&network, n, Some(&bytes)) && network.now() < start + seconds(10) {
+                network.run_for(millis(10));
+            }
+            times.push(network.now().duration_since(start));
+            network.run_for(seconds(2));
+        }
+    }
+    times.sort();
+    times
+}
+
+/// Rule: META-3
+#[test]
+fn change_in_a_quiet_cluster_does_not_wait_for_gossip_rounds() {
+    let change = |network: &mut Hosts, n| {
+        set(network, n, &value(n, 1));
+        value(n, 1)
+    };
+    let times = spread_times(0, change);
+    assert!(times.iter().all(|time| *time <= millis(50)), "{times:?}");
+    let times = spread_times(20_000, change);
+    assert!(times[times.len() / 2] <= millis(300), "{times:?}");
+    assert!(times.iter().all(|time| *time <= millis(600)), "{times:?}");
+}
+
+/// Rule: META-3
+#[test]
+fn value_of_a_restarted_member_does_not_wait_for_membership_gossip() {
+    let restart = |network: &mut Hosts, n| {
+        network.remove(&addr(n));
+        let mut host = Host::new(n, 2, network.now());
+        host.set(network.now(), &value(n, 1));
+        join(network, host, 0);
+        value(n, 1)
+    };
+    let times = spread_times(0, restart);
+    assert!(times.iter().all(|time| *time <= millis(100)), "{times:?}");
+    let times = spread_times(20_000, restart);
+    assert!(times[times.len() / 2] <= millis(300), "{times:?}");
+}
+
+/// Rule: META-3
+#[test]
+fn frequent_changes_share_gossip_rounds() {
+    let mut network = cluster(20, 5);
+    let announcements = Rc::new(Cell::new(0));
+    let counter = Rc::clone(&announcements);
+    // A *news* entry of version 2 ends the datagram.
+    network.tap(move |_, _, _, datagram| {
+        let is_news = matches!(
+            datagram,
+            [.., 2, _, _, _, _, _, _, _, _, 2, _, _, _, _, _, _, _, _]
+        );
+        counter.set(counter.get() + u32::from(is_news));
+    });
+    for n in 0..20 {
+        set(&mut network, n, &value(n, 1));
+        network.run_for(millis(100));
+    }
+    // Ten gossip intervals have passed, and a burst is three rounds.
+    let per_member = announcements.get() / 20;
+    assert!((20..=(10 + 3) * 3).contains(&per_member), "{per_member}");
 }
 
 /// Rule: META-3

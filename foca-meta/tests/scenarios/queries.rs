@@ -382,9 +382,10 @@ fn queries_use_separate_datagrams() {
     let before = seen.take();
     assert!(before.len() > 4 && before.iter().flatten().all(|kind| *kind < 7));
     live(&mut network, |_| true);
-    let new: Vec<_> = seen.take().difference(&before).cloned().collect();
-    assert!(!new.is_empty());
-    for kinds in new {
+    let mut with_queries = seen.take();
+    with_queries.retain(|kinds| kinds.iter().any(|kind| *kind >= 7));
+    assert!(!with_queries.is_empty());
+    for kinds in with_queries {
         assert!(kinds.iter().all(|kind| *kind >= 128), "{kinds:?}");
     }
 }
