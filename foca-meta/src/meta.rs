@@ -71,12 +71,13 @@ pub struct Meta<I: Identity> {
     pub(crate) anti_entropy_interval_max: Duration,
     /// When a peer most recently reported a digest of its whole store that equalled ours.
     pub(crate) last_in_sync: Option<Instant>,
-    /// The number of metadata values and events found missing since the previous anti-entropy
-    /// round.
-    pub(crate) missing_items: usize,
-    /// Number of anti-entropy rounds since one found many values or events missing. The delay
-    /// between rounds doubles with each.
+    /// The number of active members without a value when the latest anti-entropy round started.
+    pub(crate) missing_values: usize,
+    /// Number of anti-entropy rounds since `missing_values` changed. The delay between rounds
+    /// doubles with each.
     pub(crate) idle_rounds: u32,
+    /// The earliest time at which to drop the values of unknown members again.
+    pub(crate) prune_at: Instant,
     /// Consecutive anti-entropy attempts that found no peer that supports metadata.
     pub(crate) peerless_attempts: u32,
     pub(crate) pulls: Pulls<I>,
@@ -121,8 +122,9 @@ impl<I: Identity> Meta<I> {
             anti_entropy_at: Instant::MAX,
             anti_entropy_interval_max: Duration::MAX,
             last_in_sync: None,
-            missing_items: 0,
+            missing_values: 0,
             idle_rounds: 0,
+            prune_at: Instant::ZERO,
             peerless_attempts: 0,
             pulls: Pulls::new(),
             full_at: usize::MAX,

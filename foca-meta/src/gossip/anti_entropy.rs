@@ -7,7 +7,7 @@ use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
 use crate::meta::Meta;
 use crate::outbox::{Message, Peer};
-use crate::store::key::Key;
+use crate::store::key::{Key, is_event};
 use crate::wire::entry::Entry;
 use foca_base::range_sums::Range;
 
@@ -19,9 +19,15 @@ const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 /// metadata.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 
-/// The backoff between anti-entropy rounds is reset when the missing metadata values and events,
-/// multiplied by this number, outnumber the visible ones in the store.
-const MISSING_RATIO: usize = 16;
+/// Maximum number of missing values reported in response to one datagram.
+///
+/// The report takes twelve datagrams, which fit into any socket receive buffer. A member that lacks
+/// more gets the rest in later rounds from other peers, so no single peer has to send it all.
+const REPORTED_MAX: usize = 1_024;
+
+/// Number of missing values that an anti-entropy round must bring for the next one to follow
+/// without delay.
+const CATCH_UP_MIN: usize = REPORTED_MAX / 4;
 
 /// Maximum number of stored values and events compared with the listings in one incoming datagram.
 /// The peer cannot queue requests for more than this many anyway.
@@ -39,6 +45,29 @@ impl<I: Identity> Meta<I> {
         self.anti_entropy_at = self.anti_entropy_at.min(now + RETRY_MIN);
     }
 
+    /// Returns the number of active members, including this one, whose value is missing or that
+    /// publish none.
+    fn count_missing_values<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> usize {
+        let values = self.store.visible().saturating_sub(self.events.len());
+        (foca.members().len() + 1).saturating_sub(values)
+    }
+
+    /// Brings the next anti-entropy round forward if this one has brought many values, all that it
+    /// found have been requested, and more are missing.
+    pub(crate) fn continue_catch_up<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &Foca<I, C, B>,
+    ) {
+        if self.missing_values <= CATCH_UP_MIN || self.pulls.is_window_full() {
+            return;
+        }
+        let missing = self.count_missing_values(foca);
+        if missing > 0 && missing + CATCH_UP_MIN <= self.missing_values {
+            self.expedite_anti_entropy(now);
+        }
+    }
+
     /// Sends the digest of the whole store to a random peer, and schedules the next anti-entropy
     /// round.
     pub(crate) fn run_anti_entropy<C: Codec<I>, B: Broadcasts<I>>(
@@ -50,15 +79,19 @@ impl<I: Identity> Meta<I> {
         if foca.status() != Status::Joined {
             return;
         }
-        self.store.prune_hidden(|id| {
-            let member = foca.member(id.addr());
-            member.is_some_and(|member| member.id == *id)
-        });
         let interval = foca
             .pace()
             .reconciliation
             .unwrap_or(INTERVAL_DEFAULT)
             .min(self.anti_entropy_interval_max);
+        // Not in every round, because a joining member gets many values before their owners.
+        if self.prune_at <= now {
+            self.prune_at = now + interval / 2;
+            self.store.prune_hidden(|id| {
+                let member = foca.member(id.addr());
+                member.is_some_and(|member| member.id == *id)
+            });
+        }
         let Some(id) = foca.draw_extended() else {
             let delay = RETRY_MIN.saturating_mul(1 << self.peerless_attempts.min(20));
             self.peerless_attempts += 1;
@@ -72,15 +105,13 @@ impl<I: Identity> Meta<I> {
         let peer = Peer::unsolicited(id);
         self.outbox.push(&peer, Message::RootDigest);
         self.request_clock(&peer);
-        if core::mem::take(&mut self.missing_items) * MISSING_RATIO > self.store.visible() {
+        // Members without a value may publish none, so back off while their number stays the same.
+        let missing = self.count_missing_values(foca);
+        if core::mem::replace(&mut self.missing_values, missing) != missing {
             self.idle_rounds = 0;
         }
         let min_delay = foca.config().probe_period / 4;
-        // With fewer values than members, either some are missing or some members publish none.
-        // Retry early, with backoff.
-        let values = self.store.visible().saturating_sub(self.events.len());
-        let is_incomplete = values <= foca.members().len();
-        let delay = match is_incomplete {
+        let delay = match missing > 0 {
             true => interval.min(min_delay.saturating_mul(1 << self.idle_rounds.min(20))),
             false => interval,
         };
@@ -122,13 +153,19 @@ impl<I: Identity> Meta<I> {
             .collect();
         listed.sort_unstable();
         let mut budget = SCANNED_MAX;
+        let mut values = 0;
         for entry in entries {
             let Entry::Whole(range) = entry else {
                 continue;
             };
             for (key, _) in self.store.list(*range).take(budget) {
                 budget -= 1;
-                if listed.binary_search(&key).is_err() {
+                if listed.binary_search(&key).is_ok() {
+                    continue;
+                }
+                // Events are few, and must also reach a peer that has no room for more values.
+                values += usize::from(!is_event(key));
+                if values <= REPORTED_MAX || is_event(key) {
                     self.outbox.push(from, Message::Have(key));
                 }
             }

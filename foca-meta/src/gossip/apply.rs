@@ -59,7 +59,9 @@ impl<I: Identity> Meta<I> {
             return;
         }
         let is_change = known.is_some();
-        if !is_gossip && self.gossip_queue.len() > REPAIR_GOSSIP_QUEUE_MAX {
+        // Values that wait for their owners would bypass the limit, and enter the queue together.
+        let is_hidden = owner_status != OwnerStatus::Active;
+        if !is_gossip && (is_hidden || self.gossip_queue.len() > REPAIR_GOSSIP_QUEUE_MAX) {
             item.rounds_left = 0;
         }
         self.stats.values_learnt += 1;

@@ -113,6 +113,11 @@ impl<I: Clone + PartialEq> Pulls<I> {
         self.next
     }
 
+    /// Returns whether further requests have to wait for responses.
+    pub(crate) const fn is_window_full(&self) -> bool {
+        self.expected >= EXPECTED_MAX
+    }
+
     /// Queues a request for a missing metadata value or event that the peer `from` has.
     pub(crate) fn add_announced(&mut self, key: Key, from: &Peer<I>, is_gossip: bool) {
         let Some(pull) = self.all.get_mut(&key) else {
@@ -126,6 +131,13 @@ impl<I: Clone + PartialEq> Pulls<I> {
                 pull.is_gossip = is_gossip;
                 self.enqueue(key);
             }
+        } else if pull.stage == Stage::Queued
+            && pull.partial.is_none()
+            && !is_gossip
+            && !from.is_unverified()
+        {
+            // The request is still waiting, so the earlier peer is rate limited or has failed.
+            pull.from = Some(from.clone());
         }
     }
 
@@ -186,7 +198,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
     /// Returns the next request, which times out after `timeout`, unless too many responses are in
     /// flight.
     pub(crate) fn next_request(&mut self, now: Instant, timeout: Duration) -> Option<Request<I>> {
-        while self.expected < EXPECTED_MAX {
+        while !self.is_window_full() {
             let key = self.queue.pop_front()?;
             let Some(pull) = self.all.get_mut(&key) else {
                 continue;

@@ -53,6 +53,7 @@ impl<I: Identity> Meta<I> {
         self.publish_events(now, foca);
         self.schedule_gossip(now, foca);
         self.send_pulls(now, foca);
+        self.continue_catch_up(now, foca);
     }
 
     fn handle_entry<C: Codec<I>, B: Broadcasts<I>>(
@@ -123,7 +124,6 @@ impl<I: Identity> Meta<I> {
             self.stats.values_refused += 1;
             return;
         }
-        self.missing_items += usize::from(!is_gossip);
         self.pulls.add_announced(key, from, is_gossip);
     }
 

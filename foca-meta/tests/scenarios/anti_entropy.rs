@@ -2,8 +2,9 @@
 
 use foca_core::Config;
 use foca_meta::MetaSettings;
+use foca_sim_network::{Link, Network};
 
-use crate::support::{Host, addr, all_see, cluster, join, millis, seconds, set, value};
+use crate::support::{Host, addr, all_see, cluster, join, millis, seconds, set, value, with_value};
 
 /// Rule: META-4
 #[test]
@@ -18,6 +19,38 @@ fn new_member_learns_all_metadata_quickly() {
         .expect("a member")
         .visible_metadata();
     assert_eq!(visible_metadata.len(), 200);
+}
+
+/// Rule: META-4
+#[test]
+fn cold_start_with_loss_ends_soon_after_membership_converges() {
+    const MEMBERS: u16 = 60;
+    for seed in 1..=8 {
+        let mut network = Network::new(seed);
+        for n in 0..MEMBERS {
+            join(&mut network, with_value(n), 0);
+        }
+        // Nothing here repeats a join request, so loss starts after the handshakes.
+        network.run_for(millis(10));
+        network.set_link(Link {
+            loss_per_million: 100_000,
+            ..Link::default()
+        });
+        let mut time_until = |count: fn(&Host) -> usize| {
+            let start = network.now();
+            while network
+                .machines()
+                .any(|(_, host)| count(host) < MEMBERS.into())
+            {
+                assert!(network.now() < start + seconds(60), "seed {seed}");
+                network.run_for(millis(50));
+            }
+            network.now().duration_since(start)
+        };
+        time_until(|host| host.foca.members().len() + 1);
+        let lag = time_until(|host| host.visible_metadata().len());
+        assert!(lag <= seconds(2), "seed {seed}: {lag:?}");
+    }
 }
 
 /// Rule: META-4

@@ -6,6 +6,7 @@ mod compat;
 mod fragmentation;
 mod generations;
 mod gossip;
+mod large_cluster;
 mod limits;
 mod queries;
 mod support;
