@@ -5,8 +5,9 @@
 
 mod anti_entropy;
 mod apply;
+pub(crate) mod pacer;
 pub(crate) mod pull;
-pub(crate) mod push;
+mod push;
 mod receive;
 mod request;
 mod sync_check;

@@ -5,7 +5,6 @@ use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
-use foca_base::random::Random;
 use foca_base::range_sums::Range;
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
 
@@ -31,37 +30,6 @@ const PEERLESS_ATTEMPTS_MAX: u32 = 8;
 
 /// Interval between gossip rounds for metadata and events if membership gossip is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
-
-/// Limits gossip to one round per interval on average, while allowing a short burst.
-///
-/// In a quiet cluster a new item is therefore forwarded at once, so that each hop takes a few
-/// network delays. In a busy cluster items wait for the next round and share its datagrams.
-pub(crate) struct GossipPacer {
-    /// When the rounds so far would have ended at one per interval.
-    busy_until: Instant,
-    /// Whether the next round forwards a new item without delay.
-    is_immediate: bool,
-}
-
-impl GossipPacer {
-    pub(crate) const fn new() -> Self {
-        Self {
-            busy_until: Instant::ZERO,
-            is_immediate: false,
-        }
-    }
-
-    /// Returns how long the next round has to wait. Rounds may run one interval ahead.
-    fn delay(&self, now: Instant, interval: Duration) -> Duration {
-        self.busy_until.duration_since(now).saturating_sub(interval)
-    }
-
-    fn on_round(&mut self, now: Instant, interval: Duration, random: &mut Random) {
-        // All members get the first item at nearly the same time. The jitter keeps their later
-        // rounds out of lockstep.
-        self.busy_until = (self.busy_until + interval).max(now + random.within(interval));
-    }
-}
 
 impl<I: Identity> Meta<I> {
     /// Publishes the pending local metadata, if the rate limit allows it.
