@@ -26,6 +26,8 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+FIRST_PORT = 8000
+SEEDS = [f"127.0.0.1:{FIRST_PORT}", f"127.0.0.1:{FIRST_PORT + 1}"]
 # An agent behind a firewall binds its advertised port plus this offset.
 FIREWALL_PORT_OFFSET = 10000
 
@@ -50,27 +52,27 @@ class Traffic(NamedTuple):
 class Agent:
     """A restartable agent process with a fixed address and log file."""
 
-    def __init__(self, args: argparse.Namespace, number: int) -> None:
-        self.executable = args.agent
-        self.log = (args.logs / f"{number}.log").open("ab+", buffering=0)
-        self.port = 8000 + number
+    def __init__(
+        self, executable: str, log_dir: pathlib.Path, number: int, flags: list[str]
+    ) -> None:
+        self.executable = executable
+        self.log = (log_dir / f"{number}.log").open("ab+", buffering=0)
+        self.port = FIRST_PORT + number
+        self.flags = flags
+        self.seeds = SEEDS
         self.firewall: Firewall | None = None
         self.process: subprocess.Popen[bytes] | None = None
-        self.profile = args.profile
-        self.tagged = args.tags
 
     def start(self) -> None:
         bind_port = self.port + (FIREWALL_PORT_OFFSET if self.firewall else 0)
         command = [self.executable, "run", f"127.0.0.1:{bind_port}", "-i", f"127.0.0.1:{self.port}"]
-        command += ["-a", "127.0.0.1:8000", "-a", "127.0.0.1:8001"]
-        if self.tagged:
-            command += ["--tag", f"name=agent-{self.port}", "--tag", "zone=a"]
-        command += ["--profile", self.profile]
+        command += [f"--announce={seed}" for seed in self.seeds] + self.flags
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=self.log)
 
     def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        if self.process:
+            self.process.kill()
+            self.process.wait()
 
     def log_offset(self) -> int:
         """Return the offset of the end of the log."""
@@ -129,8 +131,12 @@ def has_reported(agent: Agent, offset: int, state: str, ports: set[int]) -> bool
 
 
 def measure_kill(args: argparse.Namespace, agents: list[Agent]) -> Result:
-    """Kill agents and measure the seconds until the first and the last Down event."""
-    victims = random.sample(agents, args.at_once)
+    """Kill random agents and measure the seconds until the first and the last Down event."""
+    return detect_crash(agents, random.sample(agents, args.at_once))
+
+
+def detect_crash(agents: list[Agent], victims: list[Agent]) -> Result:
+    """Kill the victims, time the first and the last Down event, and start them again."""
     ports = {victim.port for victim in victims}
     offsets = log_offsets([agent for agent in agents if agent not in victims])
 
@@ -204,24 +210,29 @@ def measure_start(_args: argparse.Namespace, agents: list[Agent]) -> Result:
     }
 
 
-def cpu_time_ns(agent: Agent) -> int:
-    """Return the CPU time used by all threads of the agent."""
-    tasks = pathlib.Path(f"/proc/{agent.process.pid}/task").glob("*/schedstat")
-    return sum(int(task.read_text().split()[0]) for task in tasks)
+def cpu_seconds(process: subprocess.Popen[bytes]) -> float:
+    """Return the CPU time that a process has used, without its children."""
+    # The clock ID that clock_getcpuclockid(3) returns on Linux. Python has no such function.
+    return time.clock_gettime(~process.pid << 3 | 2)
+
+
+def proc_field(process: subprocess.Popen[bytes], file: str, key: str) -> int:
+    """Return the number after `key:` in a file of /proc/PID."""
+    text = pathlib.Path(f"/proc/{process.pid}/{file}").read_text()
+    return int(text.split(f"{key}:")[1].split()[0])
 
 
 def measure_idle(args: argparse.Namespace, agents: list[Agent]) -> Result:
     """Measure the CPU time, memory and thread count of an idle agent."""
-    before = sum(map(cpu_time_ns, agents))
+    before = sum(cpu_seconds(agent.process) for agent in agents)
     time.sleep(args.seconds)
-    spent = sum(map(cpu_time_ns, agents)) - before
-    statuses = [pathlib.Path(f"/proc/{agent.process.pid}/status").read_text() for agent in agents]
+    spent = sum(cpu_seconds(agent.process) for agent in agents) - before
 
     def mean(key: str) -> float:
-        return statistics.mean(int(status.split(f"{key}:")[1].split()[0]) for status in statuses)
+        return statistics.mean(proc_field(agent.process, "status", key) for agent in agents)
 
     return {
-        "ms/s": spent / 1e6 / args.seconds / len(agents),
+        "ms/s": spent * 1e3 / args.seconds / len(agents),
         "KB": mean("RssAnon"),
         "threads": mean("Threads"),
     }
@@ -258,6 +269,11 @@ def parse_args() -> argparse.Namespace:
     return parser.parse_args()
 
 
+def agent_flags(args: argparse.Namespace, number: int) -> list[str]:
+    tags = [f"--tag=name=agent-{FIRST_PORT + number}", "--tag=zone=a"] if args.tags else []
+    return [f"--profile={args.profile}", *tags]
+
+
 def start_cluster(agents: list[Agent]) -> None:
     """Start all agents and wait until each has seen all its peers."""
     for agent in agents:
@@ -291,8 +307,10 @@ def main() -> None:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     results = []
     with tempfile.TemporaryDirectory() as logs:
-        args.logs = pathlib.Path(logs)
-        agents = [Agent(args, number) for number in range(args.members)]
+        agents = [
+            Agent(args.agent, pathlib.Path(logs), number, agent_flags(args, number))
+            for number in range(args.members)
+        ]
         if args.scenario == "refuse":
             Firewall(agents[-1])
         try:
@@ -305,7 +323,7 @@ def main() -> None:
                 print({key: round(value, 2) for key, value in result.items()}, flush=True)
         finally:
             for agent in agents:
-                agent.process.kill()
+                agent.kill()
     print_summary(args.scenario, results)
 
 

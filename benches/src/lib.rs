@@ -11,6 +11,7 @@ mod metadata;
 mod ours;
 mod published;
 pub mod report;
+pub mod stack;
 pub mod workload;
 
 pub use implementation::Implementation;

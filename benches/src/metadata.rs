@@ -189,7 +189,7 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
 }
 
 /// A node that records when metadata changes arrive.
-struct Host {
+pub(crate) struct Host {
     node: Node<NodeId, PostcardCodec>,
     /// For each metadata change received, the address of the member that changed and the arrival
     /// time.
@@ -212,6 +212,10 @@ impl Host {
         if let Some(value) = value {
             config = config.meta(&value);
         }
+        Self::from_config(config, now)
+    }
+
+    pub(crate) fn from_config(config: NodeConfig<NodeId, PostcardCodec>, now: Instant) -> Self {
         Self {
             node: Node::new(config, now).expect("a valid configuration"),
             learnt: Vec::new(),
@@ -220,7 +224,7 @@ impl Host {
     }
 
     /// Returns whether the node has the metadata of members `0..nodes`.
-    fn knows_all(&self, nodes: usize) -> bool {
+    pub(crate) fn knows_all(&self, nodes: usize) -> bool {
         (0..nodes).all(|node| self.node.meta_bytes(&address(node)).is_some())
     }
 

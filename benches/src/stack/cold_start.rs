@@ -1,0 +1,36 @@
+//! A cold start of full runtime nodes in virtual time.
+
+use std::time::Duration;
+
+use foca_core::Instant;
+use foca_runtime::NodeId;
+use foca_sim::Network;
+
+use crate::identity::{BenchIdentity as _, address};
+use crate::metadata::Host;
+use crate::stack::tagged_config;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Starts all members at once, with the first as their seed. Returns the virtual time until all
+/// have the tags of all, or `None` if that takes more than a minute.
+pub fn cold_start(members: usize, seed: u64) -> Option<Duration> {
+    let mut network = Network::new(seed);
+    for member in 0..members {
+        let config = tagged_config(NodeId::numbered(member), member)
+            .seeds([address(0)])
+            .random_seed(seed << 32 | member as u64);
+        network.insert(address(member), Host::from_config(config, Instant::ZERO));
+    }
+    // No member fails, so one that has all tags keeps them.
+    for member in 0..members {
+        while !network.machine(&address(member))?.knows_all(members) {
+            if network.now() >= Instant::ZERO + TIMEOUT {
+                return None;
+            }
+            network.run_for(POLL_INTERVAL);
+        }
+    }
+    Some(network.now().duration_since(Instant::ZERO))
+}

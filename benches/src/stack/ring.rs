@@ -1,0 +1,65 @@
+//! An application that shards keys over the load generator's members.
+
+use std::hint::black_box;
+use std::io;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use foca_runtime_tokio::{Handle, NodeId, Ring, View, bind, spawn};
+
+use crate::stack::{load_addr, tagged_config};
+
+/// The number of timed requests.
+const REQUESTS: usize = 50;
+
+/// Joins the load generator and waits for all tags. Then prints one line with the seconds that each
+/// of several requests took to get the ring and look up a key, and from then on keeps a ring
+/// current.
+///
+/// # Errors
+///
+/// Fails if the node cannot start, or stops.
+pub fn keep_ring(members: usize, addr: SocketAddr) -> io::Result<()> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_all().build()?.block_on(async {
+        let config = tagged_config(NodeId::starting_now(addr), members)
+            .seeds([load_addr(0)])
+            .retain_departed(Duration::from_secs(30));
+        let (node, _task) = spawn(bind(addr)?, config)?;
+        while node
+            .view()
+            .iter()
+            .filter(|member| member.tag("role") == "cache")
+            .count()
+            <= members
+        {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+
+        let mut updates = node.watch();
+        let mut current = ring(&node.view());
+        let mut times = Vec::new();
+        for request in 0..REQUESTS {
+            times.push(time_request(&node, request).as_secs_f64().to_string());
+            tokio::task::yield_now().await;
+        }
+        println!("{}", times.join(" "));
+
+        while let Some(update) = updates.next().await {
+            black_box(current.owners("key", 2));
+            current = ring(&update.view);
+        }
+        Err(io::Error::other("the node stopped"))
+    })
+}
+
+fn time_request(node: &Handle, request: usize) -> Duration {
+    let key = format!("key-{request}");
+    let start = Instant::now();
+    black_box(ring(&node.view()).owners(key.as_str(), 2));
+    start.elapsed()
+}
+
+fn ring(view: &View) -> Ring {
+    view.ring(|member| member.tag("role") == "cache")
+}

@@ -1,0 +1,419 @@
+#!/usr/bin/env python3
+"""Measure the whole stack, with a name and three tags per member, and print a Markdown table.
+
+    cargo build --release -p foca-agent
+    cargo build --release -p benches --bin stack-node
+    benches/stack.py
+    benches/stack.py --only join,memory --members 1000 --runs 3
+
+It needs Linux, and moves itself into a new network namespace. Samples are printed to stderr.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import math
+import os
+import pathlib
+import random
+import resource
+import select
+import shlex
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+
+from crashes import (
+    FIRST_PORT,
+    ROOT,
+    cpu_seconds,
+    detect_crash,
+    log_offsets,
+    proc_field,
+    start_cluster,
+)
+from stack_agents import FocaAgent, SerfAgent
+
+# The load generator's first member, and the address of the one real member beside it.
+LOAD_SEED = "127.1.0.1:7000"
+REAL_ADDR = f"127.0.0.1:{FIRST_PORT}"
+SIMULATED_MEMBERS_MAX = 1000
+PAUSED_AGENTS_MAX = 20
+PAUSE_TOLERANCE = "--pause-tolerance=10s"
+# A wait that takes longer counts as infinite, or fails the benchmark if it is only a preparation.
+TIMEOUT_SECONDS = 180
+# Set in the environment once the script runs in its own network namespace.
+IN_NAMESPACE = "FOCA_BENCH_IN_NAMESPACE"
+
+Args = argparse.Namespace
+Process = subprocess.Popen[bytes]
+# The label of a row with its unit, and one measured value.
+Samples = Iterator[tuple[str, float]]
+Cluster = list[FocaAgent] | list[SerfAgent]
+
+
+def poll(condition: Callable[[], object], interval: float) -> bool:
+    """Wait for a condition, and return whether it held before the timeout."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(interval)
+    return True
+
+
+def cold_start(args: Args) -> Samples:
+    members = min(args.members, SIMULATED_MEMBERS_MAX)
+    for seed in range(1, args.runs + 1):
+        output = subprocess.check_output([args.node, "cold-start", str(members), str(seed)])
+        yield f"{members:,} simulated members start together: all have all tags, s", float(output)
+
+
+# One real member beside the load generator.
+
+
+@contextlib.contextmanager
+def stack_node(args: Args, *arguments: object) -> Iterator[tuple[Process, str]]:
+    """Run `stack-node`, and yield it with its first line of output."""
+    command = [args.node, *map(str, arguments)]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, bufsize=0) as process:
+        try:
+            is_readable = select.select([process.stdout], [], [], TIMEOUT_SECONDS)[0]
+            if not (line := is_readable and process.stdout.readline().decode()):
+                raise SystemExit(f"{shlex.join(command)} did not become ready")
+            yield process, line
+            if process.poll() is not None:
+                raise SystemExit(f"{shlex.join(command)} exited early")
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def load_generator(args: Args) -> Iterator[Process]:
+    downtime_ms = round(args.downtime * 1000)
+    with stack_node(args, "load", args.members, REAL_ADDR, downtime_ms) as (process, _):
+        yield process
+
+
+@contextlib.contextmanager
+def single_agent(args: Args, has_files: bool = False) -> Iterator[FocaAgent]:
+    """Run an agent whose seed is the load generator."""
+    with tempfile.TemporaryDirectory() as path:
+        files = [f"--{flag}={path}/{flag}" for flag in ["filename", "members-json", "state"]]
+        events = "member-join,member-leave,member-failed,member-update"
+        files += [f"--handler={what}=wc -c >/dev/null" for what in [events, "members"]]
+        flags = args.agent_flags + (files if has_files else [])
+        agent = FocaAgent(args.agent, pathlib.Path(path), 0, flags)
+        agent.seeds = [LOAD_SEED]
+        agent.start()
+        try:
+            yield agent
+        finally:
+            agent.kill()
+
+
+def wait_for_tags(args: Args, agent: FocaAgent) -> bool:
+    # Polls counters, because listing 10,000 members would slow the agent down.
+    def has_all() -> bool:
+        if agent.process.poll() is not None:
+            agent.log.seek(0)
+            raise SystemExit(f"the agent exited:\n{agent.log.read().decode()}")
+        metrics = agent.metrics()
+        active = sum(metrics.get(f'foca_members{{state="{s}"}}', 0) for s in ["alive", "suspect"])
+        return active > args.members and metrics["foca_meta_values_learnt_total"] >= args.members
+
+    return poll(has_all, 0.05)
+
+
+def check_view(args: Args, agent: FocaAgent) -> None:
+    """Fail unless the agent lists all members with their tags, because its cost would be wrong."""
+
+    def is_complete() -> bool:
+        members = json.loads(agent.get("/v1/members"))["members"]
+        tagged = [m for m in members if m["state"] == "alive" and "zone" in m["tags"]]
+        return len(tagged) == args.members + 1
+
+    if not poll(is_complete, 0.5):
+        raise SystemExit("the agent does not list all members with their tags")
+
+
+@contextlib.contextmanager
+def joined_agent(args: Args, has_files: bool = False) -> Iterator[tuple[FocaAgent, Process]]:
+    """Yield an agent that has all tags, and the load generator."""
+    with load_generator(args) as load, single_agent(args, has_files) as agent:
+        if not wait_for_tags(args, agent):
+            raise SystemExit(f"the agent did not get all tags in {TIMEOUT_SECONDS} s")
+        time.sleep(args.settle)
+        yield agent, load
+        check_view(args, agent)
+
+
+@contextlib.contextmanager
+def rolling_restart(args: Args, load: Process) -> Iterator[None]:
+    load.stdin.write(f"{args.restarts}\n".encode())
+    time.sleep(args.settle)
+    yield
+    load.stdin.write(b"0\n")
+
+
+def usage(process: Process, seconds: float) -> tuple[float, float]:
+    """Return the percentage of a core that a process uses, and the MB/s that it writes."""
+
+    def counters() -> tuple[float, float, int]:
+        return time.monotonic(), cpu_seconds(process), proc_field(process, "io", "wchar")
+
+    before = counters()
+    time.sleep(seconds)
+    elapsed, cpu, written = (new - old for old, new in zip(before, counters(), strict=True))
+    return cpu / elapsed * 100, written / elapsed / 1e6
+
+
+def join(args: Args) -> Samples:
+    for _ in range(args.runs):
+        with load_generator(args), single_agent(args) as agent:
+            start = time.monotonic()
+            seconds = time.monotonic() - start if wait_for_tags(args, agent) else math.inf
+            if seconds < math.inf:
+                check_view(args, agent)
+        yield f"an agent joins {args.members:,}: it has all tags, s", seconds
+
+
+def memory(args: Args) -> Samples:
+    with single_agent(args) as agent:
+        time.sleep(args.settle)
+        alone = proc_field(agent.process, "status", "RssAnon")
+    for _ in range(args.runs):
+        with joined_agent(args) as (agent, _load):
+            added = (proc_field(agent.process, "status", "RssAnon") - alone) * 1024
+        yield f"agent memory per member at {args.members:,}, kB", added / args.members / 1000
+
+
+def cpu(args: Args) -> Samples:
+    with joined_agent(args) as (agent, load):
+        for _ in range(args.runs):
+            percent, _written = usage(agent.process, args.seconds)
+            yield f"agent among {args.members:,}, quiet, % of a core", percent
+        with rolling_restart(args, load):
+            for _ in range(args.runs):
+                percent, _written = usage(agent.process, args.seconds)
+                yield f"agent during {args.restarts} restarts/s, % of a core", percent
+
+
+def files(args: Args) -> Samples:
+    label = f"agent with member files and handlers during {args.restarts} restarts/s"
+    with joined_agent(args, has_files=True) as (agent, load), rolling_restart(args, load):
+        for _ in range(args.runs):
+            percent, written = usage(agent.process, args.seconds)
+            yield f"{label}, % of a core", percent
+            yield f"{label}, MB/s written", written
+
+
+def ring(args: Args) -> Samples:
+    with (
+        load_generator(args) as load,
+        stack_node(args, "ring", args.members, REAL_ADDR) as (node, request_times),
+        rolling_restart(args, load),
+    ):
+        for seconds in request_times.split():
+            yield f"`view.ring(…)` per request at {args.members:,}, ms", float(seconds) * 1000
+        for _ in range(args.runs):
+            percent, _written = usage(node, args.seconds)
+            yield f"keeping a ring current during {args.restarts} restarts/s, % of a core", percent
+
+
+def query(args: Args) -> Samples:
+    def children_cpu() -> float:
+        times = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return times.ru_utime + times.ru_stime
+
+    with joined_agent(args) as (agent, _load):
+        for _ in range(args.runs):
+            before = children_cpu()
+            # The exit code is ignored, because the agent itself has no handler for the query.
+            client = subprocess.run(agent.command("query", "uptime"), capture_output=True)
+            if (responses := client.stdout.count(b": ok\n")) != args.members:
+                raise SystemExit(f"only {responses} members responded: {client.stderr.decode()}")
+            spent = children_cpu() - before
+            yield f"`foca-agent query` among {args.members:,}: client CPU, s", spent
+
+
+# Clusters of real agents. A trial takes a running cluster, and leaves it complete.
+
+
+@contextlib.contextmanager
+def cluster(args: Args, program: str, flags: list[str]) -> Iterator[Cluster]:
+    kind, executable = (SerfAgent, args.serf) if program == "serf" else (FocaAgent, args.agent)
+    with tempfile.TemporaryDirectory() as path:
+        agents = [kind(executable, pathlib.Path(path), n, flags) for n in range(args.agents)]
+        try:
+            start_cluster(agents)
+            time.sleep(args.settle)
+            yield agents
+        finally:
+            for agent in agents:
+                agent.kill()
+
+
+def run_trials(
+    args: Args, program: str, flags: list[str], trial: Callable[[Cluster], float]
+) -> Iterator[float]:
+    with cluster(args, program, flags) as agents:
+        for _ in range(args.runs):
+            # A random delay, so that trials do not start in step with the agents' timers.
+            time.sleep(args.settle * random.uniform(0.7, 1))
+            yield trial(agents)
+
+
+def compare_with_serf(args: Args, label: str, trial: Callable[[Cluster], float]) -> Samples:
+    for seconds in run_trials(args, "foca", args.agent_flags, trial):
+        yield f"{label} is known to all of {args.agents} agents, s", seconds
+    if args.serf != "none":
+        for seconds in run_trials(args, "serf", [], trial):
+            yield f"{label} is known to all of {args.agents} serf agents, s", seconds
+
+
+def time_until_all(args: Args, peers: Cluster, start: float, seen_at: Callable) -> float:
+    """Return the seconds from `start` until the last of the times that `seen_at` gives."""
+    # Polling sooner would take the CPU from the agents.
+    time.sleep(args.settle / 2)
+    if not all(poll(lambda peer=peer: seen_at(peer), 0.1) for peer in peers):
+        return math.inf
+    return max(map(seen_at, peers)) - start
+
+
+def restart(args: Args) -> Samples:
+    def trial(agents: Cluster) -> float:
+        victim, *peers = random.sample(agents, len(agents))
+        victim.kill()
+        start = time.time()
+        victim.start()
+        return time_until_all(args, peers, start, lambda peer: peer.saw_restart(victim, start))
+
+    return compare_with_serf(args, "a restart", trial)
+
+
+def tags(args: Args) -> Samples:
+    def trial(agents: Cluster) -> float:
+        owner, *peers = random.sample(agents, len(agents))
+        start = time.time()
+        owner.set_tag(f"version={start}")
+        return time_until_all(args, peers, start, lambda peer: peer.saw_tags(owner, start))
+
+    return compare_with_serf(args, "a tag change", trial)
+
+
+def crash_trial(agents: Cluster) -> float:
+    return detect_crash(agents, [random.choice(agents)])["all"]
+
+
+def crash(args: Args) -> Samples:
+    return compare_with_serf(args, "`kill -9`", crash_trial)
+
+
+def pause(args: Args) -> Samples:
+    count = min(PAUSED_AGENTS_MAX, args.agents // 2)
+    label = f"{count} agents pause for {args.pause:g} s"
+
+    def declared_down(flags: list[str]) -> int:
+        with cluster(args, "foca", flags) as agents:
+            victims = random.sample(agents, count)
+            offsets = log_offsets(agents)
+            for number, delay in [(signal.SIGSTOP, args.pause), (signal.SIGCONT, 2 * args.settle)]:
+                for victim in victims:
+                    victim.process.send_signal(number)
+                time.sleep(delay)
+            events = [event for agent, offset in offsets.items() for event in agent.events(offset)]
+            down = {event.port for event in events if event.state == "down"}
+            return sum(victim.port in down for victim in victims)
+
+    yield f"{label}: declared down", declared_down(args.agent_flags)
+    if b"--pause-tolerance" not in subprocess.check_output([args.agent, "run", "--help"]):
+        print("this agent has no --pause-tolerance", file=sys.stderr)
+        return
+    flags = [*args.agent_flags, PAUSE_TOLERANCE]
+    yield f"{label}, with `{PAUSE_TOLERANCE}`: declared down", declared_down(flags)
+    for seconds in run_trials(args, "foca", flags, crash_trial):
+        yield f"`kill -9` is known to all, with `{PAUSE_TOLERANCE}`, s", seconds
+
+
+SCENARIOS = {
+    scenario.__name__.replace("_", "-"): scenario
+    for scenario in [cold_start, join, memory, cpu, files, ring, query, restart, tags, crash, pause]
+}
+
+
+def scenario_names(text: str) -> list[str]:
+    names = text.split(",")
+    if unknown := [name for name in names if name not in SCENARIOS]:
+        raise argparse.ArgumentTypeError(f"{unknown[0]} is not one of {', '.join(SCENARIOS)}")
+    return names
+
+
+def parse_args() -> Args:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+
+    def add(flag: str, kind: Callable, default: object, text: str) -> None:
+        parser.add_argument(flag, type=kind, default=default, help=f"{text} [%(default)s]")
+
+    add("--only", scenario_names, ",".join(SCENARIOS), "scenarios, separated by commas")
+    add("--runs", int, 5, "samples per row")
+    add("--members", int, 10000, f"generated members; at most {SIMULATED_MEMBERS_MAX} simulated")
+    add("--agents", int, 50, "size of the clusters of real agents")
+    add("--restarts", int, 17, "restarts per second in the rolling restart")
+    add("--downtime", float, 1, "seconds from graceful leave to return; 0: no leave")
+    add("--seconds", float, 15, "duration of one CPU sample")
+    add("--settle", float, 3, "seconds before a measurement")
+    add("--pause", float, 8, "seconds for which agents are paused")
+    add("--agent", str, str(ROOT / "target/release/foca-agent"), "agent binary")
+    add("--agent-flags", shlex.split, "", "more flags, as in --agent-flags='--profile wan'")
+    add("--node", str, str(ROOT / "target/release/stack-node"), "stack-node binary")
+    add("--serf", str, "serf", "serf binary, or none")
+    args = parser.parse_args()
+    if min(args.members, args.agents) < 3 or args.runs < 1:
+        parser.error("--members and --agents must be at least 3, and --runs at least 1")
+    uses_serf = args.serf != "none" and {"restart", "tags", "crash"} & set(args.only)
+    for program in [args.agent, args.node, *([args.serf] if uses_serf else [])]:
+        if not shutil.which(program):
+            parser.error(f"cannot find {program}")
+    return args
+
+
+def format_value(value: float) -> str:
+    return f"over {TIMEOUT_SECONDS}" if value == math.inf else f"{value:.3g}"
+
+
+def main() -> None:
+    args = parse_args()
+    if IN_NAMESPACE not in os.environ:
+        command = ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv]
+        os.execvpe("unshare", command, {**os.environ, IN_NAMESPACE: "1"})
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    # An exception stops the agents, which the default action would leave running.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+
+    rows: dict[tuple[str, str], list[float]] = {}
+    try:
+        for name in args.only:
+            for label, value in SCENARIOS[name](args):
+                rows.setdefault((name, label), []).append(value)
+                if len(rows[name, label]) <= args.runs:
+                    print(f"{label}: {format_value(value)}", file=sys.stderr)
+    finally:
+        print("| scenario | | median | worst |\n|---|---|---:|---:|")
+        for (name, label), values in rows.items():
+            median = format_value(statistics.median(values))
+            print(f"| {name} | {label} | {median} | {format_value(max(values))} |")
+
+
+if __name__ == "__main__":
+    main()
