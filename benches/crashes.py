@@ -13,6 +13,7 @@ from __future__ import annotations
 import argparse
 import collections
 import datetime
+import os
 import pathlib
 import random
 import select
@@ -26,6 +27,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+TIMEOUT_SECONDS = 180
 FIRST_PORT = 8000
 SEEDS = [f"127.0.0.1:{FIRST_PORT}", f"127.0.0.1:{FIRST_PORT + 1}"]
 # An agent behind a firewall binds its advertised port plus this offset.
@@ -78,10 +80,13 @@ class Agent:
         """Return the offset of the end of the log."""
         return self.log.seek(0, 2)
 
+    def read_log(self, offset: int = 0) -> str:
+        # Not seek and read, because the agent's writes move the file offset that it shares with us.
+        return os.pread(self.log.fileno(), self.log_offset() - offset, offset).decode()
+
     def events(self, offset: int) -> Iterator[MemberEvent]:
         """Yield the membership events logged after `offset`."""
-        self.log.seek(offset)
-        for line in self.log.read().decode().splitlines():
+        for line in self.read_log(offset).splitlines():
             words = line.split()
             if words[2:3] == ["member"]:
                 # Before Python 3.11, fromisoformat rejects the "Z" suffix.
@@ -113,7 +118,7 @@ class Firewall(threading.Thread):
             self.closed_for = 0
 
 
-def wait_until(condition: Callable[[], bool], seconds: float = 60) -> None:
+def wait_until(condition: Callable[[], bool], seconds: float = TIMEOUT_SECONDS) -> None:
     deadline = time.time() + seconds
     while not condition():
         if time.time() > deadline:

@@ -33,6 +33,7 @@ from collections.abc import Callable, Iterator
 from crashes import (
     FIRST_PORT,
     ROOT,
+    TIMEOUT_SECONDS,
     cpu_seconds,
     detect_crash,
     log_offsets,
@@ -47,8 +48,7 @@ REAL_ADDR = f"127.0.0.1:{FIRST_PORT}"
 SIMULATED_MEMBERS_MAX = 1000
 PAUSED_AGENTS_MAX = 20
 PAUSE_TOLERANCE = "--pause-tolerance=10s"
-# A wait that takes longer counts as infinite, or fails the benchmark if it is only a preparation.
-TIMEOUT_SECONDS = 180
+STOP_SIGNALS = [signal.SIGHUP, signal.SIGINT, signal.SIGTERM]
 # Set in the environment once the script runs in its own network namespace.
 IN_NAMESPACE = "FOCA_BENCH_IN_NAMESPACE"
 
@@ -124,8 +124,7 @@ def wait_for_tags(args: Args, agent: FocaAgent) -> bool:
     # Polls counters, because listing 10,000 members would slow the agent down.
     def has_all() -> bool:
         if agent.process.poll() is not None:
-            agent.log.seek(0)
-            raise SystemExit(f"the agent exited:\n{agent.log.read().decode()}")
+            raise SystemExit(f"the agent exited:\n{agent.read_log()}")
         metrics = agent.metrics()
         active = sum(metrics.get(f'foca_members{{state="{s}"}}', 0) for s in ["alive", "suspect"])
         return active > args.members and metrics["foca_meta_values_learnt_total"] >= args.members
@@ -392,14 +391,21 @@ def format_value(value: float) -> str:
     return f"over {TIMEOUT_SECONDS}" if value == math.inf else f"{value:.3g}"
 
 
+def stop(*_: object) -> None:
+    """Exit with an exception, which kills the agents. A second signal must not interrupt that."""
+    for number in STOP_SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    raise SystemExit("interrupted")
+
+
 def main() -> None:
     args = parse_args()
     if IN_NAMESPACE not in os.environ:
         command = ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv]
         os.execvpe("unshare", command, {**os.environ, IN_NAMESPACE: "1"})
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    # An exception stops the agents, which the default action would leave running.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    for number in STOP_SIGNALS:
+        signal.signal(number, stop)
 
     rows: dict[tuple[str, str], list[float]] = {}
     try:
