@@ -73,7 +73,7 @@ def cold_start(args: Args) -> Samples:
     members = min(args.members, SIMULATED_MEMBERS_MAX)
     for seed in range(1, args.runs + 1):
         output = subprocess.check_output([args.node, "cold-start", str(members), str(seed)])
-        yield f"{members:,} simulated members start together: all have all tags, s", float(output)
+        yield f"{members:,} simulated members start within 1 s: all have all tags, s", float(output)
 
 
 # One real member beside the load generator.
