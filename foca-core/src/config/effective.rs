@@ -4,6 +4,8 @@
 //! code and saves flash. It is a compiler flag because only the final binary should choose it.
 //! Cargo features are additive, so a feature would remove the code for every dependent.
 
+use core::time::Duration;
+
 use crate::config::decay::Decay;
 use crate::config::settings::{Accept, Config, Rules, Wire};
 use crate::{Check, Damping};
@@ -43,6 +45,15 @@ impl Config {
 
     pub(crate) const fn talks_to_the_down(&self) -> bool {
         !cfg!(foca_small) && self.0.detector.talks_to_the_down
+    }
+
+    /// Returns `pause_tolerance`, or `None` if it is zero.
+    pub(crate) const fn tolerated_pause(&self) -> Option<Duration> {
+        if cfg!(foca_small) || self.0.pause_tolerance.is_zero() {
+            None
+        } else {
+            Some(self.0.pause_tolerance)
+        }
     }
 
     /// Returns whether ICMP port unreachable errors feed into failure detection.

@@ -58,6 +58,8 @@ pub enum ConfigError {
     /// `extensions` is combined with `Wire::Foca2`.
     #[cfg(feature = "extensions")]
     Extensions,
+    /// `pause_tolerance` is not shorter than `forget_after`.
+    PauseTolerance,
 }
 
 /// Same as `Display`, so that returning the error from `main` prints a readable message.
@@ -89,12 +91,13 @@ impl fmt::Display for ConfigError {
             Self::LocalHealth => "detector.local_health.max must be at least 1",
             Self::LeftOut => {
                 "--cfg foca_small does not support Wire::Foca2, Accept::Both, Rules::Foca2, \
-                 damping or talks_to_the_down"
+                 damping, talks_to_the_down or pause_tolerance"
             }
             Self::LonelyRetry => {
                 "lonely_retry_min must be at least a microsecond and at most lonely_retry_max"
             }
             Self::NackPercent => "detector.nack_percent must be between 1 and 100",
+            Self::PauseTolerance => "pause_tolerance must be less than forget_after",
             Self::Periodic => {
                 "a periodic task needs an interval of at least a microsecond and a nonzero fan-out"
             }

@@ -4,7 +4,7 @@ use core::num::NonZeroU32;
 use core::time::Duration;
 
 use crate::config::settings::{Accept, Config, Periodic, Rules, Settings, Wire};
-use crate::{Detector, Scaled};
+use crate::{ConfigError, Detector, Scaled};
 
 /// How many times an update is sent. This follows memberlist's retransmit multiplier, but grows
 /// smoothly with the cluster size instead of jumping at powers of ten.
@@ -100,6 +100,7 @@ impl Default for Settings {
             broadcasts_max: 1_024,
             replies_max: 32,
             relays_max: 1_024,
+            pause_tolerance: Duration::ZERO,
         }
     }
 }
@@ -117,7 +118,8 @@ impl Config {
 
     /// Returns the preset for a single data centre, with one probe per second.
     ///
-    /// A member that stalls for more than 2.7 seconds is declared down.
+    /// A member that stalls for more than 2.7 seconds is declared down, unless
+    /// [`pause_tolerance`](Settings::pause_tolerance) is set.
     ///
     /// With n members, a suspicion that relays do not confirm lasts at least `4 · max(1, log10 n)`
     /// probe periods. An update is sent `4 · log10(n + 1)` times, rounded up, and at least four
@@ -166,6 +168,36 @@ impl Config {
         })
     }
 
+    /// Returns a copy of this configuration that probes every `period`.
+    ///
+    /// `probe_rtt`, `suspicion` and `reconciliation` change in proportion. The gossip interval
+    /// shrinks in proportion, so that refutations arrive in time, but it never grows.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a resulting duration is shorter than a microsecond.
+    #[doc(alias = "probe_interval")]
+    pub fn with_probe_period(&self, period: Duration) -> Result<Self, ConfigError> {
+        let scale = |time: Duration| {
+            let micros = time.as_micros().saturating_mul(period.as_micros());
+            let micros = u64::try_from(micros / self.probe_period.as_micros());
+            Duration::from_micros(micros.unwrap_or(u64::MAX))
+        };
+        let scale_both = |time: Scaled<Duration>| Scaled {
+            least: scale(time.least),
+            per_decade: scale(time.per_decade),
+        };
+        self.with(|settings| {
+            settings.probe_period = period;
+            settings.probe_rtt = scale(self.probe_rtt);
+            settings.suspicion = scale_both(self.suspicion);
+            settings.reconciliation = self.reconciliation.map(scale_both);
+            if let Some(gossip) = &mut settings.periodic_gossip {
+                gossip.every = gossip.every.min(scale(gossip.every));
+            }
+        })
+    }
+
     /// Returns a copy of this configuration that interoperates with the published `foca` crate.
     ///
     /// It selects `Wire::Foca2`, `Rules::Foca2` and datagrams of up to 1,400 bytes, and disables
@@ -198,6 +230,30 @@ mod tests {
             assert_eq!(Config::new(config.foca2().into()), Ok(config.foca2()));
         }
         assert_eq!(Config::new(Settings::default()), Ok(Config::simple()));
+    }
+
+    #[test]
+    fn timeouts_follow_the_probe_period() {
+        let millis = |period| {
+            let config = Config::lan().with_probe_period(Duration::from_millis(period));
+            let config = config.expect("valid");
+            let times = [
+                config.probe_period,
+                config.probe_rtt,
+                config.suspicion.at(100),
+                config.reconciliation.expect("enabled").at(10),
+                config.periodic_gossip.expect("enabled").every,
+            ];
+            times.map(|time| time.as_millis())
+        };
+        assert_eq!(millis(250), [250, 125, 2_000, 1_250, 50]);
+        assert_eq!(millis(3_000), [3_000, 1_500, 24_000, 15_000, 200]);
+        let wan = Config::wan();
+        assert_eq!(wan.with_probe_period(wan.probe_period), Ok(wan.clone()));
+        assert_eq!(
+            wan.with_probe_period(Duration::ZERO),
+            Err(ConfigError::ProbeRtt)
+        );
     }
 
     /// Rule: TIME-4

@@ -62,11 +62,12 @@ pub struct Periodic {
 
 /// Unvalidated node settings. [`Config::new`] turns them into a [`Config`].
 ///
-/// The first nine fields are for general use, and `wire`, `accept` and `rules` for migrations. The
-/// rest are for experiments; the presets choose values that suit any cluster size.
+/// The first nine fields and `pause_tolerance` are for general use, and `wire`, `accept` and
+/// `rules` for migrations. The rest are for experiments; the presets choose values that suit any
+/// cluster size.
 ///
-/// Defaults are those of [`Config::simple`]. Durations must be at least a microsecond, and limits
-/// nonzero.
+/// Defaults are those of [`Config::simple`]. Durations other than `pause_tolerance` must be at
+/// least a microsecond, and limits nonzero.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[cfg_attr(
     feature = "serde",
@@ -75,8 +76,9 @@ pub struct Periodic {
 )]
 #[non_exhaustive]
 pub struct Settings {
-    /// Interval between probes. Must be longer than `probe_rtt`.
-    #[doc(alias = "protocol period")]
+    /// Interval between probes. Must be longer than `probe_rtt`. [`Config::with_probe_period`]
+    /// changes it together with the timeouts that depend on it.
+    #[doc(alias("protocol period", "probe_interval"))]
     pub probe_period: Duration,
     /// Probe timeout: how long to wait for an `Ack` before probing indirectly through relays.
     #[doc(alias = "probe timeout")]
@@ -90,14 +92,14 @@ pub struct Settings {
     pub suspicion: Scaled<Duration>,
     /// Maximum size of a sent or received datagram in bytes, including the checksum or encryption
     /// overhead. 64 to 65,507; 1,232 by default (the IPv6 minimum MTU minus headers).
-    #[doc(alias = "mtu")]
+    #[doc(alias("mtu", "datagram_size"))]
     pub datagram_bytes_max: usize,
     /// Capacity of the member table, including tombstones. Less than 2^32 - 1; 1,048,576 by
     /// default.
     ///
     /// When the table is full, a new member evicts one that has been down or left for ten times
-    /// `suspicion` (counted in `members_displaced`). If there is none, or `forget_after` is `None`,
-    /// the new member is rejected (counted in `members_refused`).
+    /// `suspicion`, plus `pause_tolerance` (counted in `members_displaced`). If there is none, or
+    /// `forget_after` is `None`, the new member is rejected (counted in `members_refused`).
     pub members_max: usize,
     /// How long to keep the tombstone of a member that is down or has left. One day by default;
     /// `None` keeps it forever.
@@ -235,6 +237,18 @@ pub struct Settings {
     /// Each is tracked until the target acks or the requester is sent a `Nack`. Probes over the
     /// limit are relayed untracked and counted in `relays_forgotten`.
     pub relays_max: usize,
+
+    // Last, because some serde formats identify fields by their position.
+    /// Extra time for which a silent member stays suspect before it is declared down, so that it
+    /// survives a pause such as garbage collection or VM migration. Zero by default. Must be
+    /// shorter than `forget_after`.
+    ///
+    /// A failed host is detected that much later. A crashed process is detected as quickly as
+    /// before if its host returns ICMP port unreachable errors (`detector.refusals`).
+    ///
+    /// Set it on all members: a peer's `Down` is accepted regardless, so the member with the lowest
+    /// tolerance decides.
+    pub pause_tolerance: Duration,
 }
 
 /// Validated [`Settings`].
@@ -358,6 +372,7 @@ impl Settings {
             () if self.gossip_base_members < 2 => E::GossipBase,
             () if rate_max.is_some_and(|max| max < rate_min) => E::BytesPerSecond,
             () if self.forget_after.is_some_and(is_zero) => E::ForgetAfter,
+            () if !cfg!(foca_small) && self.outlasts_tombstones() => E::PauseTolerance,
             () if tasks.iter().flatten().any(Periodic::is_idle) => E::Periodic,
             () if is_zero(self.lonely_retry_min) || retry.is_empty() => E::LonelyRetry,
             () if bounds.contains(&0) || self.members_max >= u32::MAX as usize => E::Bound,
@@ -370,6 +385,13 @@ impl Settings {
         })
     }
 
+    /// Returns whether `pause_tolerance` could keep a member suspected after peers have forgotten
+    /// that it is down. Anti-entropy would then revive it.
+    fn outlasts_tombstones(&self) -> bool {
+        self.forget_after
+            .is_some_and(|after| after <= self.pause_tolerance)
+    }
+
     /// Returns whether the settings use a feature that `--cfg foca_small` compiles out.
     fn needs_full_build(&self) -> bool {
         self.wire == Wire::Foca2
@@ -377,6 +399,7 @@ impl Settings {
             || self.rules == Rules::Foca2
             || self.detector.damping.is_some()
             || self.detector.talks_to_the_down
+            || !self.pause_tolerance.is_zero()
     }
 }
 
@@ -443,6 +466,10 @@ mod tests {
         assert_eq!(
             reject(|s| s.gossip_base_members = 1),
             ConfigError::GossipBase
+        );
+        assert_eq!(
+            reject(|s| s.pause_tolerance = Duration::from_secs(24 * 3_600)),
+            ConfigError::PauseTolerance
         );
         assert_eq!(reject(|s| s.members_max = 0), ConfigError::Bound);
         assert_eq!(reject(|s| s.replies_max = 7), ConfigError::Replies);

@@ -239,6 +239,18 @@ impl<I: Identity> FailureDetector<I> {
         };
     }
 
+    /// Notes an ICMP port unreachable error in all outstanding probes of `target`.
+    pub(crate) fn on_port_unreachable(&mut self, target: &I) {
+        let probe = self.probe.as_mut().map(|probe| &mut probe.ping);
+        let confirmation = self.confirmations.find(target);
+        let pings = probe
+            .into_iter()
+            .chain(confirmation.map(|known| &mut known.ping));
+        for ping in pings.filter(|ping| ping.target == *target) {
+            ping.is_port_closed = true;
+        }
+    }
+
     /// Handles a relay's `Nack`. Returns whether it was expected and is not a duplicate.
     pub(crate) fn on_nack(&mut self, relay: &I, target: &I, number: u32) -> bool {
         let probe = self.probe.iter_mut().map(|pending| &mut pending.ping);

@@ -53,6 +53,9 @@ pub(crate) struct Outstanding<I> {
     pub(crate) relays: Vec<I>,
     /// Relays that sent a `Nack`.
     pub(crate) nacks: Vec<I>,
+    /// Whether any datagram to the target has caused an ICMP port unreachable error meanwhile,
+    /// which shows that the target is not merely paused.
+    pub(crate) is_port_closed: bool,
 }
 
 impl<I: Clone + PartialEq> Outstanding<I> {
@@ -63,6 +66,7 @@ impl<I: Clone + PartialEq> Outstanding<I> {
             incarnation,
             relays: Vec::new(),
             nacks: Vec::new(),
+            is_port_closed: false,
         }
     }
 
@@ -269,9 +273,11 @@ impl<I: Clone + PartialEq> Confirmation<I> {
             NO_PROBE => number,
             of_probe => of_probe,
         };
+        let mut ping = Outstanding::new(failed.target, failed.incarnation, number);
+        ping.is_port_closed = failed.is_port_closed;
         Self {
             probe_number,
-            ping: Outstanding::new(failed.target, failed.incarnation, number),
+            ping,
             rounds: 0,
             next_round: now,
             sent: 0,

@@ -67,6 +67,7 @@ impl<T: Types> Machine<T> {
         if let Some((slot, end)) = early
             && self.members[slot].member.state == State::Suspect
         {
+            self.waive_tolerance(slot, end);
             self.members.end_suspicion_by(slot, end);
         }
     }

@@ -164,6 +164,13 @@ impl<T: Types> Machine<T> {
             state: State::Suspect,
         };
         self.apply(now, suspect, Source::Detected);
+        if self.config.tolerated_pause().is_some()
+            && ping.is_port_closed
+            && let Some(slot) = self.members.find_active(&ping.target)
+            && self.members[slot].member.incarnation == ping.incarnation
+        {
+            self.waive_tolerance(slot, now);
+        }
     }
 
     /// Queues the direct and indirect pings for one retry of a failed probe.

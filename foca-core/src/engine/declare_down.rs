@@ -20,7 +20,11 @@ impl<T: Types> Machine<T> {
             State::Suspect if now < no_down_before => {
                 self.members.prolong_suspicion(slot, no_down_before);
             }
-            State::Suspect => self.declare_down(now, slot),
+            State::Suspect => {
+                if !self.extend_suspicion(now, slot) {
+                    self.declare_down(now, slot);
+                }
+            }
             State::Down | State::Left if self.local.status() == Status::Alone => {
                 // Tombstones are our only rejoin targets, so keep them until a peer is active.
                 let next_rejoin = self.schedule.at(Timer::Lonely);

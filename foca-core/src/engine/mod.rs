@@ -12,6 +12,7 @@ pub(crate) mod join_signals;
 pub(crate) mod leave;
 pub(crate) mod machine;
 pub(crate) mod outbox;
+pub(crate) mod pause_tolerance;
 pub(crate) mod payload;
 pub(crate) mod port_unreachable;
 pub(crate) mod probe;

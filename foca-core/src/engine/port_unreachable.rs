@@ -24,6 +24,8 @@ impl<T: Types> Machine<T> {
         let Some(slot) = self.members.find_active(&target) else {
             return;
         };
+        self.waive_tolerance(slot, now);
+        self.detector.on_port_unreachable(&target);
         if let Some(number) = datagram.ping_number {
             if self
                 .detector
@@ -48,7 +50,9 @@ impl<T: Types> Machine<T> {
         let is_checked = state != State::Alive || self.detector.relayed.has_target(&target);
         let is_pending = is_checked || self.detector.is_probing(&target);
         if !is_pending && self.can_confirm(&target) && self.may_reply(now, slot, COST_HIGH) {
-            self.confirm(now, Outstanding::new(target, incarnation, NO_PROBE), 0);
+            let mut failed = Outstanding::new(target, incarnation, NO_PROBE);
+            failed.is_port_closed = true;
+            self.confirm(now, failed, 0);
         }
     }
 

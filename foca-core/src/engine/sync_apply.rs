@@ -87,6 +87,9 @@ impl<T: Types> Machine<T> {
         let is_suspect = known.state == State::Suspect && known.incarnation == incarnation;
         let end = now + self.config.probe_period.saturating_mul(PERIODS_TO_REFUTE);
         let has_reason = is_suspect && (is_new || self.members.is_suspected_beyond(slot, end));
+        if is_suspect {
+            self.waive_tolerance(slot, end);
+        }
         if !has_reason || !self.may_reply(now, from, COST_HIGH) {
             return;
         }

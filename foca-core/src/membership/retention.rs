@@ -104,6 +104,9 @@ impl<I: Identity> Members<I> {
     fn displaceable(&self, now: Instant, config: &Config) -> Option<(Instant, Slot)> {
         let (end, slot) = self.deadlines.earliest_memory()?;
         let kept = self.pace.suspicion.saturating_mul(KEPT_SUSPICIONS);
+        let kept = config
+            .tolerated_pause()
+            .map_or(kept, |pause| kept.saturating_add(pause));
         (end + kept <= now + config.forget_after?).then_some((end, slot))
     }
 }

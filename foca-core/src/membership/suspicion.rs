@@ -12,6 +12,19 @@ use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
 use crate::{Config, Instant};
 
+/// How much of `pause_tolerance` a suspect has used.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Tolerance {
+    /// The normal suspicion timeout has not expired yet. `is_local` tells whether this node raised
+    /// the suspicion before any peer reported it.
+    Unused { is_local: bool },
+    /// The normal timeout has expired. The suspect is pinged this many more times before it is
+    /// declared down.
+    Running { pings_left: u32 },
+    /// The suspect gets no extra time, because its port is unreachable or a peer declared it down.
+    Waived,
+}
+
 /// An open suspicion of one member.
 #[derive(Clone, Copy, Debug)]
 struct Suspicion {
@@ -22,6 +35,7 @@ struct Suspicion {
     /// The tag of the member that most recently raised this suspicion. It is gossiped with the
     /// suspicion.
     last: Accuser,
+    tolerance: Tolerance,
 }
 
 impl Suspicion {
@@ -65,6 +79,9 @@ impl Suspicions {
             since: now,
             accusers: last.mask(),
             last,
+            tolerance: Tolerance::Unused {
+                is_local: matches!(source, Source::Detected),
+            },
         };
         self.end(slot);
         self.table
@@ -131,6 +148,24 @@ impl Suspicions {
     /// Returns when the suspicion of the member in `slot` started, if it is suspected.
     pub(crate) fn since(&self, slot: Slot) -> Option<Instant> {
         self.get(slot).map(|suspicion| suspicion.since)
+    }
+
+    /// Returns how much of `pause_tolerance` the member in `slot` has used.
+    pub(crate) fn tolerance(&self, slot: Slot) -> Tolerance {
+        self.get(slot)
+            .map_or(Tolerance::Waived, |suspicion| suspicion.tolerance)
+    }
+
+    /// Returns whether the member in `slot` is only still suspected because of `pause_tolerance`.
+    pub(crate) fn is_extended(&self, slot: Slot) -> bool {
+        !cfg!(foca_small) && matches!(self.tolerance(slot), Tolerance::Running { .. })
+    }
+
+    /// Records how much of `pause_tolerance` the member in `slot` has used, if it is suspected.
+    pub(crate) fn set_tolerance(&mut self, slot: Slot, tolerance: Tolerance) {
+        if let Some(suspicion) = self.table.find_mut(hash(slot), |entry| entry.slot == slot) {
+            suspicion.tolerance = tolerance;
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -204,6 +239,7 @@ mod tests {
             since: Instant::ZERO,
             accusers,
             last: Accuser::UNKNOWN,
+            tolerance: Tolerance::Waived,
         };
         let confirmations = [0, 2, 6, 14].map(|accusers| suspicion(accusers).confirmations());
         assert_eq!(confirmations, [0, 0, 1, 2]);

@@ -7,6 +7,7 @@ mod isolation;
 mod local_health;
 mod nack;
 mod packet_loss;
+mod pause_tolerance;
 mod port_unreachable;
 mod probe;
 mod refutation;
