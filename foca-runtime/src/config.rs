@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_codec::Plaintext;
-use foca_core::{Broadcasts, Codec, Config, Envelope, Identity, Member, NoBroadcasts};
+use foca_core::{Broadcasts, Codec, Config, ConfigError, Envelope, Identity, Member, NoBroadcasts};
 use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
@@ -39,6 +39,8 @@ pub struct NodeConfig<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts>
 pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) identity: I,
     pub(crate) config: Config,
+    /// Overrides the value in `config`.
+    pause_tolerance: Option<Duration>,
     pub(crate) codec: C,
     pub(crate) envelope_config: EnvelopeConfig,
     /// The seed of the random number generator. `None` draws one from the operating system at
@@ -64,6 +66,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
         let common = CommonConfig {
             identity,
             config: Config::lan(),
+            pause_tolerance: None,
             codec,
             envelope_config: EnvelopeConfig::default(),
             random_seed: None,
@@ -89,6 +92,19 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
     /// Sets the protocol configuration.
     pub fn config(mut self, config: Config) -> Self {
         self.common.config = config;
+        self
+    }
+
+    /// Keeps a silent member suspect for this much longer before declaring it down, so that it
+    /// survives a pause such as garbage collection or VM migration. The default is zero.
+    ///
+    /// A failed host is detected, and a failed leader replaced, that much later. A crashed process
+    /// is detected as quickly as before wherever ICMP errors arrive. Set it on all members, because
+    /// the lowest tolerance decides.
+    ///
+    /// This overrides `pause_tolerance` in the [`config`](Self::config), in either call order.
+    pub fn pause_tolerance(mut self, tolerance: Duration) -> Self {
+        self.common.pause_tolerance = Some(tolerance);
         self
     }
 
@@ -321,6 +337,13 @@ impl<I: Addressable, C> CommonConfig<I, C> {
         }
     }
 
+    /// Returns the protocol configuration with the builder's overrides applied.
+    pub(crate) fn protocol(&self) -> Result<Config, ConfigError> {
+        self.config.with(|settings| {
+            settings.pause_tolerance = self.pause_tolerance.unwrap_or(settings.pause_tolerance);
+        })
+    }
+
     pub(crate) fn check(&self) -> Result<(), StartError> {
         if let Some(addr) = self.identity.addr().to_socket_addr()
             && (addr.ip().to_canonical().is_unspecified() || addr.port() == 0)
@@ -376,6 +399,20 @@ mod tests {
         assert_eq!(silent.check(), Err(StartError::EventsMax));
         let restless = node().seed_period(Duration::ZERO).common;
         assert_eq!(restless.check(), Err(StartError::SeedPeriod));
+    }
+
+    #[test]
+    fn pause_tolerance_survives_a_later_config() {
+        let start = |seconds| {
+            let id = NodeId::new(SocketAddr::from(([127, 0, 0, 1], 7000)), 1);
+            let config = NodeConfig::new(id, PostcardCodec)
+                .pause_tolerance(Duration::from_secs(seconds))
+                .config(Config::wan());
+            let node = crate::Node::new(config, crate::Instant::ZERO);
+            node.map(|node| node.config().pause_tolerance.as_secs())
+        };
+        assert_eq!(start(10), Ok(10));
+        assert_eq!(start(u64::MAX), Err(ConfigError::PauseTolerance.into()));
     }
 
     #[test]
