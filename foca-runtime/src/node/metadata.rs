@@ -136,7 +136,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         tracing::warn!(
             "the path to {peer} drops datagrams of {bytes_max} bytes, so metadata is sent in datagrams of \
              {FALLBACK_DATAGRAM_BYTES}; large events, queries and member lists may still be lost: raise the MTU of that \
-             path, or lower `datagram_bytes_max` on all members"
+             path, or lower `datagram_bytes_max` (the agent's --datagram-size) on all members"
         );
     }
 

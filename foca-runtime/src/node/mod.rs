@@ -85,6 +85,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             common: mut config,
         } = config;
         config.check()?;
+        config.config = config.protocol()?;
         if config.meta.is_used() {
             config.config = with_extensions(&config.config)?;
         }

@@ -25,14 +25,20 @@ fn is_worker(member: &MemberView) -> bool {
 struct Workers {
     net: Net,
     members: Vec<Member>,
+    pause_tolerance: Duration,
 }
 
 impl Workers {
     /// Starts `count` workers. Worker 0 is the most senior and becomes the leader.
     fn start(count: u16) -> Self {
+        Self::with_tolerance(count, Duration::ZERO)
+    }
+
+    fn with_tolerance(count: u16, pause_tolerance: Duration) -> Self {
         let mut workers = Self {
             net: Net::new(),
             members: Vec::new(),
+            pause_tolerance,
         };
         for n in 0..count {
             workers.add(EPOCH + u64::from(n) * 200);
@@ -45,7 +51,8 @@ impl Workers {
         let n = self.members.len() as u16;
         let member = self.net.start(n, generation, |node| {
             let node = node.config(Config::lan()).seeds([0, 1].map(Net::addr));
-            node.tags([("role", "worker")])
+            node.pause_tolerance(self.pause_tolerance)
+                .tags([("role", "worker")])
         });
         let _ = member.handle.leading(is_worker);
         self.members.push(member);
@@ -103,6 +110,27 @@ fn sides_of_a_partition_never_share_a_token() {
         assert_eq!(*writers.entry(token).or_insert(n), n, "{token}");
     }
     assert!(writers.len() > 2, "both sides write: {writers:?}");
+}
+
+#[test]
+fn leader_keeps_its_rank_through_a_tolerated_pause_only() {
+    let mut workers = Workers::with_tolerance(3, 10 * SECOND);
+    let leader = workers.leader();
+    // Pauses the leader, and returns the number of seconds until its successor leads.
+    let pause = |workers: &mut Workers, seconds| {
+        (1..=seconds).find(|_| {
+            let mut running = Vec::from_iter(&mut workers.members[1..]);
+            workers.net.run(&mut running, SECOND);
+            running[0].handle.leading(is_worker).is_some()
+        })
+    };
+    assert_eq!(pause(&mut workers, 10), None);
+    workers.run(3 * SECOND);
+    assert_eq!(workers.leader(), leader);
+    let failover = pause(&mut workers, 20);
+    assert!(matches!(failover, Some(15..=18)), "{failover:?}");
+    workers.run(10 * SECOND);
+    assert_eq!(workers.leader().0, 1);
 }
 
 #[test]
