@@ -1,5 +1,6 @@
 //! Cluster queries sent through the agent, which streams back the responses.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufRead as _};
 use std::time::Duration;
 
@@ -68,8 +69,7 @@ impl Query<'_> {
         let body = self.request_body(&members)?;
         let stopped =
             |error| Failure::NoAgent(format!("incomplete response from the agent: {error}"));
-        let is_shared =
-            |name: &str| members.iter().filter(|member| member.name == name).count() > 1;
+        let shared = shared_names(&members);
         let agent = agent.with_timeout(self.timeout);
         let mut outcome = QueryOutcome::default();
         let mut received = 0;
@@ -77,7 +77,7 @@ impl Query<'_> {
             let line = line.map_err(stopped)?;
             let mut response: Response = parse(&line)?;
             let MemberRef { addr, name } = &mut response.member;
-            if !name.is_empty() && is_shared(name) {
+            if shared.contains(name.as_str()) {
                 *name = with_name(&addr, name);
             }
             on_response(&line, &response)?;
@@ -96,6 +96,15 @@ impl Query<'_> {
             false => Err(stopped(io::ErrorKind::UnexpectedEof.into())),
         }
     }
+}
+
+/// Returns the names that more than one member has.
+fn shared_names(members: &[Member]) -> BTreeSet<&str> {
+    let mut seen = BTreeSet::new();
+    let names = members.iter().map(|member| member.name.as_str());
+    names
+        .filter(|name| !name.is_empty() && !seen.insert(*name))
+        .collect()
 }
 
 impl QueryOutcome {
@@ -118,5 +127,23 @@ impl QueryOutcome {
             true => Ok(()),
             false => Err(Failure::Running(problems.join("; "))),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_repeated_names_are_shared() {
+        let members = ["db", "", "web", "", "db", "db"].map(|name| Member {
+            addr: String::new(),
+            generation: 0,
+            state: String::new(),
+            tags: [].into(),
+            name: name.to_owned(),
+            since: 0.0,
+        });
+        assert_eq!(shared_names(&members), ["db"].into());
     }
 }
