@@ -1,12 +1,28 @@
 //! Handlers for serf's `member-*` events, derived from changes of the roster.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, Update};
+use tokio::time::{Instant, sleep_until};
 
 use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
 use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
+
+/// Minimum interval between two batches of runs, per member of the cluster. Changes are more
+/// frequent in a large cluster, and starting a process for each would keep a core busy.
+const BATCH_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(25);
+
+/// Shortest interval between batches that is worth a wait.
+const BATCH_INTERVAL_MIN: Duration = Duration::from_millis(10);
+
+/// Upper limit of the interval between batches, so that the handler for this agent's own leave runs
+/// before shutdown gives up on it.
+const BATCH_INTERVAL_MAX: Duration = Duration::from_millis(500);
+
+/// Batch intervals between two checks for mistyped filters, which scan all members.
+const BATCHES_PER_FILTER_CHECK: u32 = 40;
 
 /// Runs the handler for each membership update, up to and including this agent's own leave.
 ///
@@ -14,9 +30,15 @@ use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
 pub(crate) async fn run(runner: &Runner) {
     let mut updates = runner.handle.watch();
     let mut has_warned = false;
+    let mut next_filter_check = Instant::now();
     // No queue is needed, because updates coalesce while the command runs.
     while let Some(update) = updates.next().await {
-        has_warned = has_warned || runner.handler.warn_about_filters(&update.view);
+        let start = Instant::now();
+        let interval = batch_interval(update.view.len());
+        if !has_warned && start >= next_filter_check {
+            has_warned = runner.handler.warn_about_filters(&update.view);
+            next_filter_check = start + interval * BATCHES_PER_FILTER_CHECK;
+        }
         let events = events(&runner.handler, &update);
         if let Some((_, me)) = events.iter().find(|(_, member)| member.is_me) {
             runner.set_me(me);
@@ -34,6 +56,19 @@ pub(crate) async fn run(runner: &Runner) {
         if update.view.me().is_none() {
             return;
         }
+        if !interval.is_zero() {
+            sleep_until(start + interval).await;
+        }
+    }
+}
+
+/// Returns the minimum interval between batches in a cluster of this size, or zero if running a
+/// command takes about as long anyway.
+fn batch_interval(members: usize) -> Duration {
+    let members = u32::try_from(members).unwrap_or(u32::MAX);
+    match BATCH_INTERVAL_PER_MEMBER * members {
+        interval if interval < BATCH_INTERVAL_MIN => Duration::ZERO,
+        interval => interval.min(BATCH_INTERVAL_MAX),
     }
 }
 
@@ -82,4 +117,15 @@ fn tag_update(change: RosterChange) -> Option<MemberEvent> {
     let stays = matches!(change.kind, ChangeKind::Updated | ChangeKind::Restarted);
     let after = change.after.filter(|_| stays)?;
     (change.before?.tags() != after.tags()).then_some(("member-update", after))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_large_clusters_wait_between_batches() {
+        let millis = [1, 399, 400, 10_000, usize::MAX].map(|size| batch_interval(size).as_millis());
+        assert_eq!(millis, [0, 0, 10, 250, 500]);
+    }
 }

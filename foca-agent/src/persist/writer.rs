@@ -19,6 +19,10 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long shutdown waits for the final write of each file.
 const FINISH_TIME_MAX: Duration = Duration::from_secs(3);
 
+/// Rate limit on rewriting one file. A file is replaced whole, so without it a large cluster would
+/// write megabytes per second during a rolling restart.
+const BYTES_PER_SECOND_MAX: u32 = 128 * 1_024;
+
 /// The purpose of a file, as named in messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Kind {
@@ -41,8 +45,8 @@ pub(crate) struct WriterTask(Kind, JoinHandle<()>);
 impl WriterTask {
     /// Spawns a task that writes the file whenever members, their states or their tags change.
     ///
-    /// Between writes it pauses for the writer's interval, or as long as the write took if that is
-    /// longer, so that a large cluster uses at most half a thread.
+    /// Between writes it pauses for at least the writer's interval. It pauses longer if needed to
+    /// stay within [`BYTES_PER_SECOND_MAX`] and to use at most half a thread.
     pub(crate) fn spawn(writer: Writer, handle: &Handle) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
@@ -66,7 +70,8 @@ impl WriterTask {
 
 /// A file to write, abstracted for tests.
 trait Target {
-    fn write(&mut self) -> impl Future<Output = ()> + Send;
+    /// Brings the file up to date, and returns its size in bytes, or zero after an error.
+    fn write(&mut self) -> impl Future<Output = usize> + Send;
 
     /// Returns whether the last [`write`](Self::write) succeeded and the file is still intact.
     fn is_intact(&self) -> impl Future<Output = bool> + Send;
@@ -86,15 +91,17 @@ async fn write_loop(mut target: impl Target, mut changes: watch::Receiver<()>) {
         // No change follows once the sender is gone, so this write is the last one.
         let is_last = changes.has_changed().is_err();
         let start = Instant::now();
-        target.write().await;
+        let bytes = target.write().await;
         if is_last {
             return;
         }
+        let paced = Duration::from_secs(bytes as u64) / BYTES_PER_SECOND_MAX;
+        let pause = target.interval().max(paced).max(start.elapsed());
         // Cut the pause short on shutdown.
         let mut rest = changes.clone();
         let closed = async { while rest.changed().await.is_ok() {} };
         tokio::select! {
-            () = sleep(target.interval().max(start.elapsed())) => {}
+            () = sleep(pause) => {}
             () = closed => {}
         }
     }
@@ -147,9 +154,11 @@ impl Writer {
 }
 
 impl Target for Writer {
-    async fn write(&mut self) {
+    async fn write(&mut self) -> usize {
         // The error is logged, and the next check of the file retries.
         let _ = self.flush().await;
+        let inner = self.inner.lock().await;
+        inner.written.as_ref().map_or(0, String::len)
     }
 
     async fn is_intact(&self) -> bool {
@@ -202,12 +211,14 @@ mod tests {
         milliseconds: &'a mut Vec<u128>,
         write_duration: Duration,
         is_intact: bool,
+        bytes: usize,
     }
 
     impl Target for Recorder<'_> {
-        async fn write(&mut self) {
+        async fn write(&mut self) -> usize {
             self.milliseconds.push(self.start.elapsed().as_millis());
             sleep(self.write_duration).await;
+            self.bytes
         }
 
         async fn is_intact(&self) -> bool {
@@ -219,8 +230,18 @@ mod tests {
         }
     }
 
-    /// Runs [`write_loop`] alongside `script`, and returns the times of the writes in milliseconds.
+    /// Like [`written_with_size`], for the address list of 500 members.
     fn written<F: Future<Output = ()>>(
+        write_duration: Duration,
+        is_intact: bool,
+        script: impl FnOnce(watch::Sender<()>) -> F,
+    ) -> Vec<u128> {
+        written_with_size(10_000, write_duration, is_intact, script)
+    }
+
+    /// Runs [`write_loop`] alongside `script`, and returns the times of the writes in milliseconds.
+    fn written_with_size<F: Future<Output = ()>>(
+        bytes: usize,
         write_duration: Duration,
         is_intact: bool,
         script: impl FnOnce(watch::Sender<()>) -> F,
@@ -238,6 +259,7 @@ mod tests {
                 milliseconds: &mut milliseconds,
                 write_duration,
                 is_intact,
+                bytes,
             };
             tokio::join!(write_loop(target, changes), script(sender));
         });
@@ -273,6 +295,24 @@ mod tests {
         let others = &times[..times.len() - 1];
         let gaps = others.windows(2).map(|pair| pair[1] - pair[0]);
         assert!(gaps.min() >= Some(800), "{times:?}");
+    }
+
+    #[test]
+    fn large_files_are_paced_and_miss_no_change() {
+        let bytes = 4 * BYTES_PER_SECOND_MAX as usize;
+        let times = written_with_size(bytes, Duration::ZERO, true, async |changes| {
+            for _ in 0..90 {
+                changes.send_replace(());
+                sleep(Duration::from_millis(100)).await;
+            }
+            sleep(Duration::from_secs(21)).await;
+            changes.send_replace(());
+            sleep(Duration::from_secs(1)).await;
+        });
+        // The last change of the burst is written at 12 s. Neither a change after a quiet time nor
+        // the final write waits.
+        let seconds: Vec<_> = times.iter().map(|time| time / 1_000).collect();
+        assert_eq!(seconds, [0, 4, 8, 12, 30, 31]);
     }
 
     #[test]
