@@ -1,0 +1,141 @@
+//! Options that adjust the protocol settings of `--profile`.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use clap::Args;
+use foca_runtime_tokio::Config;
+
+use crate::util::time::parse_time;
+
+/// Valid values of `--datagram-size`. The smallest still holds a full query response, encrypted and
+/// between IPv6 addresses. The largest is about a jumbo frame.
+const DATAGRAM_SIZES: RangeInclusive<usize> = 1_172..=9_000;
+
+/// Valid values of `--probe-interval`. Below this range, scheduling delays look like failures.
+const PROBE_INTERVALS: RangeInclusive<Duration> =
+    Duration::from_millis(100)..=Duration::from_secs(60);
+
+/// Largest `--pause-tolerance`, well below the lifetime of a tombstone.
+const PAUSE_TOLERANCE_MAX: Duration = Duration::from_secs(3_600);
+
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct Tuning {
+    /// Extra time for which a silent member stays suspect before it is declared down, such as 10s,
+    /// to survive garbage collection or VM migration. Delays the detection of a failed host, but
+    /// not that of a crashed process if ICMP errors arrive. Set it on all members. Defaults to 0s.
+    #[arg(long, value_name = "TIME", value_parser = parse_pause_tolerance)]
+    pause_tolerance: Option<Duration>,
+
+    /// Time between probes, from 100ms to 1m. The failure detector's timeouts scale with it. Use
+    /// the same on all members. Defaults to that of --profile.
+    #[arg(long, value_name = "TIME", value_parser = parse_probe_interval)]
+    probe_interval: Option<Duration>,
+
+    /// Largest UDP payload to send or accept, from 1172 to 9000: at most the path MTU minus 28, or
+    /// minus 48 with IPv6. Use the same on all members. Defaults to 1232.
+    #[arg(long, value_name = "BYTES", value_parser = parse_datagram_size)]
+    datagram_size: Option<usize>,
+}
+
+impl Tuning {
+    /// Returns the configuration of a profile with these options applied.
+    pub(crate) fn apply(&self, profile: &Config) -> Config {
+        let period = self.probe_interval.unwrap_or(profile.probe_period);
+        let config = profile.with_probe_period(period).and_then(|config| {
+            config.with(|settings| {
+                settings.pause_tolerance = self.pause_tolerance.unwrap_or(profile.pause_tolerance);
+                settings.datagram_bytes_max =
+                    self.datagram_size.unwrap_or(profile.datagram_bytes_max);
+            })
+        });
+        config.expect("the parsers accept only values that are valid with every profile")
+    }
+}
+
+fn parse_pause_tolerance(text: &str) -> Result<Duration, String> {
+    Some(parse_time(text)?)
+        .filter(|time| *time <= PAUSE_TOLERANCE_MAX)
+        .ok_or_else(|| "expected at most 1h".to_owned())
+}
+
+fn parse_probe_interval(text: &str) -> Result<Duration, String> {
+    Some(parse_time(text)?)
+        .filter(|time| PROBE_INTERVALS.contains(time))
+        .ok_or_else(|| "expected a duration from 100ms to 1m".to_owned())
+}
+
+fn parse_datagram_size(text: &str) -> Result<usize, String> {
+    let size = text.parse().ok();
+    size.filter(|size| DATAGRAM_SIZES.contains(size))
+        .ok_or_else(|| "expected a number of bytes from 1172 to 9000".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Parser as _, ValueEnum as _};
+    use foca_runtime_tokio::limits::QUERY_BYTES_MAX;
+    use foca_runtime_tokio::{Instant, Node, NodeConfig, NodeId, PostcardCodec};
+
+    use super::*;
+    use crate::Profile;
+    use crate::cli::args::{Action, Arguments};
+
+    fn parse(options: &str) -> Result<Tuning, String> {
+        let line = format!("foca-agent run 127.0.0.1:0 {options}");
+        let arguments = Arguments::try_parse_from(line.split_whitespace());
+        match arguments.map_err(|error| error.to_string())?.action {
+            Action::Run(options) => Ok(options.tuning),
+            action => panic!("expected the run command, not {action:?}"),
+        }
+    }
+
+    #[test]
+    fn limits_are_valid_with_every_profile() {
+        for profile in Profile::value_variants().iter().map(|name| name.config()) {
+            assert_eq!(parse("").unwrap().apply(&profile), profile);
+            for (tolerance, interval, size) in [(0, 100, 1_172), (3_600, 60_000, 9_000)] {
+                let options = format!(
+                    "--pause-tolerance {tolerance} --probe-interval {interval}ms \
+                     --datagram-size {size}"
+                );
+                let config = parse(&options).unwrap().apply(&profile);
+                assert_eq!(config.pause_tolerance.as_secs(), tolerance);
+                assert_eq!(config.probe_period.as_millis(), interval);
+                assert_eq!(config.datagram_bytes_max, size);
+            }
+        }
+    }
+
+    #[test]
+    fn errors_name_the_valid_range() {
+        for (options, expected) in [
+            ("--pause-tolerance 61m", "at most 1h"),
+            ("--pause-tolerance long", "a duration such as"),
+            ("--probe-interval 0", "from 100ms to 1m"),
+            ("--probe-interval 500", "from 100ms to 1m"),
+            ("--datagram-size 1171", "from 1172 to 9000"),
+            ("--datagram-size 9001", "from 1172 to 9000"),
+            ("--datagram-size 1kB", "from 1172 to 9000"),
+        ] {
+            let error = parse(options).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn smallest_datagram_holds_the_largest_query() {
+        let addr = "[2001:db8::1]:65535".parse().unwrap();
+        let id = NodeId::starting_now(addr);
+        let tuning = parse("--datagram-size 1172").unwrap();
+        let config = NodeConfig::new(id, PostcardCodec)
+            .config(tuning.apply(&Config::lan()))
+            .secret("00".repeat(16) + "0123456789abcdef0123456789abcdef")
+            .meta(&());
+        let mut node = Node::new(config, Instant::ZERO).unwrap();
+        let payload = [0; QUERY_BYTES_MAX - 1];
+        let timeout = Duration::from_secs(1);
+        node.query(Instant::ZERO, &id, ("q", &payload), timeout)
+            .unwrap();
+    }
+}
