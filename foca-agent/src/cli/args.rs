@@ -17,6 +17,7 @@ use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
 use crate::cli::effective::{BIND, BIND_ADDR, Settings};
+use crate::cli::tuning::Tuning;
 #[cfg(unix)]
 use crate::handlers::spec::{Handler, parse_handler};
 use crate::tags::parse::parse_tag;
@@ -183,6 +184,9 @@ pub(crate) struct AgentOptions {
     #[arg(long, value_name = "ADDR", conflicts_with = BIND_ADDR)]
     bind: Option<String>,
 
+    #[command(flatten)]
+    pub(crate) tuning: Tuning,
+
     /// TOML config file. Its keys are the long option names. Command-line options take precedence.
     /// Reloaded on SIGHUP.
     #[arg(long, value_name = "FILE")]
@@ -292,6 +296,7 @@ impl From<RunOptions> for AgentOptions {
         Self {
             run,
             bind: None,
+            tuning: Tuning::default(),
             config: None,
             check: false,
             log: LogFormat::Text,

@@ -7,3 +7,4 @@ pub(crate) mod compat;
 pub(crate) mod config_file;
 pub(crate) mod dispatch;
 pub(crate) mod effective;
+pub(crate) mod tuning;

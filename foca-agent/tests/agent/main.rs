@@ -25,6 +25,8 @@ mod kubernetes;
 mod member_file;
 #[cfg(target_os = "linux")]
 mod namespace;
+#[cfg(target_os = "linux")]
+mod pause;
 mod query;
 mod roster;
 #[cfg(target_os = "linux")]
