@@ -13,6 +13,7 @@ mod node;
 mod pollable;
 mod ready;
 mod ring;
+mod tuning;
 mod wakeup;
 
 use pyo3::{create_exception, exceptions::PyException, pymodule};

@@ -71,7 +71,7 @@ impl Node {
     fn new(py: Python<'_>, options: Options) -> PyResult<Self> {
         let join_timeout = seconds("join_timeout", options.join_timeout)?;
         let retain_departed = seconds("retain_departed", options.retain_departed)?;
-        let config = arguments::profile(&options.profile)?;
+        let config = crate::tuning::config(&options)?;
         let addresses =
             address::parse(&options.addr, options.advertise.as_deref(), &options.seeds)?
                 // `join` blocks an event loop, so it must not wait forever.

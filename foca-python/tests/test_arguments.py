@@ -27,6 +27,9 @@ ANY = "127.0.0.1:0"
         ),
         ({"addr": ANY, "plaintext": "accept"}, "with a secret"),
         ({"addr": ANY, "profile": "fast"}, 'must be "lan", "wan" or "local"'),
+        ({"addr": ANY, "pause_tolerance": -1}, "pause_tolerance must be from 0 to 3600 seconds"),
+        ({"addr": ANY, "probe_interval": float("nan")}, "probe_interval must be from 0.1 to 60"),
+        ({"addr": ANY, "datagram_size": 512}, "datagram_size must be from 1172 to 9000 bytes"),
         ({"addr": ANY, "join_timeout": -1}, "join_timeout must be a number of seconds"),
         (
             {"addr": ANY, "retain_departed": float("nan")},

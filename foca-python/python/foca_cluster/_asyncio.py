@@ -45,6 +45,9 @@ def join(
     plaintext: Plaintext | None = None,
     advertise: str | None = None,
     profile: Profile = "lan",
+    pause_tolerance: float = 0,
+    probe_interval: float | None = None,
+    datagram_size: int | None = None,
     name: str | None = None,
     meta: Mapping[str, str] | None = None,
     join_timeout: float | None = None,
@@ -76,7 +79,15 @@ def join(
             local address that routes to the seeds. This call then blocks until a seed resolves and
             has a route, for about ``join_timeout`` at most.
         profile: the timing preset: ``"lan"``, ``"wan"``, or ``"local"`` for tests on one machine.
-            Use the same profile on all members.
+            Use the same profile on all members, and likewise the next three arguments.
+        pause_tolerance: extra seconds for which a silent member stays suspect before it is
+            declared down, so that it survives a pause such as VM migration. At most 3600. It
+            delays the detection of a failed host, but not that of a crashed process if ICMP
+            errors arrive.
+        probe_interval: seconds between probes, from 0.1 to 60. The failure detector's timeouts
+            scale with it. Defaults to that of the profile.
+        datagram_size: the largest UDP payload to send or accept, from 1172 to 9000 bytes.
+            Defaults to 1232.
         name: a unique name that is stable across restarts, such as the pod's host name.
         meta: metadata to replicate to all current and future members, such as ``{"zone": "a"}``.
             Pass ``{}`` to read the metadata of peers without publishing any.
@@ -105,6 +116,9 @@ def join(
         plaintext=plaintext,
         advertise=advertise,
         profile=profile,
+        pause_tolerance=pause_tolerance,
+        probe_interval=probe_interval,
+        datagram_size=datagram_size,
         name=name,
         meta=meta,
         join_timeout=join_timeout,

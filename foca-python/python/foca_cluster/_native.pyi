@@ -24,6 +24,9 @@ class Options(TypedDict):
     plaintext: str | None
     advertise: str | None
     profile: str
+    pause_tolerance: float
+    probe_interval: float | None
+    datagram_size: int | None
     name: str | None
     meta: dict[str, str] | None
     join_timeout: float
