@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use crate::cli::client_args::ClientOptions;
 use crate::client::output::warn;
 use crate::client::schema::{ErrorResponse, Info, Member, MemberList};
+use crate::control::directory::Directory;
 use crate::control::request::WARNING_HEADER;
 use crate::{Failure, control};
 
@@ -41,12 +42,13 @@ impl Agent {
         }
         let mut found = SocketScan::default();
         let mut searched = Vec::new();
-        for directory in control::socket_directories() {
-            searched.push(match found.scan(&directory) {
+        for directory in Directory::for_client() {
+            let path = directory.path();
+            searched.push(match directory.verify().and_then(|()| found.scan(path)) {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
-                    format!("{} ({error})", directory.display())
+                    format!("{} ({error})", path.display())
                 }
-                _ => directory.display().to_string(),
+                _ => path.display().to_string(),
             });
         }
         let SocketScan {

@@ -70,7 +70,7 @@ impl State {
 
     fn rebind(&mut self) -> io::Result<()> {
         if let Some(directory) = &self.control.default_directory {
-            super::create_directory(directory)?;
+            directory.create()?;
         }
         let socket = Socket::bind(self.control.path())?;
         self.listener = socket.listener()?;
@@ -86,6 +86,7 @@ mod tests {
     use foca_http::Listener as _;
 
     use super::*;
+    use crate::control::directory::Directory;
 
     #[tokio::test(start_paused = true)]
     async fn removed_socket_is_restored_once_that_is_possible() {
@@ -95,7 +96,7 @@ mod tests {
         fs::create_dir_all(&directory).expect("a directory");
         let control = Control {
             socket: Socket::bind(&path).expect("a socket"),
-            default_directory: Some(directory),
+            default_directory: Some(Directory::trusted(directory)),
         };
         let listener = Listener::new(control).expect("a listener");
         let accept = || timeout(3 * CHECK_INTERVAL, listener.accept());

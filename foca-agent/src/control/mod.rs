@@ -2,6 +2,7 @@
 //!
 //! Access is controlled by the permissions of the socket file.
 
+pub(crate) mod directory;
 mod events;
 pub(crate) mod filter_check;
 mod listener;
@@ -10,13 +11,9 @@ pub(crate) mod request;
 mod routes;
 mod socket;
 
-use std::env;
-use std::fs::{self, DirBuilder};
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use foca_http::{Limits, StatusService, serve};
 use tracing::{info, warn};
@@ -24,6 +21,7 @@ use tracing::{info, warn};
 use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::daemon::context::Context;
+use directory::Directory;
 use listener::Listener;
 use routes::Routes;
 use socket::Socket;
@@ -31,9 +29,6 @@ pub(crate) use socket::connect;
 
 /// The value of `--control` that disables the socket.
 const DISABLED: &str = "none";
-
-/// The default socket directory of an agent that runs as root.
-const SYSTEM_DIRECTORY: &str = "/run/foca";
 
 /// Leaves 32 for short requests while 16 queries and 16 event subscriptions are open.
 const CONNECTIONS_MAX: usize = 64;
@@ -43,7 +38,7 @@ const BODY_BYTES_MAX: usize = 65_536;
 pub(crate) struct Control {
     socket: Socket,
     /// The socket's directory, unless `--control` chose it. The agent creates it if it is missing.
-    default_directory: Option<PathBuf>,
+    default_directory: Option<Directory>,
 }
 
 impl Control {
@@ -58,12 +53,24 @@ impl Control {
                 socket: Socket::bind(path).map_err(|error| control_error(path, error))?,
                 default_directory: None,
             }),
-            None => bind_default(bound).inspect_err(warn_unavailable).ok(),
+            None => in_default_directory(|directory| Self::bind_in(directory, bound)),
+        })
+    }
+
+    fn bind_in(directory: &Directory, bound: SocketAddr) -> io::Result<Self> {
+        directory.create()?;
+        let bind = |name: String| Socket::bind(&directory.path().join(name));
+        // Another agent may use the same port on a different IP address.
+        let socket = bind(format!("agent-{}.sock", bound.port()))
+            .or_else(|_| bind(format!("agent-{bound}.sock")))?;
+        Ok(Self {
+            socket,
+            default_directory: Some(directory.clone()),
         })
     }
 
     /// Checks that the `--control` path is usable without binding it, and warns if there is
-    /// neither such a path nor a default directory.
+    /// neither such a path nor a usable default directory.
     ///
     /// An agent that still listens there is not an error, because a configuration is usually
     /// checked before a restart.
@@ -74,7 +81,7 @@ impl Control {
             }
             Some(_) => Ok(()),
             None => {
-                let _ = require_default_directory().inspect_err(warn_unavailable);
+                in_default_directory(Directory::check);
                 Ok(())
             }
         }
@@ -112,64 +119,18 @@ fn control_error(path: &Path, error: io::Error) -> Failure {
     }
 }
 
-fn create_directory(path: &Path) -> io::Result<()> {
-    match DirBuilder::new().mode(0o750).create(path) {
-        Err(_) if path.is_dir() => Ok(()),
-        outcome => outcome,
-    }
-}
-
-fn warn_unavailable(error: &io::Error) {
-    warn!("no control socket, so `foca-agent members` and similar will fail: {error}");
-}
-
-fn require_default_directory() -> io::Result<PathBuf> {
-    default_directory().ok_or_else(|| {
-        io::Error::other("XDG_RUNTIME_DIR is not set; set a socket path with --control PATH")
-    })
-}
-
-fn bind_default(bound: SocketAddr) -> io::Result<Control> {
-    let directory = require_default_directory()?;
-    let with_path = |error| io::Error::other(format!("{}: {error}", directory.display()));
-    create_directory(&directory).map_err(with_path)?;
-    let by_port = Socket::bind(&directory.join(format!("agent-{}.sock", bound.port())));
-    // Another agent may use the same port on a different IP address.
-    let socket = by_port
-        .or_else(|_| Socket::bind(&directory.join(format!("agent-{bound}.sock"))))
-        .map_err(with_path)?;
-    Ok(Control {
-        socket,
-        default_directory: Some(directory),
-    })
-}
-
-/// Returns the default socket directory: systemd's `RUNTIME_DIRECTORY`, else `/run/foca` for root,
-/// else `$XDG_RUNTIME_DIR/foca`.
-fn default_directory() -> Option<PathBuf> {
-    let from_systemd = env::var_os("RUNTIME_DIRECTORY").and_then(|paths| {
-        let first = paths.as_bytes().split(|byte| *byte == b':').next()?;
-        (!first.is_empty()).then(|| PathBuf::from(std::ffi::OsStr::from_bytes(first)))
-    });
-    let is_root = || fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
-    from_systemd
-        .or_else(|| is_root().then(|| PathBuf::from(SYSTEM_DIRECTORY)))
-        .or_else(user_directory)
-}
-
-fn user_directory() -> Option<PathBuf> {
-    let directory = env::var_os("XDG_RUNTIME_DIR").filter(|directory| !directory.is_empty())?;
-    Some(Path::new(&directory).join("foca"))
-}
-
-/// Returns the directories that client commands search for control sockets.
-pub(crate) fn socket_directories() -> Vec<PathBuf> {
-    let mut paths = vec![PathBuf::from(SYSTEM_DIRECTORY)];
-    for directory in default_directory().into_iter().chain(user_directory()) {
-        if !paths.contains(&directory) {
-            paths.push(directory);
+/// Calls `attempt` with each default directory until it succeeds. Logs a warning if it never does.
+fn in_default_directory<T>(attempt: impl Fn(&Directory) -> io::Result<T>) -> Option<T> {
+    let mut problems = String::new();
+    for directory in Directory::for_agent() {
+        match attempt(&directory) {
+            Ok(value) => return Some(value),
+            Err(error) => problems += &format!("{}: {error}; ", directory.path().display()),
         }
     }
-
-    paths
+    warn!(
+        "no control socket, so `foca-agent members` and similar will fail: {problems}set a socket \
+         path with --control PATH"
+    );
+    None
 }

@@ -390,24 +390,3 @@ fn tags_and_down_members_survive_a_restart() {
     assert_eq!(cli(&a_socket, "tags").1, "zone=a\n");
     assert!(state.with_extension("json.damaged").exists());
 }
-
-#[cfg(target_os = "linux")]
-#[test]
-fn check_warns_without_a_socket_directory() {
-    if !crate::namespace::is_isolated("control::check_warns_without_a_socket_directory") {
-        return;
-    }
-
-    // In a new user namespace the agent is not root, so it does not fall back to `/run/foca`.
-    let mut check = std::process::Command::new("unshare");
-    check
-        .args(["--user", env!("CARGO_BIN_EXE_foca-agent")])
-        .args(["run", "127.0.0.1:0", "--check"])
-        .env_remove("RUST_LOG")
-        .env_remove("RUNTIME_DIRECTORY")
-        .env_remove("XDG_RUNTIME_DIR");
-    let output = run_to_completion(TIMEOUT, check);
-    let log = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{log}");
-    assert!(log.contains("no control socket"), "{log}");
-}

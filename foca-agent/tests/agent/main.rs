@@ -37,6 +37,8 @@ mod seed_aliases;
 mod serf;
 mod shutdown;
 #[cfg(target_os = "linux")]
+mod socket_directory;
+#[cfg(target_os = "linux")]
 mod srv;
 mod state_file;
 #[cfg(target_os = "linux")]

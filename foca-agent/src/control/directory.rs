@@ -1,0 +1,165 @@
+//! The directories that hold default control sockets.
+
+use std::env;
+use std::ffi::OsStr;
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{AccessFlags, access, geteuid};
+
+/// The socket directory of an agent that runs as root.
+const SYSTEM_DIRECTORY: &str = "/run/foca";
+
+/// A directory in which agents create their control sockets, and clients look for them.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Directory {
+    path: PathBuf,
+    /// The user who must own the directory and have sole access to it. Set if the parent is
+    /// world-writable, because another user could create the directory and impersonate the agent.
+    private_to: Option<u32>,
+}
+
+impl Directory {
+    /// Returns the directories that an agent tries, in order of preference.
+    pub(crate) fn for_agent() -> Vec<Self> {
+        if let Some(directory) = Self::from_systemd() {
+            return vec![directory];
+        }
+        let preferred = match geteuid().is_root() {
+            true => Some(Self::trusted(SYSTEM_DIRECTORY)),
+            false => Self::from_login_manager(),
+        };
+        preferred.into_iter().chain(Self::temporary()).collect()
+    }
+
+    /// Returns the directories that client commands search.
+    pub(crate) fn for_client() -> Vec<Self> {
+        let mut directories = vec![Self::trusted(SYSTEM_DIRECTORY)];
+        let others = Self::from_systemd()
+            .into_iter()
+            .chain(Self::from_login_manager())
+            .chain(Self::temporary());
+        for directory in others {
+            if !directories.iter().any(|known| known.path == directory.path) {
+                directories.push(directory);
+            }
+        }
+        directories
+    }
+
+    /// Returns a directory whose parent only root or this user can write to.
+    pub(crate) fn trusted(path: impl Into<PathBuf>) -> Self {
+        Self {
+            path: path.into(),
+            private_to: None,
+        }
+    }
+
+    fn private(parent: &Path, uid: u32) -> Self {
+        Self {
+            path: parent.join(format!("foca-{uid}")),
+            private_to: Some(uid),
+        }
+    }
+
+    fn from_systemd() -> Option<Self> {
+        let paths = env::var_os("RUNTIME_DIRECTORY")?;
+        let first = paths.as_bytes().split(|byte| *byte == b':').next()?;
+        (!first.is_empty()).then(|| Self::trusted(OsStr::from_bytes(first)))
+    }
+
+    fn from_login_manager() -> Option<Self> {
+        let parent = env::var_os("XDG_RUNTIME_DIR").filter(|parent| !parent.is_empty())?;
+        Some(Self::trusted(Path::new(&parent).join("foca")))
+    }
+
+    /// Prefers `/tmp` to `TMPDIR`, which can differ between a service and a shell of the same user.
+    fn temporary() -> impl Iterator<Item = Self> {
+        let common = PathBuf::from("/tmp");
+        let own = Some(env::temp_dir()).filter(|own| own.is_absolute() && *own != common);
+        let parents = [common].into_iter().chain(own);
+        parents.map(|parent| Self::private(&parent, geteuid().as_raw()))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Creates the directory if it is missing, but not its parent, and verifies it.
+    pub(crate) fn create(&self) -> io::Result<()> {
+        let mode = self.private_to.map_or(0o750, |_| 0o700);
+        match DirBuilder::new().mode(mode).create(&self.path) {
+            Err(error) if !self.path.is_dir() => Err(error),
+            _ => self.verify(),
+        }
+    }
+
+    /// Checks that an agent could create a socket here, without changing any file.
+    pub(crate) fn check(&self) -> io::Result<()> {
+        let nearest = match self.path.parent() {
+            Some(parent) if fs::symlink_metadata(&self.path).is_err() => parent,
+            _ => self.verify().map(|()| self.path())?,
+        };
+        Ok(access(nearest, AccessFlags::W_OK | AccessFlags::X_OK)?)
+    }
+
+    /// Fails if the directory must be private, and is missing or open to other users.
+    pub(crate) fn verify(&self) -> io::Result<()> {
+        let Some(uid) = self.private_to else {
+            return Ok(());
+        };
+        let found = fs::symlink_metadata(&self.path)?;
+        let mode = found.mode() & 0o777;
+        let problem = if !found.is_dir() {
+            "it is a file or a symbolic link".to_owned()
+        } else if found.uid() != uid {
+            format!("it belongs to user {}", found.uid())
+        } else if mode & 0o077 != 0 {
+            format!("its mode is {mode:o}, but must be 700")
+        } else {
+            return Ok(());
+        };
+        Err(io::Error::other(problem))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    use super::*;
+
+    fn assert_rejected(directory: &Directory, problem: &str) {
+        for outcome in [directory.check(), directory.create(), directory.verify()] {
+            assert_eq!(outcome.expect_err(problem).to_string(), problem);
+        }
+    }
+
+    #[test]
+    fn private_directory_is_verified() {
+        let parent = env::temp_dir().join(format!("foca-private-{}", std::process::id()));
+        fs::create_dir_all(&parent).expect("a directory");
+        let uid = geteuid().as_raw();
+        let directory = Directory::private(&parent, uid);
+        directory.check().expect("it can be created");
+        assert!(!directory.path.exists());
+        directory.create().expect("it is new");
+        directory.create().expect("it is ours");
+
+        fs::set_permissions(&directory.path, Permissions::from_mode(0o730)).expect("it is ours");
+        assert_rejected(&directory, "its mode is 730, but must be 700");
+
+        let foreign = Directory::private(&parent, uid + 1);
+        foreign.create().expect_err("we own what we create");
+        assert_rejected(&foreign, &format!("it belongs to user {uid}"));
+
+        fs::remove_dir(&directory.path).expect("it is empty");
+        symlink(&foreign.path, &directory.path).expect("a link");
+        assert_rejected(&directory, "it is a file or a symbolic link");
+        fs::remove_dir_all(&parent).expect("cleanup");
+    }
+}
