@@ -50,7 +50,7 @@ fn install(format: LogFormat, default: &str) {
     let lines = match format {
         LogFormat::Text => {
             let time = if is_terminal { Time::OfDay } else { Time::Full };
-            let colour = is_terminal && wants_colour();
+            let colour = is_terminal && wants_colour() && enable_escape_codes();
             lines.with_timer(time).with_ansi(colour).boxed()
         }
         LogFormat::Json => {
@@ -116,6 +116,15 @@ pub fn log_if_asked() {
 /// Returns whether colours are allowed. See <https://no-color.org>.
 pub(crate) fn wants_colour() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+}
+
+/// Makes the terminal interpret ANSI escape codes, which a Windows console does only on request.
+/// Returns whether it does.
+pub(crate) fn enable_escape_codes() -> bool {
+    #[cfg(windows)]
+    return anstyle_query::windows::enable_ansi_colors() == Some(true);
+    #[cfg(not(windows))]
+    true
 }
 
 /// Filters out `info` lines of the protocol and the runtime, because the agent logs the same

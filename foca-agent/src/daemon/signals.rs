@@ -3,12 +3,16 @@
 use std::fmt;
 use std::io;
 
+#[cfg(not(unix))]
+use tokio::signal::windows;
+
 /// A signal that stops the agent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Signal {
-    /// `SIGINT`, or Ctrl-C.
+    /// `SIGINT`. On Windows, Ctrl-C or Ctrl-Break.
     Interrupt,
-    /// `SIGTERM`, or `SIGHUP` after the controlling terminal was closed.
+    /// `SIGTERM`, or `SIGHUP` after the controlling terminal was closed. On Windows, a closed
+    /// console or a system shutdown.
     Terminate,
 }
 
@@ -126,8 +130,9 @@ pub(crate) struct Caught {
     pub(crate) signal: Signal,
 }
 
-/// Returns whether the process started with `SIGHUP` ignored. Only Linux reports this without
-/// unsafe code.
+/// Returns whether the process ignores `SIGHUP`. Call this before installing a handler.
+///
+/// `sigaction` would need unsafe code.
 #[cfg(unix)]
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -135,7 +140,17 @@ fn ignores_hangup() -> bool {
         .lines()
         .find_map(|line| line.strip_prefix("SigIgn:"))
         .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-        .is_some_and(|mask| mask & 1 == 1)
+        .map_or_else(child_survives_hangup, |mask| mask & 1 == 1)
+}
+
+/// Detects an ignored `SIGHUP` without `/proc`: a child process inherits it.
+#[cfg(unix)]
+fn child_survives_hangup() -> bool {
+    std::process::Command::new("/bin/sh")
+        .args(["-c", "kill -s HUP $$"])
+        .env_clear()
+        .status()
+        .is_ok_and(|status| status.success())
 }
 
 /// Handlers for the signals that stop the agent.
@@ -151,7 +166,13 @@ pub(crate) struct Signals {
     #[cfg(unix)]
     reloads: bool,
     #[cfg(not(unix))]
-    interrupt: tokio::signal::windows::CtrlC,
+    ctrl_c: windows::CtrlC,
+    #[cfg(not(unix))]
+    ctrl_break: windows::CtrlBreak,
+    #[cfg(not(unix))]
+    close: windows::CtrlClose,
+    #[cfg(not(unix))]
+    shutdown: windows::CtrlShutdown,
 }
 
 impl Signals {
@@ -174,7 +195,10 @@ impl Signals {
     #[cfg(not(unix))]
     pub(crate) fn catch() -> io::Result<Self> {
         Ok(Self {
-            interrupt: tokio::signal::windows::ctrl_c()?,
+            ctrl_c: windows::ctrl_c()?,
+            ctrl_break: windows::ctrl_break()?,
+            close: windows::ctrl_close()?,
+            shutdown: windows::ctrl_shutdown()?,
         })
     }
 
@@ -217,13 +241,18 @@ impl Signals {
         Caught { name, signal }
     }
 
-    /// Waits for the next signal. Cancel safe.
+    /// Waits for the next console event. Cancel safe.
+    ///
+    /// Windows kills the process 5 s after a close or shutdown event, which is enough for a
+    /// graceful leave.
     #[cfg(not(unix))]
     pub(crate) async fn next(&mut self) -> Caught {
-        self.interrupt.recv().await;
-        Caught {
-            name: "SIGINT",
-            signal: Signal::Interrupt,
-        }
+        let (name, signal) = tokio::select! {
+            _ = self.ctrl_c.recv() => ("SIGINT", Signal::Interrupt),
+            _ = self.ctrl_break.recv() => ("SIGBREAK", Signal::Interrupt),
+            _ = self.close.recv() => ("console closed", Signal::Terminate),
+            _ = self.shutdown.recv() => ("system shutdown", Signal::Terminate),
+        };
+        Caught { name, signal }
     }
 }
