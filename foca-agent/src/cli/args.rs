@@ -18,6 +18,8 @@ use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
 use crate::cli::effective::{BIND, BIND_ADDR, Settings};
 use crate::cli::tuning::Tuning;
+#[cfg(not(unix))]
+use crate::cli::unix_only;
 #[cfg(unix)]
 use crate::handlers::spec::{Handler, parse_handler};
 use crate::tags::parse::parse_tag;
@@ -155,6 +157,9 @@ pub(crate) enum Action {
     /// Wait until enough members are alive, or until the agent is ready.
     #[cfg(unix)]
     Wait(client::WaitOptions),
+    #[cfg(not(unix))]
+    #[command(name = "members", aliases = unix_only::COMMANDS, hide = true)]
+    Client(unix_only::ClientOptions),
     /// Generate a cluster secret.
     Secret(SecretOptions),
     /// Check which encryption keys members accept and use, during a key rotation.
@@ -254,7 +259,8 @@ pub(crate) struct AgentOptions {
 
     /// Control socket for commands such as `foca-agent members`, or `none` to disable it. Its owner
     /// and group can control the agent. Defaults to agent-PORT.sock in RUNTIME_DIRECTORY, /run/foca
-    /// (for root) or XDG_RUNTIME_DIR/foca, or to agent-ADDR.sock if another agent uses that name.
+    /// (for root), XDG_RUNTIME_DIR/foca or /tmp/foca-UID, or to agent-ADDR.sock if another agent
+    /// uses that name.
     #[cfg(unix)]
     #[arg(long, value_name = "PATH")]
     pub(crate) control: Option<PathBuf>,
@@ -266,6 +272,10 @@ pub(crate) struct AgentOptions {
     #[cfg(unix)]
     #[arg(long, value_name = "[WHAT=]COMMAND", value_parser = parse_handler)]
     pub(crate) handler: Vec<Handler>,
+
+    #[cfg(not(unix))]
+    #[command(flatten)]
+    _unix_only: unix_only::UnixOptions,
 
     /// The effective options as strings, for `--check` and for comparison on reload.
     #[arg(skip)]
@@ -316,6 +326,8 @@ impl From<RunOptions> for AgentOptions {
             control: Some("none".into()),
             #[cfg(unix)]
             handler: Vec::new(),
+            #[cfg(not(unix))]
+            _unix_only: unix_only::UnixOptions::default(),
             settings: Settings::default(),
             file: None,
         }

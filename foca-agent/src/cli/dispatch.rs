@@ -69,6 +69,8 @@ fn execute(action: Action) -> Result<(), Failure> {
         Action::Tags(options) => commands::tags::tags(&options),
         #[cfg(unix)]
         Action::Wait(options) => commands::wait::wait(&options),
+        #[cfg(not(unix))]
+        Action::Client(_) => Err(crate::cli::unix_only::client_failure()),
         Action::Secret(options) => new_secret(options.file.as_deref()),
         Action::Keys(options) => {
             log_warnings();

@@ -8,3 +8,5 @@ pub(crate) mod config_file;
 pub(crate) mod dispatch;
 pub(crate) mod effective;
 pub(crate) mod tuning;
+#[cfg(not(unix))]
+pub(crate) mod unix_only;

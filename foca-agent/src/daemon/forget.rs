@@ -1,8 +1,11 @@
 //! Events that remove departed members from the roster of every agent.
 
+#[cfg(unix)]
 use std::sync::Arc;
 
-use foca_runtime_tokio::{Handle, MemberView, NamedEvent, NodeId};
+#[cfg(unix)]
+use foca_runtime_tokio::MemberView;
+use foca_runtime_tokio::{Handle, NamedEvent, NodeId};
 use tracing::info;
 
 use crate::util::names::{name, with_name};

@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use foca_runtime_tokio::{ClusterTag, Secret};
+#[cfg(unix)]
 use tracing::warn;
 
 use crate::Failure;
@@ -103,12 +104,7 @@ pub(crate) fn new_secret(file: Option<&Path>) -> Result<(), Failure> {
     let Some(path) = file else {
         return put(&format!("{secret}\n"));
     };
-    let mut options = File::options();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options
-        .open(path)
+    create_private(path)
         .and_then(|mut file| writeln!(file, "{secret}"))
         .map_err(|error| {
             let problem = if error.kind() == io::ErrorKind::AlreadyExists {
@@ -118,6 +114,42 @@ pub(crate) fn new_secret(file: Option<&Path>) -> Result<(), Failure> {
             };
             Failure::Secret(format!("cannot write {path:?}: {problem}"))
         })
+}
+
+/// Creates a new file that only its owner can read.
+#[cfg(unix)]
+fn create_private(path: &Path) -> io::Result<File> {
+    use std::os::unix::fs::OpenOptionsExt as _;
+    let mut options = File::options();
+    options.write(true).create_new(true).mode(0o600).open(path)
+}
+
+/// Creates a new file that only its owner, the system and administrators can read.
+#[cfg(windows)]
+fn create_private(path: &Path) -> io::Result<File> {
+    use std::os::windows::fs::OpenOptionsExt as _;
+    /// Full access for those three, by SID because their names are localised.
+    const GRANTS: [&str; 3] = ["*S-1-3-4:F", "*S-1-5-18:F", "*S-1-5-32-544:F"];
+
+    // Without sharing, no process can open the file while it has the inherited permissions.
+    let mut options = File::options();
+    let file = options
+        .write(true)
+        .create_new(true)
+        .share_mode(0)
+        .open(path)?;
+    // The Windows API would need unsafe code.
+    let icacls = std::process::Command::new("icacls")
+        .arg(path)
+        .args(["/inheritance:r", "/grant:r"])
+        .args(GRANTS)
+        .output();
+    if !icacls.is_ok_and(|icacls| icacls.status.success()) {
+        let warning =
+            format!("warning: icacls failed, so other users may be able to read {path:?}");
+        let _ = writeln!(io::stderr(), "{warning}");
+    }
+    Ok(file)
 }
 
 /// Warns if the file is world-readable. This is not an error, because container platforms mount

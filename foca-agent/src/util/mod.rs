@@ -7,6 +7,6 @@ pub(crate) mod test_input;
 pub(crate) mod text_file;
 #[cfg_attr(
     not(unix),
-    expect(dead_code, reason = "only commands and handlers use all of it")
+    allow(dead_code, reason = "only commands and handlers use all of it")
 )]
 pub(crate) mod time;

@@ -7,7 +7,7 @@ use std::io::{self, IsTerminal as _};
 use terminal_size::{Height, Width, terminal_size};
 
 use crate::commands::demo::style::{Colours, Line};
-use crate::logging::wants_colour;
+use crate::logging::{enable_escape_codes, wants_colour};
 use crate::util::stdout::put;
 use crate::{DemoOptions, Failure};
 
@@ -37,7 +37,7 @@ pub(crate) struct Frame {
 impl Terminal {
     pub(crate) fn new(options: &DemoOptions) -> Self {
         let is_dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
-        if options.plain || is_dumb || !io::stdout().is_terminal() {
+        if options.plain || is_dumb || !io::stdout().is_terminal() || !enable_escape_codes() {
             return Self::Plain;
         }
         let colours = if wants_colour() {
