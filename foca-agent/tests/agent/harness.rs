@@ -38,12 +38,8 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
 fn reset_sighup_for_children() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let is_ignored = status
-            .lines()
-            .filter_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok())
-            .any(|mask| mask & 1 == 1);
-        if is_ignored {
+        let probe = Command::new("sh").args(["-c", "kill -s HUP $$"]).status();
+        if probe.expect("a shell").success() {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_io()
                 .build()

@@ -15,7 +15,7 @@ use nix::sys::socket::{
     sockopt::ReuseAddr,
 };
 
-use crate::harness::{Agent, TIMEOUT, command, directory};
+use crate::harness::{Agent, TIMEOUT, command, directory, has_tool};
 use crate::namespace::is_isolated;
 
 /// How long the port stays closed.
@@ -180,12 +180,20 @@ fn member_firewalled_from_some_peers_stays_up() {
     assert_never_down(&agents);
 }
 
+/// Returns the loopback address of each family that the kernel supports.
+fn loopback_ips() -> Vec<&'static str> {
+    match has_tool("IPv6", &["grep", "-q", "lo$", "/proc/net/if_inet6"]) {
+        true => vec!["127.0.0.1", "[::1]"],
+        false => vec!["127.0.0.1"],
+    }
+}
+
 #[test]
 fn agents_receive_icmp_errors_after_a_crash() {
     if !is_isolated("icmp::agents_receive_icmp_errors_after_a_crash") {
         return;
     }
-    for ip in ["127.0.0.1", "[::1]"] {
+    for ip in loopback_ips() {
         let (_, mut agents) = start_five_agents("refusal", ip);
         let mut dead = agents.pop().expect("one of five");
         let before = icmp_errors(&agents);
@@ -217,7 +225,7 @@ fn icmp_errors_speed_up_crash_detection() {
         .start_paused(true)
         .build()
         .expect("a runtime");
-    for ip in ["127.0.0.1", "[::1]"] {
+    for ip in loopback_ips() {
         let elapsed = runtime.block_on(time_to_detect_a_crash(ip));
         // Without ICMP errors it takes at least 2.7 s.
         assert!(elapsed < Duration::from_millis(2_400), "{ip}: {elapsed:?}");

@@ -3,9 +3,9 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
 use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+#[cfg(target_os = "linux")]
 use crate::namespace::{bind_mount, is_isolated};
 
 /// Generates the secret files `one` and `two`, and returns their contents.
@@ -126,6 +126,7 @@ fn secret_is_rotated_while_agents_run() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn keys_queries_every_address_of_a_name() {
     if !is_isolated("secrets::keys_queries_every_address_of_a_name") {
@@ -324,9 +325,11 @@ fn unreadable_credential_prevents_startup() {
     }
 }
 
+/// macOS does not enforce `ulimit -v`.
+#[cfg(target_os = "linux")]
 #[test]
 fn out_of_memory_in_key_derivation_is_an_error() {
-    let mut command = Command::new("sh");
+    let mut command = std::process::Command::new("sh");
     let line = "ulimit -v 24576; exec \"$0\" run 127.0.0.1:0";
     command
         .args(["-c", line, env!("CARGO_BIN_EXE_foca-agent")])

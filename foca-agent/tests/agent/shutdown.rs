@@ -206,6 +206,20 @@ fn nohup_ignores_sighup() {
     assert!(!log.snapshot().iter().any(|line| line.contains("SIGHUP")));
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn nohup_is_detected_without_proc() {
+    if !crate::namespace::is_isolated("shutdown::nohup_is_detected_without_proc") {
+        return;
+    }
+    let directory = directory("no-proc");
+    crate::namespace::run("mount -t tmpfs none /proc");
+    nohup_ignores_sighup();
+    let agent = Agent::start(&directory, "a", "127.0.0.1:0", &[]);
+    agent.signal("HUP");
+    agent.wait_for_line("SIGHUP: no secret to reload");
+}
+
 /// Kills the process named in a PID file on drop, for processes that are not our children.
 struct PidFile(PathBuf);
 
@@ -238,13 +252,17 @@ fn closed_terminal_stops_the_agent() {
         other.addr
     );
     // `script` runs the agent in a new pseudo-terminal.
+    let arguments = match cfg!(target_os = "linux") {
+        true => vec!["-qec", &line, "/dev/null"],
+        false => vec!["-q", "/dev/null", "/bin/sh", "-c", &line],
+    };
     let terminal = Command::new("script")
-        .args(["-qec", &line, "/dev/null"])
+        .args(arguments)
         .env("SHELL", "/bin/sh")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()
-        .expect("`script` of util-linux");
+        .expect("`script` is installed");
     let terminal = KillOnDrop(terminal);
     let addr = wait_until(TIMEOUT, "it joins", || {
         let log = other.log();

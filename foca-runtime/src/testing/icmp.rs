@@ -20,15 +20,14 @@ const REST: Duration = Duration::from_millis(300);
 const POLLS_MAX: usize = 10;
 
 /// Checks that datagrams to a closed port produce ICMP errors, without losing datagrams to other
-/// ports or causing a busy loop.
+/// ports or causing a busy loop. IPv6 is checked too if the host has it.
 ///
 /// It is not part of [`conformance!`](crate::conformance), because [`Io::poll_refused`] is
 /// optional.
 pub fn refused_datagrams_are_reported(shell: &impl Shell) {
-    for ip in [
-        IpAddr::from(Ipv4Addr::LOCALHOST),
-        Ipv6Addr::LOCALHOST.into(),
-    ] {
+    let has_ipv6 = UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
+    let ipv6 = has_ipv6.then_some(IpAddr::from(Ipv6Addr::LOCALHOST));
+    for ip in [Ipv4Addr::LOCALHOST.into()].into_iter().chain(ipv6) {
         let closed = socket(ip).local_addr().expect("a bound socket");
         let open = socket(ip);
         shell.block_on(async {
