@@ -36,13 +36,14 @@ fn key_ids(secret: &Secret) -> Vec<crate::crypto::KeyId> {
 fn keys_survive_line_endings_encodings_and_whitespace() {
     let path = env::temp_dir().join(format!("foca-secret-variants-{}", process::id()));
     let blanks = ["", " ", "\t", "\u{a0}", "\u{feff}"];
+    let cases: [fn(&str) -> String; 2] = [str::to_lowercase, str::to_uppercase];
     let mut rng = Rng(0x5EC2_E700_0000_0001);
     for _ in 0..100 {
         let keys: Vec<String> = (0..rng.pick(&[1, 2, 3])).map(|_| rng.key()).collect();
         let newline = rng.pick(&["\n", "\r\n", "\r"]);
         let mut lines = Vec::new();
         for key in &keys {
-            let key = rng.pick(&[str::to_lowercase, str::to_uppercase])(key);
+            let key = rng.pick(&cases)(key);
             lines.push(rng.pick(&["", "# clé de production", " #"]).to_owned());
             lines.push([rng.pick(&blanks), &key, rng.pick(&blanks)].concat());
         }

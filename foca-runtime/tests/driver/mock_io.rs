@@ -125,6 +125,7 @@ impl MockMember {
         }
     }
 
+    #[cfg(target_os = "linux")]
     pub(crate) fn faults(&self) -> MutexGuard<'_, Faults> {
         self.control.faults()
     }
