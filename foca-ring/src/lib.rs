@@ -8,6 +8,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod chunk;
 mod compat;
 mod cost;
 mod node;

@@ -1,6 +1,7 @@
 //! The attributes of a node that determine which keys it owns.
 
 use alloc::string::String;
+use core::cmp::Ordering;
 
 /// A node in a [`Ring`](crate::Ring): its name, zone, weight and generation.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,6 +25,12 @@ impl RingNode {
             process: 0,
             is_gone: false,
         }
+    }
+
+    /// Returns the node's name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
     }
 
     /// Sets the failure domain, such as a rack or data centre. Nodes without a zone count as one
@@ -60,5 +67,10 @@ impl RingNode {
     pub fn gone(mut self) -> Self {
         self.is_gone = true;
         self
+    }
+
+    /// Compares two nodes with the same name. The greater one gets the name's keys.
+    pub(crate) fn precedence(&self, other: &Self) -> Ordering {
+        (!self.is_gone, self.process).cmp(&(!other.is_gone, other.process))
     }
 }

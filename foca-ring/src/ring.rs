@@ -1,30 +1,31 @@
 //! Assignment of keys to nodes.
 
-use alloc::collections::BTreeSet;
+#[cfg(not(target_has_atomic = "ptr"))]
+use alloc::rc::Rc as Arc;
+#[cfg(target_has_atomic = "ptr")]
+use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::mem;
+use core::{mem, ptr};
 
 use crate::RingNode;
+use crate::chunk::{Chunk, Member};
 use crate::cost::{cost, draw, hash};
+
+/// Number of nodes in a new chunk. A chunk that grows to twice this size is split.
+const CHUNK_NODES: usize = 64;
 
 /// An assignment of keys to nodes by weighted rendezvous hashing. Rings with the same nodes give a
 /// key the same owners.
 ///
 /// Each node carries a value of type `T`, such as its address. Two rings are equal if their
 /// [`RingNode`]s are equal. That includes the generation, so restarting a node changes the ring.
+///
+/// Cloning is cheap, because clones share their nodes. Changing a clone copies about a hundred
+/// nodes at most.
 #[derive(Clone, Debug)]
 pub struct Ring<T> {
-    /// The nodes of the ring, sorted by name.
-    members: Vec<Member<T>>,
-    zones: usize,
-}
-
-#[derive(Clone, Debug)]
-struct Member<T> {
-    /// The hash of the node's name.
-    hash: u64,
-    node: RingNode,
-    value: T,
+    /// The nodes of the ring, sorted by name. No chunk is empty.
+    chunks: Vec<Arc<Chunk<T>>>,
 }
 
 impl<T> Ring<T> {
@@ -33,15 +34,12 @@ impl<T> Ring<T> {
     /// Among nodes with the same name, an active node beats a departed one, then the higher
     /// generation wins, then the last in `members`.
     pub fn new(members: impl IntoIterator<Item = (RingNode, T)>) -> Self {
-        let member = |(node, value): (RingNode, T)| Member {
-            hash: hash(node.name.as_bytes()),
-            node,
-            value,
-        };
-        let mut members: Vec<Member<T>> = members.into_iter().map(member).collect();
+        let mut members: Vec<Member<T>> = members
+            .into_iter()
+            .map(|(node, value)| Member::new(node, value))
+            .collect();
         members.sort_by(|Member { node: a, .. }, Member { node: b, .. }| {
-            let by_name = a.name.cmp(&b.name);
-            by_name.then_with(|| (!a.is_gone, a.process).cmp(&(!b.is_gone, b.process)))
+            a.name.cmp(&b.name).then_with(|| a.precedence(b))
         });
         members.dedup_by(|next, kept| {
             let is_same = next.node.name == kept.node.name;
@@ -50,12 +48,70 @@ impl<T> Ring<T> {
             }
             is_same
         });
-        let zones: BTreeSet<&str> = members
-            .iter()
-            .map(|member| member.node.zone.as_str())
-            .collect();
-        let zones = zones.len();
-        Self { members, zones }
+        let mut chunks = Vec::with_capacity(members.len().div_ceil(CHUNK_NODES));
+        let mut members = members.into_iter();
+        while members.len() > 0 {
+            let chunk = Chunk::new(members.by_ref().take(CHUNK_NODES).collect());
+            chunks.push(Arc::new(chunk));
+        }
+        Self { chunks }
+    }
+
+    /// Adds a node, as if it had been the last one passed to [`new`](Self::new): it replaces a node
+    /// with the same name unless that one takes precedence.
+    pub fn insert(&mut self, node: RingNode, value: T)
+    where
+        T: Clone,
+    {
+        let Some(index) = self.chunk_index(&node.name) else {
+            *self = Self::new([(node, value)]);
+            return;
+        };
+        let chunk = Arc::make_mut(&mut self.chunks[index]);
+        let position = chunk.search(&node.name);
+        let upper_half = chunk.edit(|members| {
+            match position {
+                Ok(position) if node.precedence(&members[position].node).is_lt() => {}
+                Ok(position) => members[position] = Member::new(node, value),
+                Err(position) => members.insert(position, Member::new(node, value)),
+            }
+            (members.len() == 2 * CHUNK_NODES).then(|| members.split_off(CHUNK_NODES))
+        });
+        if let Some(members) = upper_half {
+            self.chunks.insert(index + 1, Arc::new(Chunk::new(members)));
+        }
+    }
+
+    /// Removes the node with this name, and returns its value.
+    pub fn remove(&mut self, name: &str) -> Option<T>
+    where
+        T: Clone,
+    {
+        let index = self.chunk_index(name)?;
+        let position = self.chunks[index].search(name).ok()?;
+        let chunk = Arc::make_mut(&mut self.chunks[index]);
+        let removed = chunk.edit(|members| {
+            let removed = members.remove(position);
+            // Names drift over time, which would leave many chunks almost empty.
+            if members.len() < members.capacity() / 4 {
+                members.shrink_to_fit();
+            }
+            removed
+        });
+        if chunk.members().is_empty() {
+            self.chunks.remove(index);
+        }
+        Some(removed.value)
+    }
+
+    /// Returns the index of the chunk in which a name belongs, or `None` if the ring is empty.
+    fn chunk_index(&self, name: &str) -> Option<usize> {
+        let starts_before = |chunk: &Arc<Chunk<T>>| chunk.members()[0].node.name() <= name;
+        Some(self.chunks.get(1..)?.partition_point(starts_before))
+    }
+
+    fn members(&self) -> impl Iterator<Item = &Member<T>> {
+        self.chunks.iter().flat_map(|chunk| chunk.members())
     }
 
     /// Returns up to `count` owners of a key, primary first, in different zones where possible.
@@ -87,17 +143,17 @@ impl<T> Ring<T> {
     /// Returns the owners of a key, including departed nodes.
     fn assigned(&self, key: u64, count: usize) -> Vec<&Member<T>> {
         let mut owners: Vec<&Member<T>> = Vec::new();
-        for taken in 0..count.min(self.members.len()) {
-            let next = self.cheapest(key, |member| {
-                let zone = &member.node.zone;
-                let name = &member.node.name;
-                if taken < self.zones {
-                    owners.iter().all(|owner| owner.node.zone != *zone)
-                } else {
-                    owners.iter().all(|owner| owner.node.name != *name)
-                }
+        while owners.len() < count {
+            let is_free = |zone: &str| owners.iter().all(|owner| owner.node.zone != zone);
+            let has_free_zone = self.chunks.iter().any(|chunk| chunk.zones().any(is_free));
+            let next = self.cheapest(key, |member| match has_free_zone {
+                true => is_free(&member.node.zone),
+                false => owners.iter().all(|owner| !ptr::eq(*owner, member)),
             });
-            owners.extend(next);
+            match next {
+                Some(next) => owners.push(next),
+                None => break,
+            }
         }
         owners
     }
@@ -105,15 +161,17 @@ impl<T> Ring<T> {
     /// Returns the eligible node with the lowest rendezvous hashing cost for a key.
     fn cheapest(&self, key: u64, is_eligible: impl Fn(&Member<T>) -> bool) -> Option<&Member<T>> {
         let mut least: Option<(f64, &Member<T>)> = None;
-        for member in &self.members {
-            let drawn = draw(member.hash, key);
-            let weight = member.node.weight;
-            let is_less = |cost: f64| least.is_none_or(|(least, _)| cost < least);
-            // The draw is a lower bound on the cost, so most nodes need no logarithm.
-            if is_less(drawn / weight) && is_eligible(member) {
-                let cost = cost(drawn) / weight;
-                if is_less(cost) {
-                    least = Some((cost, member));
+        for chunk in &self.chunks {
+            for member in chunk.members() {
+                let drawn = draw(member.hash, key);
+                let weight = member.node.weight;
+                let is_less = |cost: f64| least.is_none_or(|(least, _)| cost < least);
+                // The draw is a lower bound on the cost, so most nodes need no logarithm.
+                if is_less(drawn / weight) && is_eligible(member) {
+                    let cost = cost(drawn) / weight;
+                    if is_less(cost) {
+                        least = Some((cost, member));
+                    }
                 }
             }
         }
@@ -129,7 +187,12 @@ fn process<T>(owner: &Member<T>) -> (&str, u64) {
 /// Compares the nodes and ignores their values.
 impl<T> PartialEq for Ring<T> {
     fn eq(&self, other: &Self) -> bool {
-        let nodes = self.members.iter().map(|member| &member.node);
-        nodes.eq(other.members.iter().map(|member| &member.node))
+        let mut others = other.members();
+        let is_equal = |member: &Member<T>| {
+            // Shared nodes are recognised by their address, without reading them.
+            let is_same = |other: &Member<T>| ptr::eq(member, other) || member.node == other.node;
+            others.next().is_some_and(is_same)
+        };
+        self.members().all(is_equal) && others.next().is_none()
     }
 }

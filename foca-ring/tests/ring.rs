@@ -176,6 +176,62 @@ fn equality_ignores_order_and_values() {
 }
 
 #[test]
+fn changed_ring_equals_a_rebuilt_one() {
+    let mut state = 1_u64;
+    let mut random = |bound: u64| {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
+        (state >> 33) % bound
+    };
+    let mut ring = Ring::new([]);
+    let mut inserted: Vec<(RingNode, u64)> = Vec::new();
+    // The ring grows to several hundred nodes, is emptied, and grows again.
+    for round in 0..60 {
+        let before = ring.clone();
+        let rebuilt_before = Ring::new(inserted.clone());
+        for step in 0..50 {
+            let is_emptying = (30..40).contains(&round);
+            let number = if is_emptying {
+                round % 10 * 50 + step
+            } else {
+                random(500)
+            };
+            let name = format!("cache-{number}");
+            if is_emptying || random(5) == 0 {
+                let len = inserted.len();
+                inserted.retain(|(node, _)| node.name() != name);
+                assert_eq!(ring.remove(&name).is_some(), inserted.len() < len);
+                continue;
+            }
+            // Some zones have very few nodes.
+            let zone = random(64).leading_zeros().to_string();
+            let node = RingNode::new(name).zone(zone).process(random(2));
+            let node = if random(8) == 0 { node.gone() } else { node };
+            let value = round * 50 + step;
+            ring.insert(node.clone(), value);
+            inserted.push((node, value));
+        }
+        let rebuilt = Ring::new(inserted.clone());
+        assert_eq!(ring, rebuilt);
+        assert_eq!(before, rebuilt_before, "a clone is unaffected");
+        assert_ne!(ring, before);
+        for key in keys().take(10) {
+            assert_eq!(ring.owners(&key, 9), rebuilt.owners(&key, 9));
+        }
+    }
+}
+
+#[test]
+fn zone_with_one_node_among_many_gets_a_replica() {
+    let many = (0..300).map(|number| (RingNode::new(number.to_string()).zone("a"), "a"));
+    let ring = Ring::new(many.chain([(RingNode::new("5b").zone("b"), "b")]));
+    for key in keys().take(100) {
+        assert!(["aba", "baa"].contains(&&*owners(&ring, &key, 3)));
+    }
+}
+
+#[test]
 #[allow(deprecated)]
 fn deprecated_name_still_works() {
     let ring = Ring::new([(foca_ring::Place::new("a1").zone("a"), "a1")]);

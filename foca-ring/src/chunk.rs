@@ -1,0 +1,77 @@
+//! The unit of storage that the clones of a ring share.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use crate::RingNode;
+use crate::cost::hash;
+
+/// A node with its value.
+#[derive(Clone, Debug)]
+pub(crate) struct Member<T> {
+    /// The hash of the node's name.
+    pub(crate) hash: u64,
+    pub(crate) node: RingNode,
+    pub(crate) value: T,
+}
+
+impl<T> Member<T> {
+    pub(crate) fn new(node: RingNode, value: T) -> Self {
+        Self {
+            hash: hash(node.name.as_bytes()),
+            node,
+            value,
+        }
+    }
+}
+
+/// A run of nodes that are adjacent in name order.
+#[derive(Clone, Debug)]
+pub(crate) struct Chunk<T> {
+    members: Vec<Member<T>>,
+    /// The index in `members` of one node from each zone.
+    zone_samples: Vec<usize>,
+}
+
+impl<T> Chunk<T> {
+    /// Creates a chunk from nodes that are sorted by name.
+    pub(crate) fn new(members: Vec<Member<T>>) -> Self {
+        let mut chunk = Self {
+            members,
+            zone_samples: Vec::new(),
+        };
+        chunk.sample_zones();
+        chunk
+    }
+
+    pub(crate) fn members(&self) -> &[Member<T>] {
+        &self.members
+    }
+
+    /// Iterates over the distinct zones of the nodes.
+    pub(crate) fn zones(&self) -> impl Iterator<Item = &str> {
+        self.zone_samples
+            .iter()
+            .map(|index| self.members[*index].node.zone.as_str())
+    }
+
+    /// Returns the index of the node with this name, or else the index at which to insert it.
+    pub(crate) fn search(&self, name: &str) -> Result<usize, usize> {
+        self.members
+            .binary_search_by(|member| member.node.name.as_str().cmp(name))
+    }
+
+    /// Changes the nodes, which must stay sorted by name.
+    pub(crate) fn edit<R>(&mut self, change: impl FnOnce(&mut Vec<Member<T>>) -> R) -> R {
+        let result = change(&mut self.members);
+        self.sample_zones();
+        result
+    }
+
+    fn sample_zones(&mut self) {
+        let mut seen = BTreeSet::new();
+        self.zone_samples = (0..self.members.len())
+            .filter(|index| seen.insert(&self.members[*index].node.zone))
+            .collect();
+    }
+}
