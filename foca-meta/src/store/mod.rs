@@ -2,6 +2,7 @@
 
 pub(crate) mod key;
 pub(crate) mod local;
+mod slab;
 mod visibility;
 
 use alloc::boxed::Box;
@@ -11,6 +12,7 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
 use crate::store::key::{Key, position};
+use crate::store::slab::Slab;
 use crate::user_events::Age;
 use foca_base::range_sums::Range;
 
@@ -31,8 +33,11 @@ pub(crate) struct Item<I> {
     pub(crate) age: Option<Age>,
 }
 
-struct Slot<I> {
-    item: Item<I>,
+/// The index entry of a stored value or event.
+#[derive(Clone, Copy)]
+struct Slot {
+    /// The position of the value or event in the slab.
+    index: u32,
     /// Whether the value or event is offered to peers. Metadata is hidden while its owner is not
     /// active.
     is_visible: bool,
@@ -41,7 +46,9 @@ struct Slot<I> {
 /// Metadata values and events by key. Only the visible ones, which are offered to peers, count
 /// towards range digests.
 pub(crate) struct Store<I> {
-    slots: BTreeMap<Key, Slot<I>>,
+    slots: BTreeMap<Key, Slot>,
+    /// The values and events are kept outside the map, because a third of a B-tree is unused space.
+    items: Slab<Item<I>>,
     sums: Box<[u32]>,
     visible: usize,
     /// Bytes of memory used by all stored values and events, including the overhead of each.
@@ -51,12 +58,13 @@ pub(crate) struct Store<I> {
 impl<I> Store<I> {
     /// Returns the bytes of memory used to store a value or event with `len` bytes of payload.
     const fn cost(len: usize) -> usize {
-        len + size_of::<Slot<I>>()
+        len + size_of::<Item<I>>() + size_of::<(Key, Slot)>()
     }
 
     pub(crate) fn new() -> Self {
         Self {
             slots: BTreeMap::new(),
+            items: Slab::new(),
             sums: alloc::vec![0; 1 << BUCKET_BITS].into(),
             visible: 0,
             bytes: 0,
@@ -84,25 +92,25 @@ impl<I> Store<I> {
 
     /// Returns a stored value or event, even if it is hidden from peers.
     pub(crate) fn any(&self, key: Key) -> Option<&Item<I>> {
-        self.slots.get(&key).map(|slot| &slot.item)
+        self.slots.get(&key).map(|slot| self.items.get(slot.index))
     }
 
     /// Returns a stored value or event, unless it is hidden from peers.
     pub(crate) fn get(&self, key: Key) -> Option<&Item<I>> {
         let slot = self.slots.get(&key)?;
-        slot.is_visible.then_some(&slot.item)
+        slot.is_visible.then(|| self.items.get(slot.index))
     }
 
     pub(crate) fn get_mut(&mut self, key: Key) -> Option<&mut Item<I>> {
-        let slot = self.slots.get_mut(&key)?;
-        slot.is_visible.then_some(&mut slot.item)
+        let slot = self.slots.get(&key)?;
+        slot.is_visible.then(|| self.items.get_mut(slot.index))
     }
 
     /// Returns the visible values and events in a range of the hash space, in key order.
     pub(crate) fn list(&self, range: Range) -> impl Iterator<Item = (Key, &Item<I>)> {
         let slots = self.slots.range(keys(range));
         let visible = slots.filter(|(_, slot)| slot.is_visible);
-        visible.map(|(key, slot)| (*key, &slot.item))
+        visible.map(|(key, slot)| (*key, self.items.get(slot.index)))
     }
 
     /// Returns the range digest: the wrapping sum of the digests of the visible values and events
@@ -121,15 +129,18 @@ impl<I> Store<I> {
     pub(crate) fn insert(&mut self, key: Key, item: Item<I>) {
         self.remove(key);
         self.bytes += Self::cost(item.bytes.len());
-        let is_visible = false;
-        self.slots.insert(key, Slot { item, is_visible });
+        let slot = Slot {
+            index: self.items.insert(item),
+            is_visible: false,
+        };
+        self.slots.insert(key, slot);
     }
 
     pub(crate) fn remove(&mut self, key: Key) -> Option<Item<I>> {
         self.set_visible(key, false);
-        let slot = self.slots.remove(&key)?;
-        self.bytes -= Self::cost(slot.item.bytes.len());
-        Some(slot.item)
+        let item = self.items.remove(self.slots.remove(&key)?.index);
+        self.bytes -= Self::cost(item.bytes.len());
+        Some(item)
     }
 
     /// Sets whether a stored value or event is offered to peers. Returns whether that changed.
@@ -141,12 +152,13 @@ impl<I> Store<I> {
             return false;
         }
         slot.is_visible = is_visible;
+        let digest = self.items.get(slot.index).digest;
         let sum = &mut self.sums[bucket(position(key))];
         if is_visible {
-            *sum = sum.wrapping_add(slot.item.digest);
+            *sum = sum.wrapping_add(digest);
             self.visible += 1;
         } else {
-            *sum = sum.wrapping_sub(slot.item.digest);
+            *sum = sum.wrapping_sub(digest);
             self.visible -= 1;
         }
         true
@@ -157,7 +169,8 @@ impl<I> Store<I> {
         if !self.has_hidden() {
             return;
         }
-        let unwanted = |slot: &Slot<I>| !slot.is_visible && !is_wanted(&slot.item.owner);
+        let unwanted =
+            |slot: &Slot| !slot.is_visible && !is_wanted(&self.items.get(slot.index).owner);
         let unwanted_keys: Vec<Key> = self
             .slots
             .iter()
@@ -217,7 +230,7 @@ mod tests {
             let sum = |range| digests(range).fold(0, u32::wrapping_add);
             prop_assert_eq!(store.list(Range::ALL).count(), store.visible());
             prop_assert_eq!(store.has_hidden(), store.visible() < store.slots.len());
-            let items = store.slots.values().map(|slot| &slot.item);
+            let items = store.slots.values().map(|slot| store.items.get(slot.index));
             let bytes = items.map(|item| Store::<u8>::cost(item.bytes.len()));
             prop_assert_eq!(bytes.sum::<usize>(), store.bytes());
             for bits in [0, 3, 8, 12] {
