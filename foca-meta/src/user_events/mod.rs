@@ -226,6 +226,8 @@ impl<I> EventLog<I> {
 
 /// The age of an event, as measured at some instant.
 #[derive(Clone, Copy)]
+// Every stored value has room for an age, and padding would add 16 bytes to each.
+#[repr(Rust, packed)]
 pub(crate) struct Age {
     millis: u32,
     measured_at: Instant,
