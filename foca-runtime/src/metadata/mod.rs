@@ -5,6 +5,7 @@
 
 pub(crate) mod codec;
 pub(crate) mod named_event;
+pub(crate) mod tag_scan;
 pub(crate) mod tags;
 pub(crate) mod user_events;
 pub(crate) mod value;

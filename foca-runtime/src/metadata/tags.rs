@@ -4,6 +4,7 @@
 //! format.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use foca_meta::{MetaError, VALUE_BYTES_MAX};
 use serde::de::DeserializeOwned;
@@ -59,9 +60,8 @@ impl LocalMetadata {
             // A bare map of strings counts as tags only as long as no other tags follow it.
             tags = decode_exact(&self.typed).unwrap_or_default();
         }
-        let tags = tags.iter().map(|(key, tag)| (key.as_str(), tag.as_str()));
         let election = self.election.as_deref().map(|record| (ELECTION, record));
-        join(&self.typed, &Vec::from_iter(tags.chain(election)))
+        join(&self.typed, &Vec::from_iter(pairs(&tags).chain(election)))
     }
 }
 
@@ -123,20 +123,32 @@ pub(crate) fn typed_bytes(value: &[u8]) -> &[u8] {
     }
 }
 
-/// Decodes the tags of a value. A bare string map also counts as tags, because version 0.1.0 agents
-/// send that.
+/// Returns the position of the encoded tags in a value. Without a trailer that is the whole value,
+/// because version 0.1.0 agents send a bare string map.
+pub(crate) fn encoded_range(value: &[u8]) -> Range<usize> {
+    match split(value) {
+        Some((typed, tags)) => typed.len()..typed.len() + tags.len(),
+        None => 0..value.len(),
+    }
+}
+
+/// Decodes the tags of a value. Malformed tags count as none.
 pub(crate) fn tags(value: &[u8]) -> Tags {
-    let tags = split(value).map_or(value, |(_, tags)| tags);
-    decode_exact(tags).unwrap_or_default()
+    decode_exact(&value[encoded_range(value)]).unwrap_or_default()
 }
 
 /// Deserializes a struct from tags, matching keys to field names. Fields must deserialize from
 /// strings.
-pub(crate) fn from_tags<T: DeserializeOwned>(tags: &Tags) -> Option<T> {
-    let fields = tags
-        .iter()
-        .map(|(key, value)| (key.as_str(), value.as_str()));
-    T::deserialize(MapDeserializer::<_, Error>::new(fields)).ok()
+pub(crate) fn from_tags<'a, T: DeserializeOwned>(
+    tags: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Option<T> {
+    T::deserialize(MapDeserializer::<_, Error>::new(tags)).ok()
+}
+
+/// Iterates over a map of tags as string slices.
+pub(crate) fn pairs(tags: &Tags) -> impl Iterator<Item = (&str, &str)> + Clone {
+    tags.iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()))
 }
 
 #[cfg(test)]
@@ -223,14 +235,14 @@ mod tests {
         ));
         let zone = "a".to_owned();
         assert_eq!(
-            from_tags(&all),
+            from_tags(pairs(&all)),
             Some(TypedPart {
                 zone,
                 http,
                 load: 0
             })
         );
-        assert_eq!(from_tags::<Tags>(&all), Some(all.clone()));
-        assert_eq!(from_tags::<TypedPart>(&Tags::new()), None);
+        assert_eq!(from_tags::<Tags>(pairs(&all)), Some(all.clone()));
+        assert_eq!(from_tags::<TypedPart>(pairs(&Tags::new())), None);
     }
 }

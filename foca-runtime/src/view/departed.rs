@@ -86,7 +86,7 @@ impl<I: Identity> Departed<I> {
             return false;
         }
         let expiry = now + (retention - ago);
-        let member = Arc::new(member);
+        let member = treap::entry(member);
         self.meta_bytes += value_bytes(&member);
         treap::insert(&mut self.members, Arc::clone(&member));
         queue.insert(

@@ -1,24 +1,38 @@
 //! `Serialize` implementations for views, intended for JSON.
 
-use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use foca_core::State;
+use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
 use crate::{Addressable, MemberView, View};
 
 #[derive(Serialize)]
-struct Entry<'a> {
+#[serde(bound = "")]
+struct Entry<'a, I> {
     addr: String,
     generation: u64,
     state: &'static str,
     me: bool,
-    tags: &'a BTreeMap<String, String>,
+    #[serde(serialize_with = "serialize_tags")]
+    tags: &'a MemberView<I>,
     name: &'a str,
     since: f64,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pending: bool,
+}
+
+fn serialize_tags<I, S: Serializer>(
+    member: &MemberView<I>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    // Binary formats need the length in advance.
+    let mut map = serializer.serialize_map(Some(member.iter_tags().count()))?;
+    for (key, value) in member.iter_tags() {
+        map.serialize_entry(key, value)?;
+    }
+    map.end()
 }
 
 /// Serializes as an object with `addr`, `generation`, `state`, `me`, `tags`, `name` and `since`
@@ -30,7 +44,7 @@ impl<I: Addressable> Serialize for MemberView<I> {
             generation: self.id.generation(),
             state: state_name(self.state),
             me: self.is_me,
-            tags: self.tags(),
+            tags: self,
             name: self.name(),
             since: unix_seconds(self.since()),
             pending: self.is_pending(),

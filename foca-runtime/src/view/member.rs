@@ -45,13 +45,15 @@ pub struct MemberView<I = NodeId> {
     pub is_me: bool,
     /// The reason for the member's departure. It is shared by all views and by successive
     /// generations of an address, so that a subscriber with an old view still learns it.
-    end: Arc<Mutex<GoneReason>>,
+    gone_reason: Arc<Mutex<GoneReason>>,
     since: SystemTime,
     meta: MetaState<I>,
     /// Whether this is the departed entry of a generation that was replaced by one whose metadata
     /// has not arrived yet. The roster omits such an entry, because the member may only have
     /// restarted.
     pub(crate) is_provisional: bool,
+    /// The priority of this entry in a view's treap. It is stored here because it fits into padding.
+    pub(crate) rank: u32,
 }
 
 #[derive(Clone)]
@@ -60,7 +62,7 @@ enum MetaState<I> {
     /// which the roster lists meanwhile.
     Pending(Option<Arc<MemberView<I>>>),
     Absent,
-    Present(Arc<Metadata>),
+    Present(Metadata),
 }
 
 impl<I> MemberView<I> {
@@ -69,10 +71,11 @@ impl<I> MemberView<I> {
             id,
             state,
             is_me,
-            end: Arc::new(Mutex::new(GoneReason::Down)),
+            gone_reason: Arc::new(Mutex::new(GoneReason::Down)),
             since: SystemTime::now(),
             meta: MetaState::Absent,
             is_provisional: false,
+            rank: 0,
         }
     }
 
@@ -90,12 +93,13 @@ impl<I> MemberView<I> {
             id,
             state,
             is_me,
-            end: Arc::clone(&self.end),
+            gone_reason: Arc::clone(&self.gone_reason),
             meta: self
                 .metadata()
                 .cloned()
                 .map_or(MetaState::Absent, MetaState::Present),
             is_provisional: false,
+            rank: 0,
         }
     }
 
@@ -116,7 +120,7 @@ impl<I> MemberView<I> {
     pub(crate) fn with_meta(self, bytes: Option<&Arc<[u8]>>, types: &Arc<ValueDecoder>) -> Self {
         let same = self
             .metadata()
-            .filter(|meta| Some(&meta.bytes) == bytes)
+            .filter(|meta| Some(meta.bytes()) == bytes)
             .cloned();
         let meta = same.or_else(|| bytes.map(|bytes| Metadata::new(bytes, types)));
         Self {
@@ -143,7 +147,7 @@ impl<I> MemberView<I> {
         }
     }
 
-    pub(crate) const fn metadata(&self) -> Option<&Arc<Metadata>> {
+    pub(crate) const fn metadata(&self) -> Option<&Metadata> {
         match &self.meta {
             MetaState::Present(meta) => Some(meta),
             MetaState::Pending(_) | MetaState::Absent => None,
@@ -179,16 +183,24 @@ impl<I> MemberView<I> {
 
     /// Returns the member's tags, such as its zone or version. See
     /// [`NodeConfig::tags`](crate::NodeConfig::tags).
+    ///
+    /// The map is built on first use and kept, which takes at least 600 bytes per member. In a large
+    /// cluster, prefer [`tag`](Self::tag) and [`iter_tags`](Self::iter_tags).
     #[must_use]
     pub fn tags(&self) -> &BTreeMap<String, String> {
         static NONE: BTreeMap<String, String> = BTreeMap::new();
         self.metadata().map_or(&NONE, |meta| meta.tags())
     }
 
+    /// Iterates over the keys and values of the [`tags`](Self::tags), ordered by key.
+    pub fn iter_tags(&self) -> impl Iterator<Item = (&str, &str)> + Clone {
+        self.metadata().into_iter().flat_map(Metadata::iter_tags)
+    }
+
     /// Returns the value of one of the [`tags`](Self::tags), or an empty string if it is not set.
     #[must_use]
     pub fn tag(&self, key: &str) -> &str {
-        self.tags().get(key).map_or("", String::as_str)
+        self.metadata().and_then(|meta| meta.tag(key)).unwrap_or("")
     }
 
     /// Returns the member's name (the tag `name`), or an empty string. Names are not guaranteed to
@@ -212,11 +224,11 @@ impl<I> MemberView<I> {
 
     /// Returns the raw metadata value, including tags.
     pub(crate) fn value(&self) -> Option<&[u8]> {
-        self.metadata().map(|meta| &*meta.bytes)
+        self.metadata().map(|meta| &**meta.bytes())
     }
 
     pub(crate) fn gone_reason(&self) -> GoneReason {
-        *lock(&self.end)
+        *lock(&self.gone_reason)
     }
 
     /// Returns the state in which the member departed.
@@ -228,7 +240,7 @@ impl<I> MemberView<I> {
     }
 
     pub(crate) fn set_gone_reason(&self, reason: GoneReason) {
-        *lock(&self.end) = reason;
+        *lock(&self.gone_reason) = reason;
     }
 }
 

@@ -147,7 +147,7 @@ impl<I: Addressable> Publisher<I> {
         // before that generation is active, and a false failure can drop it.
         let meta = meta.or_else(|| {
             let known = same.or_else(|| self.departed.get(id))?;
-            Some(Arc::clone(&known.metadata()?.bytes))
+            Some(Arc::clone(known.metadata()?.bytes()))
         });
         if meta.is_some() || is_me {
             self.pending.remove(addr);

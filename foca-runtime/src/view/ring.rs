@@ -2,7 +2,8 @@
 
 use foca_ring::RingNode;
 
-use crate::{Addressable, MemberView, NodeId, View};
+use crate::notify::lock;
+use crate::{MemberView, NodeId, Addressable, View};
 
 /// A consistent assignment of keys to members. Created by [`View::ring`].
 pub type Ring<I = NodeId> = foca_ring::Ring<MemberView<I>>;
@@ -16,6 +17,9 @@ impl<I: Addressable> View<I> {
     /// [`gone`](Self::gone) keeps its keys but is not listed as an owner. A
     /// [pending](MemberView::is_pending) member has no keys yet, so a restart moves none.
     ///
+    /// Each call runs `belongs` on every member. The node caches its 16 most recently used rings,
+    /// and applies only the members that have changed since, so a ring is not rebuilt.
+    ///
     /// ```
     /// use foca_runtime::{MemberView, View};
     ///
@@ -26,13 +30,9 @@ impl<I: Addressable> View<I> {
     /// }
     /// ```
     pub fn ring(&self, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
-        let present = self
-            .iter()
-            .filter(|member| !member.is_pending())
-            .map(|member| (ring_node(member), member));
-        let gone = self.gone().map(|member| (ring_node(member).gone(), member));
-        let all = present.chain(gone).filter(|(_, member)| belongs(member));
-        Ring::new(all.map(|(node, member)| (node, member.clone())))
+        // `belongs` runs outside the lock, because it may be slow or request a ring itself.
+        let selected = self.select(belongs);
+        lock(&self.rings).get(self, &selected, ring_node)
     }
 }
 
@@ -41,9 +41,13 @@ fn ring_node<I: Addressable>(member: &MemberView<I>) -> RingNode {
         "" => member.id.endpoint().to_string(),
         name => name.to_owned(),
     };
-    RingNode::new(name)
+    let node = RingNode::new(name)
         .zone(member.tag("zone"))
         // The tag is untrusted and may not be a number.
         .weight(member.tag("weight").parse().unwrap_or(1.0))
-        .process(member.id.generation())
+        .process(member.id.generation());
+    match member.state.is_active() {
+        true => node,
+        false => node.gone(),
+    }
 }

@@ -2,13 +2,14 @@
 
 use std::any::type_name;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use foca_core::{Identity, State};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::{Encoded, decode_exact};
+use crate::view::ring_cache::RingCache;
 use crate::view::treap::{self, Tree};
 use crate::{GoneReason, MemberView, NodeId};
 
@@ -61,22 +62,24 @@ impl<I: fmt::Display> fmt::Display for Change<I> {
 
 /// An immutable snapshot of the active members, including this node, ordered by address.
 ///
-/// Cloning is cheap, and reading takes no lock.
+/// Cloning is cheap, and reading never blocks the node.
 pub struct View<I: Identity = NodeId> {
     pub(crate) tree: Tree<I>,
     pub(crate) gone: Tree<I>,
     len: usize,
     own_addr: Option<I::Addr>,
+    pub(crate) rings: Arc<Mutex<RingCache<I>>>,
 }
 
 impl<I: Identity> View<I> {
     /// Creates an empty view.
-    pub(crate) const fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             tree: None,
             gone: None,
             len: 0,
             own_addr: None,
+            rings: Arc::new(Mutex::new(RingCache::new())),
         }
     }
 
@@ -222,6 +225,28 @@ impl<I: Identity> View<I> {
         changes
     }
 
+    /// Returns the active members that `belongs` accepts, except pending ones, followed by the
+    /// departed members that it accepts.
+    pub(crate) fn select(
+        &self,
+        belongs: impl Fn(&MemberView<I>) -> bool,
+    ) -> Vec<&Arc<MemberView<I>>> {
+        // Filtering in a second pass lets the CPU overlap the cache misses of several members.
+        let mut entries = Vec::with_capacity(self.len);
+        treap::flatten(&self.tree, &mut entries);
+        treap::flatten(&self.gone, &mut entries);
+        entries.retain(|member| !member.is_pending() && belongs(member));
+        entries
+    }
+
+    /// Returns whether this very allocation is an active or departed entry of the view.
+    pub(crate) fn has_entry(&self, entry: &Arc<MemberView<I>>) -> bool {
+        [&self.tree, &self.gone]
+            .into_iter()
+            .filter_map(|tree| treap::find(tree, treap::key(entry)))
+            .any(|found| Arc::ptr_eq(found, entry))
+    }
+
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         treap::is_same(&self.tree, &other.tree) && treap::is_same(&self.gone, &other.gone)
     }
@@ -239,7 +264,7 @@ impl<I: Identity> View<I> {
     }
 
     pub(crate) fn insert(&mut self, member: MemberView<I>) {
-        let is_new = treap::insert(&mut self.tree, Arc::new(member));
+        let is_new = treap::insert(&mut self.tree, treap::entry(member));
         self.len += usize::from(is_new);
     }
 
@@ -271,6 +296,7 @@ impl<I: Identity> Clone for View<I> {
             gone: self.gone.clone(),
             len: self.len,
             own_addr: self.own_addr.clone(),
+            rings: Arc::clone(&self.rings),
         }
     }
 }

@@ -22,7 +22,6 @@ type Key<'a, I> = (&'a <I as Identity>::Addr, u64);
 
 pub(crate) struct Node<I> {
     member: Arc<MemberView<I>>,
-    rank: u64,
     left: Tree<I>,
     right: Tree<I>,
 }
@@ -31,7 +30,6 @@ impl<I> Clone for Node<I> {
     fn clone(&self) -> Self {
         Self {
             member: Arc::clone(&self.member),
-            rank: self.rank,
             left: self.left.clone(),
             right: self.right.clone(),
         }
@@ -47,10 +45,15 @@ pub(crate) fn key<I: Identity>(member: &MemberView<I>) -> Key<'_, I> {
     }
 }
 
+/// Prepares a member for [`insert`] by assigning its priority.
+pub(crate) fn entry<I: Identity>(mut member: MemberView<I>) -> Arc<MemberView<I>> {
+    member.rank = HASHES.hash_one(key(&member)) as u32;
+    Arc::new(member)
+}
+
 impl<I: Identity> Node<I> {
     fn new(member: Arc<MemberView<I>>) -> Self {
         Self {
-            rank: HASHES.hash_one(key(&member)),
             member,
             left: None,
             right: None,
@@ -63,17 +66,25 @@ impl<I: Identity> Node<I> {
 
     /// Returns whether this tree node has a higher heap priority than `other`.
     fn outranks(&self, other: &Self) -> bool {
-        (self.rank, self.key()) > (other.rank, other.key())
+        (self.member.rank, self.key()) > (other.member.rank, other.key())
     }
 }
 
 /// Returns the active member at an address.
 pub(crate) fn get<'a, I: Identity>(
-    mut tree: &'a Tree<I>,
+    tree: &'a Tree<I>,
     addr: &I::Addr,
 ) -> Option<&'a Arc<MemberView<I>>> {
+    find(tree, (addr, 0))
+}
+
+/// Returns the member with this key.
+pub(crate) fn find<'a, I: Identity>(
+    mut tree: &'a Tree<I>,
+    key: Key<'_, I>,
+) -> Option<&'a Arc<MemberView<I>>> {
     while let Some(node) = tree {
-        tree = match addr.cmp(node.key().0) {
+        tree = match key.cmp(&node.key()) {
             Ordering::Less => &node.left,
             Ordering::Equal => return Some(&node.member),
             Ordering::Greater => &node.right,
@@ -82,7 +93,7 @@ pub(crate) fn get<'a, I: Identity>(
     None
 }
 
-/// Inserts or replaces a member. Returns `true` if its key is new.
+/// Inserts or replaces an [`entry`]. Returns `true` if its key is new.
 pub(crate) fn insert<I: Identity>(tree: &mut Tree<I>, member: Arc<MemberView<I>>) -> bool {
     insert_node(tree, Node::new(member))
 }
@@ -206,6 +217,15 @@ pub(crate) fn compare<I: Identity>(
         compare(&root.left, &before, visit);
         visit((Some(&root.member), None));
         compare(&root.right, &behind, visit);
+    }
+}
+
+/// Appends the members to `entries` in address order.
+pub(crate) fn flatten<'a, I>(mut tree: &'a Tree<I>, entries: &mut Vec<&'a Arc<MemberView<I>>>) {
+    while let Some(node) = tree {
+        flatten(&node.left, entries);
+        entries.push(&node.member);
+        tree = &node.right;
     }
 }
 
