@@ -10,7 +10,7 @@ use crate::cost::hash;
 #[derive(Clone, Debug)]
 pub(crate) struct Member<T> {
     /// The hash of the node's name.
-    pub(crate) hash: u64,
+    hash: u64,
     pub(crate) node: RingNode,
     pub(crate) value: T,
 }
@@ -25,10 +25,19 @@ impl<T> Member<T> {
     }
 }
 
+/// The inputs of a node's rendezvous cost.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CostInput {
+    pub(crate) hash: u64,
+    pub(crate) weight: f64,
+}
+
 /// A run of nodes that are adjacent in name order.
 #[derive(Clone, Debug)]
 pub(crate) struct Chunk<T> {
     members: Vec<Member<T>>,
+    /// A dense copy of what a lookup reads from each of `members`, which saves most cache misses.
+    cost_inputs: Vec<CostInput>,
     /// The index in `members` of one node from each zone.
     zone_samples: Vec<usize>,
 }
@@ -38,14 +47,19 @@ impl<T> Chunk<T> {
     pub(crate) fn new(members: Vec<Member<T>>) -> Self {
         let mut chunk = Self {
             members,
+            cost_inputs: Vec::new(),
             zone_samples: Vec::new(),
         };
-        chunk.sample_zones();
+        chunk.reindex();
         chunk
     }
 
     pub(crate) fn members(&self) -> &[Member<T>] {
         &self.members
+    }
+
+    pub(crate) fn cost_inputs(&self) -> impl Iterator<Item = (&CostInput, &Member<T>)> {
+        self.cost_inputs.iter().zip(&self.members)
     }
 
     /// Iterates over the distinct zones of the nodes.
@@ -64,11 +78,16 @@ impl<T> Chunk<T> {
     /// Changes the nodes, which must stay sorted by name.
     pub(crate) fn edit<R>(&mut self, change: impl FnOnce(&mut Vec<Member<T>>) -> R) -> R {
         let result = change(&mut self.members);
-        self.sample_zones();
+        self.reindex();
         result
     }
 
-    fn sample_zones(&mut self) {
+    fn reindex(&mut self) {
+        let cost_input = |member: &Member<T>| CostInput {
+            hash: member.hash,
+            weight: member.node.weight,
+        };
+        self.cost_inputs = self.members.iter().map(cost_input).collect();
         let mut seen = BTreeSet::new();
         self.zone_samples = (0..self.members.len())
             .filter(|index| seen.insert(&self.members[*index].node.zone))

@@ -10,6 +10,7 @@ pub(crate) fn hash(bytes: &[u8]) -> u64 {
 }
 
 /// Combines the hashes of a node name and a key into a uniformly distributed number in `[0, 1)`.
+#[inline]
 pub(crate) fn draw(name: u64, key: u64) -> f64 {
     // The SplitMix64 finalizer.
     let mut mixed = name ^ key;

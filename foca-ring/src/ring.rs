@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use core::{mem, ptr};
 
 use crate::RingNode;
-use crate::chunk::{Chunk, Member};
+use crate::chunk::{Chunk, CostInput, Member};
 use crate::cost::{cost, draw, hash};
 
 /// Number of nodes in a new chunk. A chunk that grows to twice this size is split.
@@ -162,9 +162,8 @@ impl<T> Ring<T> {
     fn cheapest(&self, key: u64, is_eligible: impl Fn(&Member<T>) -> bool) -> Option<&Member<T>> {
         let mut least: Option<(f64, &Member<T>)> = None;
         for chunk in &self.chunks {
-            for member in chunk.members() {
-                let drawn = draw(member.hash, key);
-                let weight = member.node.weight;
+            for (&CostInput { hash, weight }, member) in chunk.cost_inputs() {
+                let drawn = draw(hash, key);
                 let is_less = |cost: f64| least.is_none_or(|(least, _)| cost < least);
                 // The draw is a lower bound on the cost, so most nodes need no logarithm.
                 if is_less(drawn / weight) && is_eligible(member) {
