@@ -57,7 +57,7 @@ fn join(settings: Settings, shard: &Shard) -> io::Result<Handle> {
 }
 
 pub(crate) fn ring(view: &View) -> Ring {
-    view.ring(|member| member.meta::<Shard>().is_some())
+    view.cached_ring("shards", |member| member.meta::<Shard>().is_some())
 }
 
 // The cache.

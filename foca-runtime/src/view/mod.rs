@@ -7,6 +7,7 @@ pub(crate) mod pending_metadata;
 pub(crate) mod publisher;
 pub(crate) mod ring;
 pub(crate) mod ring_cache;
+pub(crate) mod ring_state;
 pub(crate) mod roster;
 pub(crate) mod snapshot;
 pub(crate) mod subscription;

@@ -2,7 +2,6 @@
 
 use foca_ring::RingNode;
 
-use crate::notify::lock;
 use crate::{MemberView, NodeId, Addressable, View};
 
 /// A consistent assignment of keys to members. Created by [`View::ring`].
@@ -17,22 +16,38 @@ impl<I: Addressable> View<I> {
     /// [`gone`](Self::gone) keeps its keys but is not listed as an owner. A
     /// [pending](MemberView::is_pending) member has no keys yet, so a restart moves none.
     ///
-    /// Each call runs `belongs` on every member. The node caches its 16 most recently used rings,
-    /// and applies only the members that have changed since, so a ring is not rebuilt.
+    /// A ring that was used recently is updated rather than rebuilt, but each call runs `belongs` on
+    /// every member. [`cached_ring`](Self::cached_ring) avoids that.
+    ///
+    /// ```
+    /// use foca_runtime::{Ring, View};
+    ///
+    /// fn caches_in(view: &View, region: &str) -> Ring {
+    ///     view.ring(|member| member.tag("role") == "cache" && member.tag("region") == region)
+    /// }
+    /// ```
+    pub fn ring(&self, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
+        self.rings.get(self, belongs, ring_node)
+    }
+
+    /// Like [`ring`](Self::ring), but runs `belongs` only on the members that have changed since the
+    /// previous call with this `name`, so it is cheap enough to call for every request.
+    ///
+    /// Every call with the same `name` must pass the same filter, whose result depends only on the
+    /// member. If the filter has parameters, put them in the name. A node caches the rings of the 16
+    /// most recently used names.
     ///
     /// ```
     /// use foca_runtime::{MemberView, View};
     ///
     /// /// The two caches that keep this value.
     /// fn caches(view: &View, key: &str) -> Vec<MemberView> {
-    ///     let ring = view.ring(|member| member.tag("role") == "cache");
+    ///     let ring = view.cached_ring("caches", |member| member.tag("role") == "cache");
     ///     ring.owners(key, 2).into_iter().cloned().collect()
     /// }
     /// ```
-    pub fn ring(&self, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
-        // `belongs` runs outside the lock, because it may be slow or request a ring itself.
-        let selected = self.select(belongs);
-        lock(&self.rings).get(self, &selected, ring_node)
+    pub fn cached_ring(&self, name: &str, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
+        self.rings.get_named(self, name, belongs, ring_node)
     }
 }
 

@@ -1,110 +1,183 @@
-//! The cache of recently built rings, which all views of a node share.
+//! The cache of recently used rings, which all views of a node share.
 //!
-//! Closures can be neither compared nor assumed to be pure, so a ring is cached under the members
-//! that its filter selected. View entries are immutable and shared between views, so comparing two
-//! selections only compares pointers.
+//! Closures can be neither compared nor assumed to be pure, so an unnamed ring is cached under the
+//! members that its filter selected. A named ring is cached with the view that it was last updated
+//! to, so that its filter only has to run on the members that have changed.
+//!
+//! Filters run outside the lock, because they may be slow or request a ring themselves.
 
-use std::cmp::Ordering;
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use foca_core::Identity;
-use foca_ring::RingNode;
-use siphasher::sip::SipHasher13;
 
-use crate::view::treap;
+use crate::notify::lock;
+use crate::view::ring_state::{Entry, Placement, RingState, ring_order};
+use crate::view::treap::{self, Tree};
 use crate::{MemberView, Ring, View};
 
-/// Maximum number of cached rings. The least recently used is evicted first.
+/// Maximum number of cached rings with a name, and of those without. The least recently used is
+/// evicted first.
 const RINGS_MAX: usize = 16;
 
-/// A cached ring is updated if at most one in this many members differs. Beyond that, building a new
-/// ring is faster.
+/// An unnamed ring is updated if at most one in this many members differs, and at most
+/// [`CHANGES_MAX`]. Beyond that, building a new ring is faster.
 const UPDATE_RATIO: usize = 4;
+const CHANGES_MAX: usize = 2_048;
 
-/// The members of a ring: the active ones, then the departed ones, each in address order.
-type Selection<'a, I> = [&'a Arc<MemberView<I>>];
-
-/// Returns the name, zone, weight and generation with which a member is placed in a ring.
-type Placement<I> = fn(&MemberView<I>) -> RingNode;
-
+/// Both lists have the most recently used ring first.
 pub(crate) struct RingCache<I> {
-    /// Most recently used first.
-    rings: Vec<CachedRing<I>>,
+    named: Mutex<Vec<NamedRing<I>>>,
+    unnamed: Mutex<Vec<UnnamedRing<I>>>,
 }
 
 impl<I: Identity> RingCache<I> {
     pub(crate) const fn new() -> Self {
-        Self { rings: Vec::new() }
+        Self {
+            named: Mutex::new(Vec::new()),
+            unnamed: Mutex::new(Vec::new()),
+        }
     }
 
-    /// Returns the ring of the `selected` members of `view`, reusing the most similar cached ring.
+    /// Returns the ring of the members of `view` that `belongs` accepts, reusing the most similar
+    /// unnamed ring.
     pub(crate) fn get(
-        &mut self,
+        &self,
         view: &View<I>,
-        selected: &Selection<'_, I>,
+        belongs: impl Fn(&MemberView<I>) -> bool,
         place: Placement<I>,
     ) -> Ring<I> {
-        let cached = match self.closest(selected) {
+        let selected = select(view, belongs);
+        let mut rings = lock(&self.unnamed);
+        let cached = match closest(&rings, &selected) {
             Some((index, diff)) => {
                 // If the filter rejected a member of the cached ring, that ring probably belongs to
                 // another filter, whose caller still needs it.
-                let members = &self.rings[index].members;
-                let is_rejected = |index: &usize| view.has_entry(&members[*index].entry);
+                let is_rejected = |member: &usize| view.has_entry(&rings[index].members[*member]);
                 let mut cached = match diff.removed.iter().any(is_rejected) {
-                    true => self.rings[index].clone(),
-                    false => self.rings.remove(index),
+                    true => rings[index].clone(),
+                    false => rings.remove(index),
                 };
-                cached.update(&diff, selected, place);
+                cached.update(&diff, &selected);
                 cached
             }
-            None => CachedRing::new(selected, place),
+            None => UnnamedRing {
+                state: RingState::new(&selected, place),
+                members: selected.into_iter().cloned().collect(),
+            },
         };
-        let ring = cached.ring.clone();
-        self.rings.truncate(RINGS_MAX - 1);
-        self.rings.insert(0, cached);
-        ring
+        push_front(&mut rings, cached).state.ring.clone()
     }
 
-    /// Returns the index of the cached ring that differs least from `selected`, and the difference.
-    /// Returns `None` if no ring is worth updating.
-    fn closest(&self, selected: &Selection<'_, I>) -> Option<(usize, Diff)> {
-        if let Some(index) = self.rings.iter().position(|ring| ring.is_of(selected)) {
-            return Some((index, Diff::default()));
-        }
-        let mut closest = None;
-        let mut changes_max = selected.len() / UPDATE_RATIO;
-        for (index, ring) in self.rings.iter().enumerate() {
-            if let Some(diff) = ring.diff(selected, changes_max) {
-                changes_max = diff.len() - 1;
-                closest = Some((index, diff));
+    /// Updates the ring called `name` to `view` and returns it.
+    pub(crate) fn get_named(
+        &self,
+        view: &View<I>,
+        name: &str,
+        belongs: impl Fn(&MemberView<I>) -> bool,
+        place: Placement<I>,
+    ) -> Ring<I> {
+        let target = [view.tree.clone(), view.gone.clone()];
+        let mut rings = lock(&self.named);
+        loop {
+            let cached = named_ring(&mut rings, name, place);
+            if is_same(&cached.trees, &target) {
+                return cached.state.ring.clone();
+            }
+            let base = cached.trees.clone();
+            drop(rings);
+            let mut removed = Vec::new();
+            let mut added = Vec::new();
+            for (old, new) in base.iter().zip(&target) {
+                treap::compare(old, new, &mut |(before, after)| {
+                    removed.extend(before.cloned());
+                    added.extend(
+                        after
+                            .filter(|member| is_selected(member, &belongs))
+                            .cloned(),
+                    );
+                });
+            }
+            rings = lock(&self.named);
+            let cached = named_ring(&mut rings, name, place);
+            // Otherwise another thread has changed the ring meanwhile.
+            if is_same(&cached.trees, &base) {
+                cached.state.update(&removed, &Vec::from_iter(&added));
+                cached.trees.clone_from(&target);
             }
         }
-        closest
+    }
+}
+
+fn push_front<T>(rings: &mut Vec<T>, ring: T) -> &mut T {
+    rings.truncate(RINGS_MAX - 1);
+    rings.insert(0, ring);
+    &mut rings[0]
+}
+
+fn is_selected<I>(member: &MemberView<I>, belongs: impl Fn(&MemberView<I>) -> bool) -> bool {
+    !member.is_pending() && belongs(member)
+}
+
+struct NamedRing<I> {
+    name: String,
+    /// The active and the departed members of the view that the ring reflects.
+    trees: [Tree<I>; 2],
+    state: RingState<I>,
+}
+
+/// Returns the ring with this name, or a new empty one, and marks it as most recently used.
+fn named_ring<'a, I: Identity>(
+    rings: &'a mut Vec<NamedRing<I>>,
+    name: &str,
+    place: Placement<I>,
+) -> &'a mut NamedRing<I> {
+    let ring = match rings.iter().position(|ring| ring.name == name) {
+        Some(index) => rings.remove(index),
+        None => NamedRing {
+            name: name.to_owned(),
+            trees: [None, None],
+            state: RingState::new(&[], place),
+        },
+    };
+    push_front(rings, ring)
+}
+
+fn is_same<I>(one: &[Tree<I>; 2], other: &[Tree<I>; 2]) -> bool {
+    std::iter::zip(one, other).all(|(one, other)| treap::is_same(one, other))
+}
+
+/// Returns the members that belong in a ring, in [`ring_order`].
+fn select<I: Identity>(view: &View<I>, belongs: impl Fn(&MemberView<I>) -> bool) -> Vec<&Entry<I>> {
+    /// Few enough members for their metadata to stay in the L1 cache.
+    const BATCH: usize = 64;
+    let mut entries = Vec::with_capacity(view.len());
+    treap::flatten(&view.tree, &mut entries);
+    treap::flatten(&view.gone, &mut entries);
+    let mut selected = Vec::with_capacity(entries.len());
+    for batch in entries.chunks(BATCH) {
+        // Cache misses dominate the cost. The CPU overlaps them only in loops as short as these.
+        prefetch(batch, |member| member.is_pending());
+        prefetch(batch, |member| member.value().map(<[u8]>::len));
+        prefetch(batch, |member| {
+            member.value()?.get(member.value()?.len() / 2).copied()
+        });
+        selected.extend(batch.iter().filter(|member| is_selected(member, &belongs)));
+    }
+    selected
+}
+
+/// Loads the memory that `read` accesses into the CPU cache.
+fn prefetch<I, T>(batch: &[&Entry<I>], read: impl Fn(&MemberView<I>) -> T) {
+    for member in batch {
+        std::hint::black_box(read(member));
     }
 }
 
 #[derive(Clone)]
-struct CachedRing<I> {
-    /// The selected members, including those that `ring` omits because another has their name.
-    members: Vec<Selected<I>>,
-    ring: Ring<I>,
-}
-
-#[derive(Clone)]
-struct Selected<I> {
-    entry: Arc<MemberView<I>>,
-    /// The hash of the member's name in the ring, to find members that share a name quickly.
-    name_hash: u64,
-}
-
-impl<I> Selected<I> {
-    fn new(entry: &Arc<MemberView<I>>, node: &RingNode) -> Self {
-        Self {
-            entry: Arc::clone(entry),
-            name_hash: SipHasher13::new().hash(node.name().as_bytes()),
-        }
-    }
+struct UnnamedRing<I> {
+    /// The members that the filter selected, in [`ring_order`].
+    members: Vec<Entry<I>>,
+    state: RingState<I>,
 }
 
 /// The difference between a cached selection and a new one. A changed member is removed and added.
@@ -122,25 +195,27 @@ impl Diff {
     }
 }
 
-impl<I: Identity> CachedRing<I> {
-    fn new(selected: &Selection<'_, I>, place: Placement<I>) -> Self {
-        let mut members = Vec::with_capacity(selected.len());
-        let ring = Ring::new(selected.iter().map(|entry| {
-            let node = place(entry);
-            members.push(Selected::new(entry, &node));
-            (node, MemberView::clone(entry))
-        }));
-        Self { members, ring }
+/// Returns the index of the ring that differs least from `selected`, and the difference. Returns
+/// `None` if no ring is worth updating.
+fn closest<I: Identity>(rings: &[UnnamedRing<I>], selected: &[&Entry<I>]) -> Option<(usize, Diff)> {
+    let is_equal = |ring: &UnnamedRing<I>| ring.diff(selected, 0).is_some();
+    if let Some(index) = rings.iter().position(is_equal) {
+        return Some((index, Diff::default()));
     }
-
-    fn is_of(&self, selected: &Selection<'_, I>) -> bool {
-        self.members.len() == selected.len()
-            && std::iter::zip(&self.members, selected)
-                .all(|(old, new)| Arc::ptr_eq(&old.entry, new))
+    let mut closest = None;
+    let mut changes_max = CHANGES_MAX.min(selected.len() / UPDATE_RATIO);
+    for (index, ring) in rings.iter().enumerate() {
+        if let Some(diff) = ring.diff(selected, changes_max) {
+            changes_max = diff.len() - 1;
+            closest = Some((index, diff));
+        }
     }
+    closest
+}
 
+impl<I: Identity> UnnamedRing<I> {
     /// Compares the cached selection with a new one. Gives up after `changes_max` changes.
-    fn diff(&self, selected: &Selection<'_, I>, changes_max: usize) -> Option<Diff> {
+    fn diff(&self, selected: &[&Entry<I>], changes_max: usize) -> Option<Diff> {
         if self.members.len().abs_diff(selected.len()) > changes_max {
             return None;
         }
@@ -148,14 +223,14 @@ impl<I: Identity> CachedRing<I> {
         let mut old_index = 0;
         let mut new_index = 0;
         while diff.len() <= changes_max {
+            let equal = std::iter::zip(&self.members[old_index..], &selected[new_index..])
+                .take_while(|(old, new)| Arc::ptr_eq(old, new))
+                .count();
+            old_index += equal;
+            new_index += equal;
             let is_removed = match (self.members.get(old_index), selected.get(new_index)) {
                 (None, None) => return Some(diff),
-                (Some(old), Some(new)) if Arc::ptr_eq(&old.entry, new) => {
-                    old_index += 1;
-                    new_index += 1;
-                    continue;
-                }
-                (Some(old), Some(new)) => selection_order(&old.entry, new).is_le(),
+                (Some(old), Some(new)) => ring_order(old, new).is_le(),
                 (old, _) => old.is_some(),
             };
             if is_removed {
@@ -169,44 +244,16 @@ impl<I: Identity> CachedRing<I> {
         None
     }
 
-    fn update(&mut self, diff: &Diff, selected: &Selection<'_, I>, place: Placement<I>) {
-        if diff.len() == 0 {
-            return;
+    fn update(&mut self, diff: &Diff, selected: &[&Entry<I>]) {
+        let descending = diff.removed.iter().rev();
+        let removed = Vec::from_iter(descending.map(|index| self.members.remove(*index)));
+        let mut added = Vec::new();
+        for &index in &diff.added {
+            self.members.insert(index, Arc::clone(selected[index]));
+            added.push(selected[index]);
         }
-        let mut changed_names = BTreeSet::new();
-        for index in &diff.removed {
-            let removed = &self.members[*index];
-            self.ring.remove(place(&removed.entry).name());
-            changed_names.insert(removed.name_hash);
-        }
-        let mut kept = std::mem::replace(&mut self.members, Vec::with_capacity(selected.len()))
-            .into_iter()
-            .zip(0..);
-        let mut removed = diff.removed.iter().peekable();
-        let mut added = diff.added.iter().peekable();
-        for (index, entry) in selected.iter().enumerate() {
-            if added.next_if_eq(&&index).is_some() {
-                let member = Selected::new(entry, &place(entry));
-                changed_names.insert(member.name_hash);
-                self.members.push(member);
-            } else {
-                let next = kept.find(|(_, index)| removed.next_if_eq(&index).is_none());
-                self.members.extend(next.map(|(member, _)| member));
-            }
-        }
-        // Every member with a changed name competes for it again, in the order of a full build.
-        for Selected { entry, name_hash } in &self.members {
-            if changed_names.contains(name_hash) {
-                self.ring.insert(place(entry), MemberView::clone(entry));
-            }
-        }
+        self.state.update(&removed, &added);
     }
-}
-
-/// Compares two members by their position in a [`Selection`].
-fn selection_order<I: Identity>(one: &MemberView<I>, other: &MemberView<I>) -> Ordering {
-    let active_first = other.state.is_active().cmp(&one.state.is_active());
-    active_first.then_with(|| treap::key(one).cmp(&treap::key(other)))
 }
 
 #[cfg(test)]
@@ -215,12 +262,12 @@ mod tests {
     use std::net::SocketAddr;
 
     use foca_core::State;
+    use foca_ring::RingNode;
     use proptest::prelude::*;
 
     use super::*;
     use crate::NodeId;
     use crate::metadata::tags::LocalMetadata;
-    use crate::notify::lock;
 
     fn addr(port: u16) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, 1], port))
@@ -243,14 +290,50 @@ mod tests {
         view
     }
 
+    thread_local!(static PLACED: Cell<usize> = const { Cell::new(0) });
+
+    fn place_and_count(member: &MemberView) -> RingNode {
+        PLACED.set(PLACED.get() + 1);
+        RingNode::new(member.name())
+    }
+
     /// Returns how many times a member is placed to get the ring of those that `belongs` accepts.
     fn placements(view: &View, belongs: impl Fn(&MemberView) -> bool) -> usize {
-        thread_local!(static PLACED: Cell<usize> = const { Cell::new(0) });
-        lock(&view.rings).get(view, &view.select(belongs), |member| {
-            PLACED.set(PLACED.get() + 1);
-            RingNode::new(member.name())
-        });
+        view.rings.get(view, belongs, place_and_count);
         PLACED.take()
+    }
+
+    #[test]
+    fn named_ring_visits_only_changed_members() {
+        let mut view = cluster(400);
+        let filtered = Cell::new(0);
+        let work = |view: &View, name| {
+            let belongs = |_: &MemberView| {
+                filtered.set(filtered.get() + 1);
+                true
+            };
+            view.rings.get_named(view, name, belongs, place_and_count);
+            [filtered.take(), PLACED.take()]
+        };
+        assert_eq!([work(&view, "a"), work(&view, "b")], [[400, 400]; 2]);
+        assert_eq!(work(&view.clone(), "a"), [0, 0]);
+        view.insert(member(2, 2, 2, 2));
+        assert_eq!([work(&view, "a"), work(&view, "b")], [[1, 3]; 2]);
+    }
+
+    #[test]
+    fn named_ring_survives_a_concurrent_update() {
+        let earlier = cluster(8);
+        let mut view = earlier.clone();
+        view.remove(&addr(3));
+        let is_interrupted = Cell::new(false);
+        let ring = view.cached_ring("all", |_| {
+            if !is_interrupted.replace(true) {
+                earlier.cached_ring("all", |_| true);
+            }
+            true
+        });
+        assert_eq!(ring, view.ring(|_| true));
     }
 
     #[test]
@@ -273,7 +356,7 @@ mod tests {
             assert_eq!(round(&view), [3, 3, 0]);
             assert_eq!(round(&view), [0, 0, 0]);
         }
-        assert_eq!(lock(&view.rings).rings.len(), 3);
+        assert_eq!(lock(&view.rings.unnamed).len(), 3);
     }
 
     #[test]
@@ -283,7 +366,7 @@ mod tests {
         for port in 1..40 {
             assert_eq!([only(port), only(0)], [1, usize::from(port == 1)]);
         }
-        assert_eq!(lock(&view.rings).rings.len(), RINGS_MAX);
+        assert_eq!(lock(&view.rings.unnamed).len(), RINGS_MAX);
         assert_eq!([only(39), only(1)], [0, 1]);
     }
 
@@ -327,11 +410,13 @@ mod tests {
                     let belongs = |member: &MemberView| member.tag("zone") != excluded;
                     let mut uncached = view.clone();
                     uncached.rings = View::new().rings;
-                    let [cached, rebuilt] = [view, &uncached].map(|view| view.ring(belongs));
-                    prop_assert_eq!(&cached, &rebuilt);
+                    let rebuilt = uncached.ring(belongs);
                     // A key that equals a name is owned by the member that holds the name.
                     let key = format!("cache-{name}");
-                    prop_assert_eq!(cached.owners(&key, 4), rebuilt.owners(&key, 4));
+                    for cached in [view.ring(belongs), view.cached_ring(excluded, belongs)] {
+                        prop_assert_eq!(&cached, &rebuilt);
+                        prop_assert_eq!(cached.owners(&key, 4), rebuilt.owners(&key, 4));
+                    }
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use std::any::type_name;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use foca_core::{Identity, State};
 use serde::Serialize;
@@ -68,7 +68,7 @@ pub struct View<I: Identity = NodeId> {
     pub(crate) gone: Tree<I>,
     len: usize,
     own_addr: Option<I::Addr>,
-    pub(crate) rings: Arc<Mutex<RingCache<I>>>,
+    pub(crate) rings: Arc<RingCache<I>>,
 }
 
 impl<I: Identity> View<I> {
@@ -79,7 +79,7 @@ impl<I: Identity> View<I> {
             gone: None,
             len: 0,
             own_addr: None,
-            rings: Arc::new(Mutex::new(RingCache::new())),
+            rings: Arc::new(RingCache::new()),
         }
     }
 
@@ -223,20 +223,6 @@ impl<I: Identity> View<I> {
             }
         }
         changes
-    }
-
-    /// Returns the active members that `belongs` accepts, except pending ones, followed by the
-    /// departed members that it accepts.
-    pub(crate) fn select(
-        &self,
-        belongs: impl Fn(&MemberView<I>) -> bool,
-    ) -> Vec<&Arc<MemberView<I>>> {
-        // Filtering in a second pass lets the CPU overlap the cache misses of several members.
-        let mut entries = Vec::with_capacity(self.len);
-        treap::flatten(&self.tree, &mut entries);
-        treap::flatten(&self.gone, &mut entries);
-        entries.retain(|member| !member.is_pending() && belongs(member));
-        entries
     }
 
     /// Returns whether this very allocation is an active or departed entry of the view.
