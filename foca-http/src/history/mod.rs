@@ -72,7 +72,7 @@ pub(crate) enum EventKind {
     /// A probe from this node to the member failed.
     Silent,
     /// The member broadcast a user event.
-    User(UserEventRecord),
+    User(Box<UserEventRecord>),
     /// This node refuted suspicions that peers had raised about it.
     Accused {
         times: u64,
@@ -140,7 +140,7 @@ impl Entry {
     fn bytes(&self) -> usize {
         let payload_bytes = match &self.kind {
             EventKind::Tags { tags } => tags.0.len(),
-            EventKind::User(event) => event.bytes(),
+            EventKind::User(event) => size_of::<UserEventRecord>() + event.bytes(),
             EventKind::Up
             | EventKind::Suspect
             | EventKind::Refuted
@@ -184,12 +184,14 @@ impl Log {
 
     fn add(&mut self, entry: Entry) {
         self.bytes += entry.bytes();
+        // Evict first, because one entry too many would double the capacity of the queue.
+        while (self.entries.len() == ENTRIES_MAX || self.bytes > BYTES_MAX)
+            && let Some(oldest) = self.entries.pop_front()
+        {
+            self.bytes -= oldest.bytes();
+        }
         self.entries.push_back(entry);
         self.written += 1;
-        while self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX {
-            let oldest = self.entries.pop_front();
-            self.bytes -= oldest.map_or(0, |entry| entry.bytes());
-        }
     }
 }
 

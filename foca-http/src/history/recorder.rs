@@ -184,7 +184,7 @@ where
             let sender = view.get(received.from.addr());
             entries.push(Entry {
                 time: unix_seconds(SystemTime::now()),
-                kind: EventKind::User(UserEventRecord::new(event, received.time)),
+                kind: EventKind::User(Box::new(UserEventRecord::new(event, received.time))),
                 member: snapshot(received.from.endpoint(), sender),
             });
         }
@@ -228,7 +228,7 @@ fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Ent
                 (State::Suspect, State::Alive) => add(EventKind::Refuted, member),
                 _ => {}
             }
-            if before.tags() != member.tags() {
+            if before.iter_tags().ne(member.iter_tags()) {
                 add(
                     EventKind::Tags {
                         tags: tags(Some(member)),
@@ -268,8 +268,7 @@ fn snapshot<I>(addr: impl ToString, member: Option<&MemberView<I>>) -> MemberSna
 }
 
 fn tags<I>(member: Option<&MemberView<I>>) -> Tags {
-    let tags = member.into_iter().flat_map(MemberView::tags);
-    Tags::new(tags.map(|(key, tag)| (&**key, &**tag)))
+    Tags::new(member.into_iter().flat_map(MemberView::iter_tags))
 }
 
 struct Unpark(Thread);

@@ -83,7 +83,7 @@ fn group<I: Addressable>(member: &MemberView<I>, source: &TargetSource) -> Optio
         ("state", state_name(member.state).to_owned()),
     ];
     let own = own.map(|(key, value)| (format!("__meta_foca_{key}"), value));
-    let tags = member.tags().iter().map(|(key, value)| {
+    let tags = member.iter_tags().map(|(key, value)| {
         let allowed = |char: char| {
             if char.is_ascii_alphanumeric() {
                 char
@@ -92,7 +92,7 @@ fn group<I: Addressable>(member: &MemberView<I>, source: &TargetSource) -> Optio
             }
         };
         let key: String = key.chars().map(allowed).collect();
-        (format!("__meta_foca_tag_{key}"), value.clone())
+        (format!("__meta_foca_tag_{key}"), value.to_owned())
     });
     (!target.is_empty()).then(|| Group {
         targets: [target],
