@@ -32,7 +32,10 @@ impl<'a> Selector<'a> {
     }
 
     pub(crate) fn check_filters(&self, members: &[Member]) -> Vec<Finding> {
-        check_filters(&self.filters, members.iter().map(|member| &member.tags))
+        let tags = members
+            .iter()
+            .map(|member| member.tags.iter().map(|(key, value)| (&**key, &**value)));
+        check_filters(&self.filters, tags)
     }
 
     /// Builds a `GET` request for `path`, with `parameters` and the filters as its query string.

@@ -172,7 +172,7 @@ fn forget_matching(
     let roster: Vec<_> = handle.view().roster().collect();
     // Stricter than a query, because forgetting every departed member would hide real crashes.
     if let Some(finding) =
-        check_filters(&filters, roster.iter().map(|member| member.tags())).first()
+        check_filters(&filters, roster.iter().map(|member| member.iter_tags())).first()
     {
         return Err(bad_request("bad_filter", finding.to_string()));
     }

@@ -10,8 +10,6 @@ use foca_http::Filter;
 use foca_runtime_tokio::text::sanitize;
 use strsim::osa_distance;
 
-use crate::tags::parse::Tags;
-
 /// Longest key or value that is compared by edit distance, which takes quadratic time.
 const COMPARED_BYTES_MAX: usize = 128;
 
@@ -83,7 +81,7 @@ impl fmt::Display for Finding {
 /// Returns the filters that seem to select every member by mistake, given the tags of all members.
 pub(crate) fn check_filters<'a>(
     filters: &[Filter],
-    members: impl Iterator<Item = &'a Tags> + Clone,
+    members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
 ) -> Vec<Finding> {
     let mut findings = check_handler_filters(filters, members);
     // A command whose filter requires a tag fails by itself if no member has it.
@@ -94,7 +92,7 @@ pub(crate) fn check_filters<'a>(
 /// Also returns the filters that seem to select no member, which would silence a handler.
 pub(crate) fn check_handler_filters<'a>(
     filters: &[Filter],
-    members: impl Iterator<Item = &'a Tags> + Clone,
+    members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
 ) -> Vec<Finding> {
     filters
         .iter()
@@ -106,22 +104,27 @@ pub(crate) fn check_handler_filters<'a>(
         .collect()
 }
 
-fn diagnose<'a>(filter: &Filter, members: impl Iterator<Item = &'a Tags> + Clone) -> Option<Cause> {
+fn diagnose<'a>(
+    filter: &Filter,
+    members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
+) -> Option<Cause> {
     let key = filter.key();
     let values: BTreeSet<&str> = members
         .clone()
-        .filter_map(|tags| Some(tags.get(key)?.trim()))
+        .flatten()
+        .filter(|(other, _)| *other == key)
+        .map(|(_, value)| value.trim())
         .collect();
     if values.is_empty() {
         if key.eq_ignore_ascii_case("state") {
             return Some(Cause::State);
         }
-        let keys: BTreeSet<&String> = members.flat_map(Tags::keys).collect();
+        let keys: BTreeSet<&str> = members.flatten().map(|(key, _)| key).collect();
         return match keys
             .into_iter()
             .find(|known| key != DRAIN_KEY && is_near_miss(key, known))
         {
-            Some(known) => Some(Cause::MisspeltKey(known.clone())),
+            Some(known) => Some(Cause::MisspeltKey(known.to_owned())),
             None => filter.is_negated().then_some(Cause::UnknownKey),
         };
     }
@@ -176,15 +179,15 @@ mod tests {
 
     fn check(filter: &str) -> Option<Finding> {
         let members = ["db", "web"].map(|role| {
-            let tags = [
+            [
                 ("role", role),
                 ("dc", "a"),
                 ("domain", "example"),
                 ("data-center", "east"),
-            ];
-            Tags::from(tags.map(|(key, value)| (key.to_owned(), value.to_owned())))
+            ]
+            .into_iter()
         });
-        check_filters(&[filter.parse().expect(filter)], members.iter()).pop()
+        check_filters(&[filter.parse().expect(filter)], members.into_iter()).pop()
     }
 
     #[test]
@@ -210,9 +213,9 @@ mod tests {
     fn state_is_an_error_unless_it_is_a_tag() {
         let finding = check("state!=alive").expect("a finding");
         assert!(finding.is_error() && finding.cause == Cause::State);
-        let tags = Tags::from([("state".to_owned(), "ohio".to_owned())]);
+        let tags = [("state", "ohio")].into_iter();
         let filter = "state!=texas".parse().expect("valid");
-        assert!(check_filters(&[filter], [&tags].into_iter()).is_empty());
+        assert!(check_filters(&[filter], [tags].into_iter()).is_empty());
     }
 
     #[test]
@@ -236,7 +239,7 @@ mod tests {
 
     #[test]
     fn mistyped_filter_that_matches_nothing_is_reported_for_handlers_only() {
-        let tags = Tags::from([("role".to_owned(), "web".to_owned())]);
+        let tags = [("role", "web")].into_iter();
         for (text, is_mistake) in [
             ("rol=web", true),
             ("role=web,db", true),
@@ -244,10 +247,10 @@ mod tests {
             ("zone=a", false),
         ] {
             let filters = [text.parse().expect(text)];
-            let findings = check_handler_filters(&filters, [&tags].into_iter());
+            let findings = check_handler_filters(&filters, [tags.clone()].into_iter());
             assert_eq!(findings.iter().any(Finding::is_error), is_mistake, "{text}");
             assert!(
-                check_filters(&filters, [&tags].into_iter()).is_empty(),
+                check_filters(&filters, [tags.clone()].into_iter()).is_empty(),
                 "{text}"
             );
         }
@@ -255,10 +258,10 @@ mod tests {
 
     #[test]
     fn drain_is_never_a_misspelt_key() {
-        let tags = Tags::from([("train".to_owned(), "yes".to_owned())]);
+        let tags = [("train", "yes")].into_iter();
         for text in ["drain=", "drain!=kernel"] {
             let filter = text.parse().expect(text);
-            let findings = check_filters(&[filter], [&tags].into_iter());
+            let findings = check_filters(&[filter], [tags.clone()].into_iter());
             assert!(!findings.iter().any(Finding::is_error), "{findings:?}");
         }
     }

@@ -112,7 +112,7 @@ impl QueryRequest {
             .roster()
             .filter(|member| member.state != State::Left)
             .collect();
-        let findings = check_filters(&filters, members.iter().map(|member| member.tags()));
+        let findings = check_filters(&filters, members.iter().map(|member| member.iter_tags()));
         if let Some(finding) = findings.iter().find(|finding| finding.is_error()) {
             return Err(bad_request("bad_filter", finding.to_string()));
         }

@@ -116,7 +116,8 @@ fn membership_event(change: RosterChange) -> Option<MemberEvent> {
 fn tag_update(change: RosterChange) -> Option<MemberEvent> {
     let stays = matches!(change.kind, ChangeKind::Updated | ChangeKind::Restarted);
     let after = change.after.filter(|_| stays)?;
-    (change.before?.tags() != after.tags()).then_some(("member-update", after))
+    let has_changed = change.before?.iter_tags().ne(after.iter_tags());
+    has_changed.then_some(("member-update", after))
 }
 
 #[cfg(test)]

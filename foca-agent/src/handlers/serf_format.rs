@@ -8,7 +8,7 @@ use crate::util::names::name_or_addr;
 /// Formats a member as a tab-separated line: name, IP address, role and tags.
 pub(crate) fn line(member: &MemberView) -> String {
     // The name is in the first column.
-    let tags = member.tags().iter().filter(|(key, _)| *key != "name");
+    let tags = member.iter_tags().filter(|(key, _)| *key != "name");
     let tags: Vec<String> = tags.map(|(key, value)| tag(key, value)).collect();
     let name = name_or_addr(member);
     let ip = member.id.socket_addr().ip();

@@ -142,7 +142,7 @@ impl Handler {
         if self.filters.is_empty() {
             return false;
         }
-        let tags: Vec<_> = view.iter().map(MemberView::tags).collect();
+        let tags: Vec<_> = view.iter().map(MemberView::iter_tags).collect();
         let findings = check_handler_filters(&self.filters, tags.into_iter());
         let finding = findings.into_iter().find(Finding::is_error);
         finding
