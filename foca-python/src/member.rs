@@ -17,14 +17,20 @@ pub(crate) fn raw_member(member: &MemberView<NodeId>) -> RawMember {
         id.generation(),
         state(member),
         member.is_me,
-        member.tags().clone(),
+        member
+            .iter_tags()
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .collect(),
     )
 }
 
 /// Returns whether `member` has all of `tags`.
 pub(crate) fn has(member: &MemberView<NodeId>, tags: &Meta) -> bool {
-    tags.iter()
-        .all(|(key, value)| member.tags().get(key) == Some(value))
+    tags.iter().all(|(key, value)| match value.as_str() {
+        // `tag` cannot tell an empty tag from a missing one.
+        "" => member.iter_tags().any(|tag| tag == (key, "")),
+        value => member.tag(key) == value,
+    })
 }
 
 pub(crate) fn state(member: &MemberView<NodeId>) -> &'static str {

@@ -160,7 +160,9 @@ impl Node {
 
     /// Returns the hash ring of the members with these tags.
     fn ring(&self, tags: Meta) -> PyResult<Ring> {
-        Ok(Ring(self.view()?.ring(|member| has(member, &tags))))
+        let name = format!("{tags:?}");
+        let ring = self.view()?.cached_ring(&name, |member| has(member, &tags));
+        Ok(Ring(ring))
     }
 
     fn election(&self, tags: Meta, quorum: usize) -> PyResult<Election> {
