@@ -27,7 +27,7 @@ impl<I: Addressable> View<I> {
     /// }
     /// ```
     pub fn ring(&self, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
-        self.rings.get(self, belongs, ring_node)
+        self.rings.get(&self.trees(), belongs, ring_node)
     }
 
     /// Like [`ring`](Self::ring), but runs `belongs` only on the members that have changed since the
@@ -47,7 +47,8 @@ impl<I: Addressable> View<I> {
     /// }
     /// ```
     pub fn cached_ring(&self, name: &str, belongs: impl Fn(&MemberView<I>) -> bool) -> Ring<I> {
-        self.rings.get_named(self, name, belongs, ring_node)
+        self.rings
+            .get_named(&self.trees(), name, belongs, ring_node)
     }
 }
 

@@ -9,11 +9,12 @@
 use std::sync::{Arc, Mutex};
 
 use foca_core::Identity;
+use foca_ring::Ring;
 
+use crate::MemberView;
 use crate::notify::lock;
 use crate::view::ring_state::{Entry, Placement, RingState, ring_order};
 use crate::view::treap::{self, Tree};
-use crate::{MemberView, Ring, View};
 
 /// Maximum number of cached rings with a name, and of those without. The least recently used is
 /// evicted first.
@@ -23,6 +24,9 @@ const RINGS_MAX: usize = 16;
 /// [`CHANGES_MAX`]. Beyond that, building a new ring is faster.
 const UPDATE_RATIO: usize = 4;
 const CHANGES_MAX: usize = 2_048;
+
+/// The active and the departed members of a view.
+pub(crate) type Trees<I> = [Tree<I>; 2];
 
 /// Both lists have the most recently used ring first.
 pub(crate) struct RingCache<I> {
@@ -42,17 +46,17 @@ impl<I: Identity> RingCache<I> {
     /// unnamed ring.
     pub(crate) fn get(
         &self,
-        view: &View<I>,
+        view: &Trees<I>,
         belongs: impl Fn(&MemberView<I>) -> bool,
         place: Placement<I>,
-    ) -> Ring<I> {
+    ) -> Ring<MemberView<I>> {
         let selected = select(view, belongs);
         let mut rings = lock(&self.unnamed);
         let cached = match closest(&rings, &selected) {
             Some((index, diff)) => {
                 // If the filter rejected a member of the cached ring, that ring probably belongs to
                 // another filter, whose caller still needs it.
-                let is_rejected = |member: &usize| view.has_entry(&rings[index].members[*member]);
+                let is_rejected = |member: &usize| has_entry(view, &rings[index].members[*member]);
                 let mut cached = match diff.removed.iter().any(is_rejected) {
                     true => rings[index].clone(),
                     false => rings.remove(index),
@@ -71,23 +75,22 @@ impl<I: Identity> RingCache<I> {
     /// Updates the ring called `name` to `view` and returns it.
     pub(crate) fn get_named(
         &self,
-        view: &View<I>,
+        view: &Trees<I>,
         name: &str,
         belongs: impl Fn(&MemberView<I>) -> bool,
         place: Placement<I>,
-    ) -> Ring<I> {
-        let target = [view.tree.clone(), view.gone.clone()];
+    ) -> Ring<MemberView<I>> {
         let mut rings = lock(&self.named);
         loop {
             let cached = named_ring(&mut rings, name, place);
-            if is_same(&cached.trees, &target) {
+            if is_same(&cached.trees, view) {
                 return cached.state.ring.clone();
             }
             let base = cached.trees.clone();
             drop(rings);
             let mut removed = Vec::new();
             let mut added = Vec::new();
-            for (old, new) in base.iter().zip(&target) {
+            for (old, new) in base.iter().zip(view) {
                 treap::compare(old, new, &mut |(before, after)| {
                     removed.extend(before.cloned());
                     added.extend(
@@ -102,7 +105,7 @@ impl<I: Identity> RingCache<I> {
             // Otherwise another thread has changed the ring meanwhile.
             if is_same(&cached.trees, &base) {
                 cached.state.update(&removed, &Vec::from_iter(&added));
-                cached.trees.clone_from(&target);
+                cached.trees.clone_from(view);
             }
         }
     }
@@ -120,8 +123,8 @@ fn is_selected<I>(member: &MemberView<I>, belongs: impl Fn(&MemberView<I>) -> bo
 
 struct NamedRing<I> {
     name: String,
-    /// The active and the departed members of the view that the ring reflects.
-    trees: [Tree<I>; 2],
+    /// The view that the ring reflects.
+    trees: Trees<I>,
     state: RingState<I>,
 }
 
@@ -142,17 +145,28 @@ fn named_ring<'a, I: Identity>(
     push_front(rings, ring)
 }
 
-fn is_same<I>(one: &[Tree<I>; 2], other: &[Tree<I>; 2]) -> bool {
+fn is_same<I>(one: &Trees<I>, other: &Trees<I>) -> bool {
     std::iter::zip(one, other).all(|(one, other)| treap::is_same(one, other))
 }
 
+/// Returns whether this very allocation is an entry of the view.
+fn has_entry<I: Identity>(view: &Trees<I>, entry: &Entry<I>) -> bool {
+    view.iter()
+        .filter_map(|tree| treap::find(tree, treap::key(entry)))
+        .any(|found| Arc::ptr_eq(found, entry))
+}
+
 /// Returns the members that belong in a ring, in [`ring_order`].
-fn select<I: Identity>(view: &View<I>, belongs: impl Fn(&MemberView<I>) -> bool) -> Vec<&Entry<I>> {
+fn select<I: Identity>(
+    view: &Trees<I>,
+    belongs: impl Fn(&MemberView<I>) -> bool,
+) -> Vec<&Entry<I>> {
     /// Few enough members for their metadata to stay in the L1 cache.
     const BATCH: usize = 64;
-    let mut entries = Vec::with_capacity(view.len());
-    treap::flatten(&view.tree, &mut entries);
-    treap::flatten(&view.gone, &mut entries);
+    let mut entries = Vec::new();
+    for tree in view {
+        treap::flatten(tree, &mut entries);
+    }
     let mut selected = Vec::with_capacity(entries.len());
     for batch in entries.chunks(BATCH) {
         // Cache misses dominate the cost. The CPU overlaps them only in loops as short as these.
@@ -266,8 +280,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::NodeId;
     use crate::metadata::tags::LocalMetadata;
+    use crate::{NodeId, View};
 
     fn addr(port: u16) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, 1], port))
@@ -299,7 +313,7 @@ mod tests {
 
     /// Returns how many times a member is placed to get the ring of those that `belongs` accepts.
     fn placements(view: &View, belongs: impl Fn(&MemberView) -> bool) -> usize {
-        view.rings.get(view, belongs, place_and_count);
+        view.rings.get(&view.trees(), belongs, place_and_count);
         PLACED.take()
     }
 
@@ -312,7 +326,8 @@ mod tests {
                 filtered.set(filtered.get() + 1);
                 true
             };
-            view.rings.get_named(view, name, belongs, place_and_count);
+            view.rings
+                .get_named(&view.trees(), name, belongs, place_and_count);
             [filtered.take(), PLACED.take()]
         };
         assert_eq!([work(&view, "a"), work(&view, "b")], [[400, 400]; 2]);

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use foca_core::Identity;
-use foca_ring::RingNode;
+use foca_ring::{Ring, RingNode};
 use siphasher::sip::SipHasher13;
 
+use crate::MemberView;
 use crate::view::treap;
-use crate::{MemberView, Ring};
 
 /// An entry of a view. It is immutable and shared between views, so its address identifies it.
 pub(crate) type Entry<I> = Arc<MemberView<I>>;
@@ -35,7 +35,7 @@ impl Key {
 
 #[derive(Clone)]
 pub(crate) struct RingState<I> {
-    pub(crate) ring: Ring<I>,
+    pub(crate) ring: Ring<MemberView<I>>,
     /// All members, including those that `ring` omits because another member holds their name.
     members: BTreeMap<Key, Entry<I>>,
     place: Placement<I>,

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::metadata::codec::{Encoded, decode_exact};
-use crate::view::ring_cache::RingCache;
+use crate::view::ring_cache::{RingCache, Trees};
 use crate::view::treap::{self, Tree};
 use crate::{GoneReason, MemberView, NodeId};
 
@@ -225,12 +225,8 @@ impl<I: Identity> View<I> {
         changes
     }
 
-    /// Returns whether this very allocation is an active or departed entry of the view.
-    pub(crate) fn has_entry(&self, entry: &Arc<MemberView<I>>) -> bool {
-        [&self.tree, &self.gone]
-            .into_iter()
-            .filter_map(|tree| treap::find(tree, treap::key(entry)))
-            .any(|found| Arc::ptr_eq(found, entry))
+    pub(crate) fn trees(&self) -> Trees<I> {
+        [self.tree.clone(), self.gone.clone()]
     }
 
     pub(crate) fn is_same(&self, other: &Self) -> bool {
