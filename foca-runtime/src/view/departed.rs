@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Identity, Instant, State};
+use siphasher::sip::SipHasher13;
 
 use crate::node::name_conflict::NAME_OVERLAP_MAX;
 use crate::view::treap::{self, Tree};
@@ -38,6 +39,18 @@ pub(crate) struct Retention {
 /// Departed members with their expiry times, earliest first.
 type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
 
+/// A member that has acquired a name.
+#[derive(Clone)]
+struct Named<I> {
+    id: I,
+    /// Compared first, to avoid a view lookup for each member with another name.
+    name_hash: u64,
+}
+
+fn name_hash<I>(member: &MemberView<I>) -> u64 {
+    SipHasher13::new().hash(member.name().as_bytes())
+}
+
 pub(crate) struct Departed<I: Identity> {
     retention: Retention,
     /// The members in `failed` and `left`, indexed by address for views.
@@ -46,7 +59,7 @@ pub(crate) struct Departed<I: Identity> {
     left: Queue<I>,
     meta_bytes: usize,
     /// Active members that recently acquired a name, and when.
-    named: VecDeque<(Instant, I)>,
+    named: VecDeque<(Instant, Named<I>)>,
     /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
     /// [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,
@@ -109,11 +122,14 @@ impl<I: Identity> Departed<I> {
             .forgotten
             .iter()
             .any(|(at, id)| *id == member.id && now < *at + FORGET_WINDOW);
+        let name_hash = name_hash(&member);
         let has_moved = self
             .named
             .iter()
-            .filter(|(at, id)| now < *at + NAME_OVERLAP_MAX && is_later(id, &member.id))
-            .filter_map(|(_, id)| view.get(id.addr()).filter(|other| other.id == *id))
+            .filter(|(at, named)| named.name_hash == name_hash && now < *at + NAME_OVERLAP_MAX)
+            .map(|(_, named)| &named.id)
+            .filter(|&id| is_later(id, &member.id))
+            .filter_map(|id| view.get(id.addr()).filter(|other| other.id == *id))
             .any(|other| other.name() == member.name());
         if is_forgotten || has_moved {
             self.forget(&member.id);
@@ -144,13 +160,12 @@ impl<I: Identity> Departed<I> {
         if had_name || member.name().is_empty() {
             return;
         }
-        self.names_forgotten += push_recent(
-            &mut self.named,
-            now,
-            &member.id,
-            NAME_OVERLAP_MAX,
-            NAMED_MAX,
-        );
+        let named = Named {
+            id: member.id.clone(),
+            name_hash: name_hash(member),
+        };
+        self.names_forgotten +=
+            push_recent(&mut self.named, now, &named, NAME_OVERLAP_MAX, NAMED_MAX);
         for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
             moved.set_gone_reason(GoneReason::Replaced);
         }
