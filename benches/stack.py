@@ -222,7 +222,7 @@ def ring(args: Args) -> Samples:
         rolling_restart(args, load),
     ):
         for seconds in request_times.split():
-            yield f"`view.ring(…)` per request at {args.members:,}, ms", float(seconds) * 1000
+            yield f"`view.cached_ring(…)` per request at {args.members:,}, ms", float(seconds) * 1000
         for _ in range(args.runs):
             percent, _written = usage(node, args.seconds)
             yield f"keeping a ring current during {args.restarts} restarts/s, % of a core", percent

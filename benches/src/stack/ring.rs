@@ -61,5 +61,5 @@ fn time_request(node: &Handle, request: usize) -> Duration {
 }
 
 fn ring(view: &View) -> Ring {
-    view.ring(|member| member.tag("role") == "cache")
+    view.cached_ring("caches", |member| member.tag("role") == "cache")
 }

@@ -2,7 +2,7 @@
 
 use foca_ring::RingNode;
 
-use crate::{MemberView, NodeId, Addressable, View};
+use crate::{Addressable, MemberView, NodeId, View};
 
 /// A consistent assignment of keys to members. Created by [`View::ring`].
 pub type Ring<I = NodeId> = foca_ring::Ring<MemberView<I>>;
