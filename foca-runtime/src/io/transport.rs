@@ -207,10 +207,7 @@ impl<T: Transport, S: TimeSource> Io<T::Addr> for TransportIo<T, S> {
         to: T::Addr,
     ) -> Poll<io::Result<()>> {
         let outcome = self.transport.poll_send(cx, self.time.now(), datagram, to);
-        outcome.map_err(|error| match error.kind() == io::ErrorKind::WouldBlock {
-            true => io::Error::new(io::ErrorKind::WouldBlock, PeerBlocked),
-            false => error,
-        })
+        outcome.map_err(PeerBlocked::mark)
     }
 
     fn poll_refused(&mut self, cx: &mut Context<'_>, quoted: &mut [u8]) -> Poll<(usize, T::Addr)> {
@@ -259,6 +256,14 @@ impl<T: Transport, S: TimeSource> Io<T::Addr> for TransportIo<T, S> {
 pub(crate) struct PeerBlocked;
 
 impl PeerBlocked {
+    /// Marks an error of [`Transport::poll_send`] if it is a `WouldBlock`.
+    pub(crate) fn mark(error: io::Error) -> io::Error {
+        match error.kind() == io::ErrorKind::WouldBlock {
+            true => io::Error::new(io::ErrorKind::WouldBlock, Self),
+            false => error,
+        }
+    }
+
     pub(crate) fn is(error: &io::Error) -> bool {
         error.get_ref().is_some_and(|inner| inner.is::<Self>())
     }

@@ -1,0 +1,290 @@
+//! Accepted connections, from which datagrams are read.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::task::{Poll, ready};
+
+use foca_core::Instant;
+
+use crate::tcp::counters::{Counters, Series};
+use crate::tcp::limits::{
+    ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, REJECTS_MAX, SWEEP_INTERVAL,
+    VERIFY_TIMEOUT,
+};
+use crate::tcp::network::{Network, Stream, is_out_of_files};
+use crate::tcp::signal::{Signal, Task};
+
+/// Maximum size of one read.
+const CHUNK_BYTES: usize = 4_096;
+
+/// The listener and its connections. They take turns, one connection or datagram each, so that a
+/// flood on one cannot starve the others.
+pub(super) struct Inbound<S> {
+    connections: Vec<Connection<S>>,
+    /// How many of `connections` are unverified.
+    unverified: usize,
+    listener: Signal,
+    accept_resumes_at: Option<Instant>,
+    /// Calls to accept since `poll_recv` last returned `Pending`.
+    accepts: usize,
+    /// The index of the connection whose turn is next. The listener follows the last one.
+    turn: usize,
+    /// The index of the connection whose datagram awaits a verdict.
+    judged: Option<usize>,
+    sweep_at: Instant,
+    /// No timeout expires before this.
+    deadline: Option<Instant>,
+    chunk: Vec<u8>,
+    limits: Limits,
+    task: Task,
+    counters: Arc<Counters>,
+}
+
+struct Connection<S> {
+    stream: S,
+    from: SocketAddr,
+    signal: Signal,
+    /// Bytes that were read but not delivered. It grows with the bytes that arrive, not with the
+    /// length that a frame claims.
+    buffer: Vec<u8>,
+    /// Whether the node has accepted one of its datagrams.
+    is_verified: bool,
+    rejects: usize,
+    expires_at: Instant,
+}
+
+impl<S: Stream> Connection<S> {
+    /// Reads the next datagram into `out`. Returns `None` if the connection has ended.
+    fn poll_datagram(&mut self, chunk: &mut [u8], out: &mut [u8]) -> Poll<Option<usize>> {
+        loop {
+            if let Some((prefix, rest)) = self.buffer.split_first_chunk()
+                && let Some(datagram) = rest.get(..usize::from(u16::from_be_bytes(*prefix)))
+            {
+                let len = datagram.len().min(out.len());
+                out[..len].copy_from_slice(&datagram[..len]);
+                let frame_len = prefix.len() + datagram.len();
+                self.buffer.drain(..frame_len);
+                if self.buffer.is_empty() {
+                    self.buffer = Vec::new();
+                }
+                return Poll::Ready(Some(len));
+            }
+            match ready!(self.stream.poll_read(&mut self.signal.context(), chunk)) {
+                Ok(0) | Err(_) => return Poll::Ready(None),
+                Ok(len) => self.buffer.extend_from_slice(&chunk[..len]),
+            }
+        }
+    }
+}
+
+impl<S: Stream> Inbound<S> {
+    pub(super) fn new(limits: Limits, task: Task, counters: Arc<Counters>) -> Self {
+        Self {
+            connections: Vec::new(),
+            unverified: 0,
+            listener: task.signal(),
+            accept_resumes_at: None,
+            accepts: 0,
+            turn: 0,
+            judged: None,
+            sweep_at: Instant::ZERO,
+            deadline: None,
+            chunk: vec![0; CHUNK_BYTES],
+            limits,
+            task,
+            counters,
+        }
+    }
+
+    pub(super) fn poll_recv(
+        &mut self,
+        network: &mut impl Network<Stream = S>,
+        now: Instant,
+        out: &mut [u8],
+    ) -> Poll<(usize, SocketAddr)> {
+        self.judged = None;
+        if now >= self.sweep_at {
+            self.sweep_at = now + SWEEP_INTERVAL;
+            self.listener.set();
+            for connection in &self.connections {
+                connection.signal.set();
+            }
+        }
+        loop {
+            let is_full_pass = self.turn == 0;
+            if let Some(received) = self.read_remaining(out) {
+                return Poll::Ready(received);
+            }
+            self.turn = 0;
+            if self.accepts == ACCEPTS_PER_POLL_MAX {
+                self.counters.count(Series::AcceptYielded);
+                self.task.wake();
+                break;
+            }
+            if self.accept_resumes_at.is_none() && self.listener.take() {
+                self.accepts += 1;
+                self.accept(network, now);
+            } else if is_full_pass {
+                break;
+            }
+        }
+        self.accepts = 0;
+        Poll::Pending
+    }
+
+    /// Gives the remaining connections their turn, until one has a datagram.
+    fn read_remaining(&mut self, out: &mut [u8]) -> Option<(usize, SocketAddr)> {
+        while let Some(connection) = self.connections.get_mut(self.turn) {
+            let polled = match connection.signal.take() {
+                true => connection.poll_datagram(&mut self.chunk, out),
+                false => Poll::Pending,
+            };
+            match polled {
+                Poll::Pending => self.turn += 1,
+                Poll::Ready(None) => self.close(self.turn, Series::ClosedByPeer),
+                Poll::Ready(Some(len)) => {
+                    connection.signal.set();
+                    self.judged = Some(self.turn);
+                    self.turn += 1;
+                    return Some((len, connection.from));
+                }
+            }
+        }
+        None
+    }
+
+    /// Accepts one connection. It never waits for room, because members' dials would then queue up
+    /// behind idle connections.
+    fn accept(&mut self, network: &mut impl Network<Stream = S>, now: Instant) {
+        if let Some(index) = self.excess_unverified() {
+            self.close(index, Series::UnverifiedEvicted);
+        }
+        let Poll::Ready(accepted) = network.poll_accept(&mut self.listener.context()) else {
+            return;
+        };
+        self.listener.set();
+        let (stream, from) = match accepted {
+            Ok(accepted) => accepted,
+            Err(error) => return self.handle_accept_error(now, &error),
+        };
+        self.counters.count(Series::Accepted);
+        self.connections.push(Connection {
+            stream,
+            from,
+            signal: self.task.signal(),
+            buffer: Vec::new(),
+            is_verified: false,
+            rejects: 0,
+            expires_at: now + VERIFY_TIMEOUT,
+        });
+        self.unverified += 1;
+        self.update_gauges();
+        self.wake_by(now + VERIFY_TIMEOUT);
+        if let Some(index) = self.excess_unverified() {
+            // It is read once more before the listener's next turn evicts it.
+            self.connections[index].signal.set();
+        }
+    }
+
+    fn handle_accept_error(&mut self, now: Instant, error: &io::Error) {
+        tracing::debug!(%error, "accepting a connection failed");
+        self.counters.count(Series::AcceptFailed);
+        let is_cured = error.kind() == io::ErrorKind::ConnectionAborted
+            || (is_out_of_files(error) && self.release_file());
+        if !is_cured {
+            self.accept_resumes_at = Some(now + ACCEPT_PAUSE);
+            self.wake_by(now + ACCEPT_PAUSE);
+        }
+    }
+
+    /// Closes a connection to free its file descriptor. Returns whether there was one to close.
+    pub(super) fn release_file(&mut self) -> bool {
+        // The newest unverified connection stays, because it may be a joining member.
+        let victim = self.oldest(self.unverified < 2);
+        if let Some(index) = victim {
+            self.close(index, Series::OutOfFiles);
+        }
+        victim.is_some()
+    }
+
+    pub(super) fn handle_verdict(&mut self, now: Instant, is_valid: bool) {
+        let Some(index) = self.judged.take() else {
+            return;
+        };
+        let connection = &mut self.connections[index];
+        if is_valid {
+            connection.expires_at = now + INBOUND_IDLE_TIMEOUT;
+        }
+        if connection.is_verified {
+            return;
+        }
+        if is_valid {
+            connection.is_verified = true;
+            self.unverified -= 1;
+            self.update_gauges();
+            if self.connections.len() - self.unverified > self.limits.inbound_max
+                && let Some(index) = self.oldest(true)
+            {
+                self.close(index, Series::InboundEvicted);
+            }
+        } else {
+            connection.rejects += 1;
+            if connection.rejects == REJECTS_MAX {
+                self.close(index, Series::Rejected);
+            }
+        }
+    }
+
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    pub(super) fn handle_deadline(&mut self, now: Instant) {
+        self.accept_resumes_at.take_if(|at| *at <= now);
+        self.deadline = self.accept_resumes_at;
+        for index in (0..self.connections.len()).rev() {
+            let connection = &self.connections[index];
+            if connection.expires_at > now {
+                let expires_at = connection.expires_at;
+                self.wake_by(expires_at);
+            } else if connection.is_verified {
+                self.close(index, Series::Idle);
+            } else {
+                self.close(index, Series::VerifyTimeout);
+            }
+        }
+    }
+
+    fn wake_by(&mut self, at: Instant) {
+        self.deadline = Some(self.deadline.map_or(at, |deadline| deadline.min(at)));
+    }
+
+    /// Returns the unverified connection that must make room for the next one, if any.
+    fn excess_unverified(&self) -> Option<usize> {
+        (self.unverified >= self.limits.unverified_max).then(|| self.oldest(false))?
+    }
+
+    /// Returns the verified or unverified connection that expires first.
+    fn oldest(&self, is_verified: bool) -> Option<usize> {
+        (0..self.connections.len())
+            .filter(|index| self.connections[*index].is_verified == is_verified)
+            .min_by_key(|index| self.connections[*index].expires_at)
+    }
+
+    fn close(&mut self, index: usize, reason: Series) {
+        // Keeps the order, which decides between connections of the same age.
+        let connection = self.connections.remove(index);
+        self.turn -= usize::from(index < self.turn);
+        self.judged = None;
+        self.unverified -= usize::from(!connection.is_verified);
+        self.counters.count(reason);
+        self.update_gauges();
+    }
+
+    fn update_gauges(&self) {
+        let verified = self.connections.len() - self.unverified;
+        self.counters.set(Series::Inbound, verified);
+        self.counters.set(Series::Unverified, self.unverified);
+    }
+}

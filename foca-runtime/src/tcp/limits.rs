@@ -1,0 +1,96 @@
+//! Limits and timeouts of the TCP transport.
+
+use std::time::Duration;
+
+/// How long a dial may take before a second one starts beside it, because the operating system
+/// repeats a lost SYN only after a second. The second one is replaced at doubling intervals.
+pub const REDIAL_DELAY: Duration = Duration::from_millis(100);
+
+/// How long a peer may take no datagram before it is considered stalled. Its connection is then
+/// evicted first, and a graceful leave no longer waits for it.
+pub const STALL_TIME: Duration = Duration::from_millis(500);
+
+/// How long datagrams wait for a connection, or for room in it, before they are dropped. On Linux,
+/// a connection is also closed if its data stays unacknowledged for this long.
+pub const SEND_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long an unused dialled connection stays open.
+pub const OUTBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long an accepted connection stays open after its last valid datagram. It exceeds
+/// [`OUTBOUND_IDLE_TIMEOUT`], because only the sender can close without losing a datagram.
+pub const INBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+
+/// How long an accepted connection may take to deliver its first valid datagram.
+pub const VERIFY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Number of rejected datagrams after which a connection without a valid one is closed.
+pub const REJECTS_MAX: usize = 16;
+
+/// Maximum number of connections accepted in a row before the driver sends and handles timers.
+pub const ACCEPTS_PER_POLL_MAX: usize = 256;
+
+/// How long accepting pauses after an error that closing a connection cannot cure.
+pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Minimum time between two reads of all accepted connections. In between, only those that the
+/// executor reports as ready are read. An ack that arrives this long before its timeout counts even
+/// if the executor has not noticed it.
+pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
+
+/// Connection and queue limits of a [`Tcp`](crate::tcp::Tcp) transport.
+///
+/// By default the sockets take at most two thirds of the process's file descriptors. On Linux and
+/// macOS the three connection limits shrink in proportion if `RLIMIT_NOFILE` is below 960.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Limits {
+    /// Peers with a dialled connection. The least recently used is evicted. 128 by default.
+    pub outbound_max: usize,
+    /// Accepted connections that have delivered a valid datagram. The least recently used is
+    /// evicted. 256 by default.
+    pub inbound_max: usize,
+    /// Accepted connections that have not. The oldest is evicted, so they never displace a member's
+    /// connection. 128 by default.
+    pub unverified_max: usize,
+    /// Datagrams queued for one connection. Further ones are dropped. 32 by default.
+    pub queue_max: usize,
+    /// Datagrams that wait because all dialled connections are busy, as on a seed that many members
+    /// join at once. The newest is served first, and the oldest dropped. 2,048 by default.
+    pub waiting_max: usize,
+}
+
+impl Limits {
+    /// Returns the default limits for a process that may open this many files.
+    #[must_use]
+    pub fn for_open_files(files: usize) -> Self {
+        // Five shares: one unverified, two inbound, and two outbound because of redials.
+        let share = (files / 3 * 2 / 5).clamp(2, 128);
+        Self {
+            outbound_max: share,
+            inbound_max: 2 * share,
+            unverified_max: share,
+            queue_max: 32,
+            waiting_max: 2_048,
+        }
+    }
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self::for_open_files(open_files_max().unwrap_or(usize::MAX))
+    }
+}
+
+#[cfg(any(target_os = "linux", target_os = "macos"))]
+fn open_files_max() -> Option<usize> {
+    use nix::sys::resource::{Resource, getrlimit};
+
+    let (soft, _) = getrlimit(Resource::RLIMIT_NOFILE).ok()?;
+    soft.try_into().ok()
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+const fn open_files_max() -> Option<usize> {
+    None
+}

@@ -1,0 +1,26 @@
+//! Datagrams over TCP, for networks that block UDP.
+//!
+//! Most programs select it with [`Transports`](crate::Transports). Use this module to change the
+//! [`Limits`], or to run TCP on another executor or inside a tunnel by implementing [`Network`].
+//!
+//! Each datagram travels unchanged behind a two-byte, big-endian length. A node writes only to
+//! connections that it has dialled, and reads only from those that it has accepted. A peer's
+//! response therefore proves its address, as it does over UDP.
+
+mod counters;
+mod inbound;
+mod limits;
+mod network;
+mod outbound;
+mod peer;
+mod signal;
+pub(crate) mod socket;
+pub(crate) mod transport;
+
+pub use crate::tcp::limits::{
+    ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, OUTBOUND_IDLE_TIMEOUT,
+    REDIAL_DELAY, REJECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL, VERIFY_TIMEOUT,
+};
+pub use crate::tcp::network::{Network, Stream};
+pub use crate::tcp::socket::{dial, listen};
+pub use crate::tcp::transport::Tcp;

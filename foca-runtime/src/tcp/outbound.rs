@@ -1,0 +1,244 @@
+//! The pool of dialled connections, to which datagrams are written.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::task::Poll;
+
+use foca_core::Instant;
+
+use crate::tcp::counters::{Counters, Series};
+use crate::tcp::limits::{Limits, SEND_TIMEOUT, STALL_TIME};
+use crate::tcp::network::{Stream, is_out_of_files};
+use crate::tcp::peer::{Frame, Peer};
+use crate::tcp::signal::Task;
+
+/// A function that starts a connection.
+pub(super) type Dial<'a, S> = dyn FnMut(SocketAddr) -> io::Result<S> + 'a;
+
+pub(super) struct Outbound<S> {
+    /// Searched linearly, because it has at most `outbound_max` entries.
+    peers: Vec<Peer<S>>,
+    /// Frames for peers that have no room in `peers` yet, oldest first.
+    waiting: VecDeque<Waiting>,
+    /// Frames whose dial was refused. The driver drains it after each batch of sends.
+    refused: VecDeque<(Frame, SocketAddr)>,
+    /// No timeout expires before this.
+    deadline: Option<Instant>,
+    limits: Limits,
+    task: Task,
+    counters: Arc<Counters>,
+}
+
+struct Waiting {
+    frame: Frame,
+    to: SocketAddr,
+    expires_at: Instant,
+}
+
+impl<S: Stream> Outbound<S> {
+    pub(super) const fn new(limits: Limits, task: Task, counters: Arc<Counters>) -> Self {
+        Self {
+            peers: Vec::new(),
+            waiting: VecDeque::new(),
+            refused: VecDeque::new(),
+            deadline: None,
+            limits,
+            task,
+            counters,
+        }
+    }
+
+    /// Writes or queues a frame. Fails if the peer's queue is full, or if a dial fails at once.
+    pub(super) fn send(
+        &mut self,
+        dial: &mut Dial<'_, S>,
+        now: Instant,
+        frame: Frame,
+        to: SocketAddr,
+    ) -> io::Result<()> {
+        let Some(index) = self.peers.iter().position(|peer| peer.addr == to) else {
+            if self.waiting.len() >= self.limits.waiting_max && self.waiting.pop_front().is_some() {
+                self.counters.count(Series::WaitingFull);
+            }
+            let expires_at = now + SEND_TIMEOUT;
+            self.waiting.push_back(Waiting {
+                frame,
+                to,
+                expires_at,
+            });
+            self.wake_by(expires_at);
+            return match self.make_room() {
+                true => self.open(dial, now, to),
+                false => Ok(()),
+            };
+        };
+        let peer = &mut self.peers[index];
+        if peer.queue.len() >= self.limits.queue_max {
+            self.counters.count(Series::QueueFull);
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        if peer.queue.is_empty() {
+            peer.active_at = now;
+        }
+        peer.queue.push_back(frame);
+        self.drive(dial, now, index)
+    }
+
+    /// Serves the connections that are ready, and dials for waiting frames as room becomes free.
+    pub(super) fn poll(&mut self, dial: &mut Dial<'_, S>, now: Instant) {
+        // Errors are counted, and no caller waits for them.
+        for index in (0..self.peers.len()).rev() {
+            if self.peers[index].signal.take() {
+                let _ = self.drive(dial, now, index);
+            }
+        }
+        // Newest first, so that a burst to unreachable peers does not delay the next probe.
+        while let Some(to) = self.waiting.back().map(|waiting| waiting.to)
+            && self.make_room()
+        {
+            let _ = self.open(dial, now, to);
+        }
+    }
+
+    pub(super) fn take_refused(&mut self) -> Option<(Frame, SocketAddr)> {
+        self.refused.pop_front()
+    }
+
+    /// Returns whether there is room for another peer, after evicting one if necessary.
+    fn make_room(&mut self) -> bool {
+        self.peers.len() < self.limits.outbound_max || self.evict(Series::OutboundEvicted)
+    }
+
+    /// Closes a stalled connection, or else the least recently used one without queued frames.
+    fn evict(&mut self, reason: Series) -> bool {
+        let peers = &self.peers;
+        let victim = (0..peers.len())
+            .filter(|index| peers[*index].is_stalled || peers[*index].queue.is_empty())
+            .min_by_key(|index| (!peers[*index].is_stalled, peers[*index].active_at));
+        if let Some(index) = victim {
+            self.close(index, reason);
+        }
+        victim.is_some()
+    }
+
+    /// Dials a new peer, and moves its waiting frames to its queue.
+    fn open(&mut self, dial: &mut Dial<'_, S>, now: Instant, to: SocketAddr) -> io::Result<()> {
+        let mut peer = Peer::new(to, self.task.signal(), now);
+        for index in (0..self.waiting.len()).rev() {
+            if self.waiting[index].to == to
+                && let Some(waiting) = self.waiting.remove(index)
+            {
+                peer.queue.push_front(waiting.frame);
+            }
+        }
+        let excess = peer.queue.len().saturating_sub(self.limits.queue_max);
+        self.counters.add(Series::QueueFull, excess);
+        peer.queue.truncate(self.limits.queue_max);
+        self.counters.count(Series::Dialled);
+        let dialled = peer.connect(now, || match dial(to) {
+            Err(error) if is_out_of_files(&error) && self.evict(Series::OutOfFiles) => dial(to),
+            dialled => dialled,
+        });
+        self.peers.push(peer);
+        self.counters.set(Series::Outbound, self.peers.len());
+        let index = self.peers.len() - 1;
+        match dialled {
+            Ok(()) => self.drive(dial, now, index),
+            Err(error) => self.fail_dial(index, error),
+        }
+    }
+
+    /// Polls one peer, and reconnects or removes it if its connection has ended.
+    fn drive(&mut self, dial: &mut Dial<'_, S>, now: Instant, index: usize) -> io::Result<()> {
+        let peer = &mut self.peers[index];
+        while let Poll::Ready(outcome) = peer.poll(now) {
+            if let Err(error) = outcome
+                && peer.is_dialling()
+            {
+                return self.fail_dial(index, error);
+            }
+            if peer.queue.is_empty() || !std::mem::take(&mut peer.may_reconnect) {
+                self.close(index, Series::ClosedByPeer);
+                return Ok(());
+            }
+            self.counters.count(Series::ClosedByPeer);
+            self.counters.count(Series::Dialled);
+            let to = peer.addr;
+            if let Err(error) = peer.connect(now, || dial(to)) {
+                return self.fail_dial(index, error);
+            }
+        }
+        let deadline = peer.deadline();
+        self.wake_by(deadline);
+        Ok(())
+    }
+
+    /// Removes a peer whose dial has failed. Returns the error, unless it is reported as refused.
+    fn fail_dial(&mut self, index: usize, error: io::Error) -> io::Result<()> {
+        let peer = &mut self.peers[index];
+        let to = peer.addr;
+        tracing::trace!(%error, %to, "dialling failed");
+        if error.kind() != io::ErrorKind::ConnectionRefused {
+            self.close(index, Series::DialFailed);
+            return Err(error);
+        }
+        self.refused
+            .extend(peer.queue.drain(..).map(|frame| (frame, to)));
+        self.close(index, Series::DialRefused);
+        Ok(())
+    }
+
+    fn close(&mut self, index: usize, reason: Series) {
+        let peer = self.peers.swap_remove(index);
+        self.counters.count(reason);
+        self.counters.add(Series::Undelivered, peer.queue.len());
+        self.counters.set(Series::Outbound, self.peers.len());
+    }
+
+    /// Returns whether only stalled peers have frames left.
+    pub(super) fn is_flushed(&self) -> bool {
+        let is_done = |peer: &Peer<S>| peer.queue.is_empty() || peer.is_stalled;
+        self.waiting.is_empty() && self.peers.iter().all(is_done)
+    }
+
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    pub(super) fn handle_deadline(&mut self, dial: &mut Dial<'_, S>, now: Instant) {
+        while let Some(waiting) = self.waiting.front()
+            && waiting.expires_at <= now
+        {
+            self.waiting.pop_front();
+            self.counters.count(Series::Undelivered);
+        }
+        self.deadline = self.waiting.front().map(|waiting| waiting.expires_at);
+        for index in (0..self.peers.len()).rev() {
+            let peer = &mut self.peers[index];
+            let is_idle = peer.queue.is_empty();
+            if peer.expires_at() <= now {
+                let reason = match is_idle {
+                    true => Series::Idle,
+                    false => Series::SendTimeout,
+                };
+                self.close(index, reason);
+                continue;
+            }
+            peer.is_stalled = !is_idle && peer.active_at + STALL_TIME <= now;
+            let to = peer.addr;
+            peer.redial(now, || {
+                self.counters.count(Series::Redialled);
+                dial(to).ok()
+            });
+            let deadline = peer.deadline();
+            self.wake_by(deadline);
+        }
+        self.poll(dial, now);
+    }
+
+    fn wake_by(&mut self, at: Instant) {
+        self.deadline = Some(self.deadline.map_or(at, |deadline| deadline.min(at)));
+    }
+}

@@ -1,0 +1,78 @@
+//! A waker per socket, so that a wake-up costs system calls only for the sockets that caused it.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Wake, Waker};
+
+/// The task that polls the transport.
+#[derive(Clone, Default)]
+pub(super) struct Task(Arc<Mutex<Option<Waker>>>);
+
+impl Task {
+    /// Call this before checking any [`Signal`], or a wake-up can be lost.
+    pub(super) fn register(&self, cx: &Context<'_>) {
+        match &mut *self.lock() {
+            Some(waker) => waker.clone_from(cx.waker()),
+            empty => *empty = Some(cx.waker().clone()),
+        }
+    }
+
+    pub(super) fn wake(&self) {
+        let waker = self.lock().clone();
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+
+    /// Creates a signal for a new socket. It is set, because the socket was never polled.
+    pub(super) fn signal(&self) -> Signal {
+        let flag = Arc::new(Flag {
+            is_set: AtomicBool::new(true),
+            task: self.clone(),
+        });
+        Signal {
+            waker: Waker::from(Arc::clone(&flag)),
+            flag,
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Waker>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Whether a socket needs to be polled.
+pub(super) struct Signal {
+    flag: Arc<Flag>,
+    waker: Waker,
+}
+
+impl Signal {
+    /// Returns a context whose waker sets this signal and wakes the task.
+    pub(super) const fn context(&self) -> Context<'_> {
+        Context::from_waker(&self.waker)
+    }
+
+    /// Sets the signal without waking the task.
+    pub(super) fn set(&self) {
+        self.flag.is_set.store(true, Ordering::Release);
+    }
+
+    /// Clears the signal, and returns whether it was set.
+    pub(super) fn take(&self) -> bool {
+        let is_set = &self.flag.is_set;
+        is_set.load(Ordering::Acquire) && is_set.swap(false, Ordering::AcqRel)
+    }
+}
+
+struct Flag {
+    is_set: AtomicBool,
+    task: Task,
+}
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.is_set.store(true, Ordering::Release);
+        self.task.wake();
+    }
+}

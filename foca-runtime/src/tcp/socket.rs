@@ -1,0 +1,115 @@
+//! Socket options for listening and dialling, shared by all executors.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+
+use socket2::{Domain, Socket, Type};
+
+/// Requested length of the accept queue, which the system may cap. If a burst of joining members or
+/// idle connections overflows it, members' dials are dropped too.
+const BACKLOG: i32 = 4_096;
+
+/// Binds a non-blocking listener. Connections of an earlier process in `TIME_WAIT` do not prevent
+/// that.
+///
+/// # Errors
+///
+/// Returns the system error.
+pub fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
+    let socket = open(addr)?;
+    socket.bind(&addr.into())?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+/// Starts a non-blocking connection with `TCP_NODELAY`. Unless `from` is a wildcard it is the
+/// source address, so that firewalls see the same address as with UDP.
+///
+/// The stream becomes writable when the dial ends, and [`TcpStream::take_error`] has the outcome.
+///
+/// # Errors
+///
+/// Returns the system error.
+pub fn dial(from: IpAddr, mut to: SocketAddr) -> io::Result<TcpStream> {
+    to.set_ip(to.ip().to_canonical());
+    let socket = open(to)?;
+    socket.set_tcp_nodelay(true)?;
+    #[cfg(target_os = "linux")]
+    set_linux_options(&socket);
+    let from = from.to_canonical();
+    if !from.is_unspecified() {
+        socket.bind(&SocketAddr::new(from, 0).into())?;
+    }
+    match socket.connect(&to.into()) {
+        Err(error) if !is_in_progress(&error) => Err(error),
+        Ok(()) | Err(_) => Ok(socket.into()),
+    }
+}
+
+fn open(addr: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
+    socket.set_nonblocking(true)?;
+    // Dialled sockets need it too, because their source port may be the port of a member that is
+    // restarting. On Windows the option would let two listeners share a port.
+    #[cfg(unix)]
+    socket.set_reuse_address(true)?;
+    Ok(socket)
+}
+
+/// Errors are ignored, because some sandboxes lack these options.
+#[cfg(target_os = "linux")]
+fn set_linux_options(socket: &Socket) {
+    use nix::sys::socket::{setsockopt, sockopt};
+
+    // After a partition, a new connection recovers sooner than the kernel's retransmission backoff.
+    let timeout = crate::tcp::limits::SEND_TIMEOUT.as_millis() as u32;
+    let _ = setsockopt(socket, sockopt::TcpUserTimeout, &timeout);
+    // Binding to the source address must not reserve a port for all destinations.
+    let _ = setsockopt(socket, sockopt::IpBindAddressNoPort, &true);
+}
+
+fn is_in_progress(error: &io::Error) -> bool {
+    #[cfg(unix)]
+    if error.raw_os_error() == Some(libc::EINPROGRESS) {
+        return true;
+    }
+    error.kind() == io::ErrorKind::WouldBlock
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+
+    use super::*;
+
+    /// Returns the dialled and the accepted end of a connection.
+    fn connect(from: [u8; 4], listener: &TcpListener) -> (TcpStream, TcpStream) {
+        listener.set_nonblocking(false).expect("a socket");
+        let addr = listener.local_addr().expect("a bound socket");
+        let dialled = dial(from.into(), addr).expect("a dial");
+        (dialled, listener.accept().expect("a connection").0)
+    }
+
+    #[test]
+    fn port_is_rebound_despite_closed_connections() {
+        let listener = listen(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let addr = listener.local_addr().expect("a bound socket");
+        let (mut dialled, accepted) = connect([0; 4], &listener);
+        assert!(dialled.nodelay().expect("a socket"));
+        // The side that closes first enters `TIME_WAIT`.
+        drop((accepted, listener));
+        dialled.set_nonblocking(false).expect("a socket");
+        assert_eq!(dialled.read(&mut [0]).expect("a close"), 0);
+        drop(dialled);
+        listen(addr).expect("the same port");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn dials_come_from_the_bound_address() {
+        let listener = listen(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let (_dialled, accepted) = connect([127, 0, 0, 9], &listener);
+        let source = accepted.peer_addr().expect("a connection");
+        assert_eq!(source.ip(), IpAddr::from([127, 0, 0, 9]));
+    }
+}

@@ -1,0 +1,373 @@
+//! The TCP transport on in-memory streams, in virtual time.
+
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use foca_runtime::io::{Instant, Transport as _};
+use foca_runtime::metrics::PrometheusWriter;
+use foca_runtime::protocol::Reject;
+use foca_runtime::tcp::{self, Limits, Network as _, Stream as _, Tcp};
+use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
+
+const MS: Duration = Duration::from_millis(1);
+
+/// A frame whose datagram the node accepts. It rejects those that start with `!`.
+const VALID: &[u8] = b"\0\x02ok";
+const INVALID: &[u8] = b"\0\x01!";
+
+fn addr(n: u16) -> SocketAddr {
+    SocketAddr::from(([10, 0, 0, 1], n))
+}
+
+fn cx() -> Context<'static> {
+    Context::from_waker(Waker::noop())
+}
+
+/// One transport, driven as the driver would.
+struct Host {
+    streams: Streams,
+    tcp: Tcp<MemoryNetwork>,
+    now: Instant,
+    received: Vec<Vec<u8>>,
+    refused: Vec<(Vec<u8>, SocketAddr)>,
+}
+
+impl Host {
+    /// Creates host 0 with room for 4 outbound, 8 inbound and 4 unverified connections.
+    fn new() -> Self {
+        Self::at(&Streams::default(), 0, Limits::for_open_files(30))
+    }
+
+    fn at(streams: &Streams, n: u16, limits: Limits) -> Self {
+        Self {
+            streams: streams.clone(),
+            tcp: Tcp::new(streams.listen(addr(n)), limits),
+            now: Instant::ZERO,
+            received: Vec::new(),
+            refused: Vec::new(),
+        }
+    }
+
+    fn peer(&self, n: u16) -> Self {
+        Self::at(&self.streams, n, Limits::for_open_files(30))
+    }
+
+    fn try_send(&mut self, datagram: &[u8], to: u16) -> Result<(), ErrorKind> {
+        match self.tcp.poll_send(&mut cx(), self.now, datagram, addr(to)) {
+            Poll::Ready(sent) => sent.map_err(|error| error.kind()),
+            Poll::Pending => panic!("one peer blocks all others"),
+        }
+    }
+
+    fn send(&mut self, datagram: &[u8], to: u16) {
+        assert_eq!(self.try_send(datagram, to), Ok(()));
+    }
+
+    fn poll(&mut self) {
+        self.streams.deliver();
+        let mut buf = vec![0; 65_536];
+        while let Poll::Ready(received) = self.tcp.poll_recv(&mut cx(), self.now, &mut buf) {
+            let datagram = buf[..received.expect("never an error").0].to_vec();
+            let verdict = match datagram.starts_with(b"!") {
+                true => Err(Reject::Undecodable),
+                false => Ok(()),
+            };
+            self.tcp.handle_verdict(self.now, verdict);
+            self.received.push(datagram);
+        }
+        while let Poll::Ready((len, to)) = self.tcp.poll_refused(&mut cx(), self.now, &mut buf) {
+            self.refused.push((buf[..len].to_vec(), to));
+        }
+    }
+
+    fn run(&mut self, duration: Duration) {
+        let end = self.now + duration;
+        self.poll();
+        while let Some(deadline) = self.tcp.deadline().filter(|at| *at <= end) {
+            self.now = deadline;
+            self.tcp.handle_deadline(&mut cx(), deadline);
+            assert!(self.tcp.deadline().is_none_or(|next| next > deadline));
+            self.poll();
+        }
+        self.now = end;
+    }
+
+    /// Connects to host 0 and writes `bytes`.
+    fn connect(&self, bytes: &[u8]) -> MemoryStream {
+        let mut stream = self
+            .streams
+            .listen(addr(9_999))
+            .dial(addr(0))
+            .expect("a dial");
+        self.streams.deliver();
+        write(&mut stream, bytes);
+        stream
+    }
+
+    /// Returns the sample of the metric `foca_transport_tcp_{family}` with the label `value`.
+    fn metric(&self, family: &str, value: &str) -> usize {
+        let mut writer = PrometheusWriter::new();
+        self.tcp.metrics().expect("metrics")(&mut writer);
+        let prefix = format!("foca_transport_tcp_{family}{{");
+        let text = writer.finish();
+        let mut lines = text.lines().filter(|line| line.starts_with(&prefix));
+        let sample = lines.find_map(|line| line.split_once(&format!("\"{value}\"}} ")));
+        sample.expect(value).1.parse().expect("a number")
+    }
+}
+
+fn write(stream: &mut MemoryStream, bytes: &[u8]) {
+    assert!(matches!(
+        stream.poll_write(&mut cx(), bytes),
+        Poll::Ready(Ok(_))
+    ));
+}
+
+#[test]
+fn datagrams_keep_their_boundaries_across_partial_writes() {
+    let mut a = Host::new();
+    let mut b = a.peer(1);
+    a.streams.host(addr(1), |host| host.window = Some(999));
+    let datagrams = [vec![1; 998], vec![], vec![2; 65_535], vec![3]];
+    for datagram in &datagrams {
+        a.send(datagram, 1);
+    }
+    assert_eq!(
+        a.try_send(&vec![0; 65_536], 1),
+        Err(ErrorKind::InvalidInput)
+    );
+    assert!(!a.tcp.is_flushed());
+    for _ in 0..70 {
+        a.poll();
+        b.poll();
+    }
+    assert!(a.tcp.is_flushed() && b.received == datagrams);
+
+    // The response takes a connection of its own.
+    b.send(b"ack", 0);
+    b.poll();
+    a.poll();
+    assert_eq!(a.received, [b"ack"]);
+    assert_eq!(
+        [&a, &b].map(|host| host.metric("opened_total", "dial")),
+        [1, 1]
+    );
+}
+
+#[test]
+fn restarted_peer_is_redialled_and_killed_peer_is_reported() {
+    let mut a = Host::new();
+    for datagram in [b"one", b"two"] {
+        let mut b = a.peer(1);
+        a.send(datagram, 1);
+        a.poll();
+        b.poll();
+        assert_eq!(b.received, [datagram]);
+    }
+    a.send(b"gossip", 1);
+    a.send(b"ping", 1);
+    a.poll();
+    let refused = [(b"gossip".to_vec(), addr(1)), (b"ping".to_vec(), addr(1))];
+    assert_eq!(a.refused, refused);
+    assert_eq!(a.metric("errors_total", "refused"), 1);
+    assert_eq!(a.metric("connections", "outbound"), 0);
+}
+
+#[test]
+fn listener_that_closes_every_connection_is_dialled_twice() {
+    let mut a = Host::new();
+    let mut listener = a.streams.listen(addr(1));
+    a.send(b"ping", 1);
+    for _ in 0..5 {
+        a.streams.deliver();
+        drop(listener.poll_accept(&mut cx()));
+        a.poll();
+    }
+    assert_eq!(a.metric("opened_total", "dial"), 2);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 1);
+}
+
+#[test]
+fn lost_dials_are_repeated_early_and_then_given_up() {
+    let mut a = Host::new();
+    let mut b = a.peer(1);
+    a.streams.host(addr(1), |host| host.dials_lost = 2);
+    a.send(b"ping", 1);
+    a.run(3 * tcp::REDIAL_DELAY);
+    b.poll();
+    assert_eq!(b.received, [b"ping"]);
+    assert_eq!(a.streams.host(addr(0), |host| host.files), 1);
+
+    let _unreachable = a.peer(2);
+    a.streams.host(addr(2), |host| host.dials_lost = usize::MAX);
+    a.send(b"ping", 2);
+    a.run(tcp::STALL_TIME);
+    assert!(a.tcp.is_flushed(), "a stalled peer holds up no leave");
+    a.run(tcp::SEND_TIMEOUT - tcp::STALL_TIME);
+    assert_eq!(a.metric("opened_total", "redial"), 2 + 4);
+    assert_eq!(a.metric("closed_total", "send_timeout"), 1);
+    assert!(a.refused.is_empty());
+}
+
+#[test]
+fn peer_that_does_not_read_blocks_only_itself() {
+    let mut a = Host::new();
+    let _stuck = a.peer(1);
+    let mut b = a.peer(2);
+    a.streams.host(addr(1), |host| host.window = Some(1));
+    for _ in 0..32 {
+        a.send(b"ping", 1);
+    }
+    assert_eq!(a.try_send(b"ping", 1), Err(ErrorKind::WouldBlock));
+    a.send(b"ping", 2);
+    a.run(tcp::SEND_TIMEOUT);
+    b.poll();
+    assert_eq!(b.received, [b"ping"]);
+    assert_eq!(a.metric("dropped_total", "queue_max"), 1);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 32);
+}
+
+#[test]
+fn burst_to_more_peers_than_connections_loses_nothing() {
+    let mut a = Host::new();
+    let mut peers: Vec<Host> = (1..=40).map(|n| a.peer(n)).collect();
+    for datagram in [b"one", b"two"] {
+        (1..=40).for_each(|n| a.send(datagram, n));
+    }
+    for _ in 0..10 {
+        assert!(!a.tcp.is_flushed());
+        a.poll();
+        assert_eq!(a.streams.host(addr(0), |host| host.files), 4);
+    }
+    for peer in &mut peers {
+        peer.poll();
+        assert_eq!(peer.received, [b"one", b"two"]);
+    }
+    assert_eq!(a.metric("closed_total", "outbound_max"), 36);
+}
+
+#[test]
+fn burst_to_unreachable_peers_delays_a_probe_only_briefly() {
+    let mut limits = Limits::for_open_files(30);
+    limits.waiting_max = 30;
+    let mut a = Host::at(&Streams::default(), 0, limits);
+    let mut peers: Vec<Host> = (1..=41).map(|n| a.peer(n)).collect();
+    for n in 1..=40 {
+        a.streams.host(addr(n), |host| host.dials_lost = usize::MAX);
+        a.send(b"query", n);
+    }
+    a.send(b"ping", 41);
+    a.run(tcp::STALL_TIME);
+    peers[40].poll();
+    assert_eq!(peers[40].received, [b"ping"]);
+    a.run(2 * tcp::SEND_TIMEOUT);
+    assert_eq!(a.metric("dropped_total", "waiting_max"), 7);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 33);
+}
+
+#[test]
+fn idle_connections_are_closed_by_the_sender_first() {
+    let mut a = Host::new();
+    let _b = a.peer(1);
+    let vanished = a.connect(VALID);
+    a.send(b"ping", 1);
+    a.run(tcp::OUTBOUND_IDLE_TIMEOUT - MS);
+    assert_eq!(a.metric("connections", "outbound"), 1);
+    a.run(MS);
+    assert_eq!(a.metric("connections", "outbound"), 0);
+    assert!(!vanished.is_closed());
+    a.run(tcp::INBOUND_IDLE_TIMEOUT - tcp::OUTBOUND_IDLE_TIMEOUT);
+    assert!(vanished.is_closed() && a.tcp.deadline().is_none());
+}
+
+#[test]
+fn connections_without_a_valid_datagram_are_closed() {
+    let mut a = Host::new();
+    let garbage = a.connect(&INVALID.repeat(100));
+    let restarted = a.connect(&[INVALID, VALID].concat());
+    let idle = a.connect(b"");
+    let mut slow = a.connect(b"\xff\xff");
+    a.poll();
+    assert!(garbage.is_closed());
+    assert_eq!(a.received.len(), tcp::REJECTS_MAX + 2);
+    for _ in 0..10 {
+        write(&mut slow, b"x");
+        a.run(tcp::VERIFY_TIMEOUT / 10);
+    }
+    assert!(slow.is_closed() && idle.is_closed() && !restarted.is_closed());
+    assert_eq!(a.metric("closed_total", "verify_timeout"), 2);
+    assert_eq!(a.metric("closed_total", "rejects_max"), 1);
+}
+
+#[test]
+fn flood_of_connections_displaces_no_member_and_stops_no_newcomer() {
+    for files_max in [None, Some(8)] {
+        let mut a = Host::new();
+        let mut b = a.peer(1);
+        a.streams.host(addr(0), |host| host.files_max = files_max);
+        let members: Vec<_> = (0..5).map(|_| a.connect(VALID)).collect();
+        a.poll();
+        let bytes = |n: usize| [b"", INVALID, b"\xff"][n % 3];
+        let mut flood: Vec<_> = (0..1_500).map(|n| a.connect(bytes(n))).collect();
+        let newcomer = a.connect(b"\0\x05hello");
+        flood.extend((0..1_500).map(|n| a.connect(bytes(n))));
+        for _ in 0..30 {
+            a.poll();
+        }
+        assert!(a.received.contains(&b"hello".to_vec()) && !newcomer.is_closed());
+        assert!(!members.iter().any(MemoryStream::is_closed));
+        assert!(flood.iter().filter(|stream| !stream.is_closed()).count() <= 4);
+        assert!(a.metric("errors_total", "accept_burst") > 0);
+
+        a.send(b"challenge", 1);
+        a.poll();
+        b.poll();
+        assert_eq!(b.received, [b"challenge"]);
+    }
+}
+
+#[test]
+fn accepting_pauses_while_no_file_can_be_opened() {
+    let mut a = Host::new();
+    a.streams.host(addr(0), |host| host.files_max = Some(0));
+    let _member = a.connect(VALID);
+    a.run(10 * tcp::ACCEPT_PAUSE);
+    assert_eq!(a.metric("errors_total", "accept"), 11);
+    a.streams.host(addr(0), |host| host.files_max = None);
+    a.run(tcp::ACCEPT_PAUSE);
+    assert_eq!(a.received, [b"ok"]);
+}
+
+#[test]
+fn least_recently_used_member_connection_is_evicted() {
+    let mut a = Host::new();
+    let mut members: Vec<_> = (0..8).map(|_| a.connect(VALID)).collect();
+    a.run(MS);
+    write(&mut members[0], VALID);
+    a.run(MS);
+    members.push(a.connect(VALID));
+    a.poll();
+    let closed: Vec<_> = (0..9).filter(|n| members[*n].is_closed()).collect();
+    assert_eq!(closed, [1]);
+    assert_eq!(a.metric("closed_total", "inbound_max"), 1);
+}
+
+#[test]
+fn only_ready_connections_are_read_until_the_next_sweep() {
+    let mut a = Host::new();
+    let mut members: Vec<_> = (0..8).map(|_| a.connect(VALID)).collect();
+    a.poll();
+    a.received.clear();
+    a.streams.host(addr(0), |host| host.reads = 0);
+    members[0].write_unnoticed(b"\0\x03ack");
+    write(&mut members[1], &VALID.repeat(2));
+    write(&mut members[2], b"\0\x02hi");
+    a.poll();
+    assert_eq!(a.received, [b"ok", b"hi", b"ok"]);
+    assert_eq!(a.streams.host(addr(0), |host| host.reads), 4);
+    a.now = a.now + tcp::SWEEP_INTERVAL;
+    a.poll();
+    assert_eq!(a.received[3], b"ack");
+}
