@@ -4,6 +4,7 @@
 mod join;
 mod socket;
 mod spawn;
+mod tcp_network;
 mod time;
 mod transport;
 
@@ -15,5 +16,6 @@ pub use socket::SmolIo;
 #[doc(no_inline)]
 pub use spawn::spawn as spawn_thread;
 pub use spawn::{bind, spawn};
+pub use tcp_network::{SmolNetwork, SmolSockets, SmolStream, bind_transports, register};
 pub use time::SmolTime;
 pub use transport::spawn_transport;

@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::thread::{self, JoinHandle};
 
-use foca_runtime::io::enable_icmp_errors;
+use foca_runtime::io::{Io, enable_icmp_errors};
 use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, start};
 
 use crate::SmolIo;
@@ -25,6 +25,8 @@ pub fn bind(addr: SocketAddr) -> io::Result<SmolIo> {
 
 /// Spawns a node on a dedicated thread, so that slow application tasks cannot delay its acks.
 ///
+/// `io` comes from [`bind`] or [`bind_transports`](crate::bind_transports).
+///
 /// To use your own executor instead, spawn the driver that [`start`](foca_runtime::start) returns.
 ///
 /// The thread returns `Ok` after [`Handle::shut_down`] or [`Handle::stop`], and an error if the
@@ -35,7 +37,7 @@ pub fn bind(addr: SocketAddr) -> io::Result<SmolIo> {
 /// Fails if the configuration is invalid, or if the thread cannot be spawned.
 #[expect(clippy::type_complexity, reason = "callers destructure the pair")]
 pub fn spawn<I, C, B>(
-    io: SmolIo,
+    io: impl Io + Send + Unpin + 'static,
     config: NodeConfig<I, C, B>,
 ) -> io::Result<(Handle<I, C, B>, JoinHandle<io::Result<()>>)>
 where

@@ -1,5 +1,6 @@
 //! The conformance suite on smol and on async-std.
 
+mod tcp;
 mod transport;
 
 use std::future::Future;

@@ -5,7 +5,7 @@ use std::io;
 use foca_runtime::{Addresses, Broadcasts, Handle, NodeConfig, NodeId, PostcardCodec};
 use tokio::task::JoinHandle;
 
-use crate::{bind, spawn};
+use crate::{register, spawn};
 
 /// Binds a socket, determines the advertised address, and spawns a node on the current tokio runtime.
 ///
@@ -13,7 +13,7 @@ use crate::{bind, spawn};
 /// waits only if the advertised address depends on a seed that does not resolve or has no route
 /// yet; see [`Addresses::advertised`]. Dropping the future stops waiting and releases the port.
 ///
-/// [`spawn`] describes the result. Use it with [`bind`] for a custom identity or codec.
+/// [`spawn`] describes the result. Use it with [`bind`](crate::bind) for a custom identity or codec.
 ///
 /// # Errors
 ///
@@ -26,7 +26,7 @@ pub async fn join<B>(
 where
     B: Broadcasts<NodeId, Key: Send> + Send + 'static,
 {
-    let io = bind(addresses.bind_addr()?)?;
-    let addr = addresses.advertised(io.local_addr()?).await?;
+    let io = register(addresses.bind_sockets()?)?;
+    let addr = addresses.advertised(io.local_addr()).await?;
     spawn(io, configure(addresses.node_config(addr)))
 }

@@ -4,6 +4,7 @@
 mod join;
 mod socket;
 mod spawn;
+mod tcp_network;
 mod time;
 mod transport;
 
@@ -12,6 +13,7 @@ pub use foca_runtime::*;
 pub use join::join;
 pub use socket::TokioIo;
 pub use spawn::{bind, spawn};
+pub use tcp_network::{TokioNetwork, TokioSockets, TokioStream, bind_transports, register};
 pub use time::TokioTime;
 pub use transport::spawn_transport;
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use foca_runtime::io::enable_icmp_errors;
+use foca_runtime::io::{Io, enable_icmp_errors};
 use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, start};
 use tokio::task::JoinHandle;
 
@@ -30,6 +30,8 @@ pub fn bind(addr: SocketAddr) -> io::Result<TokioIo> {
 
 /// Spawns a node on the current tokio runtime.
 ///
+/// `io` comes from [`bind`] or [`bind_transports`](crate::bind_transports).
+///
 /// The task returns `Ok` after [`Handle::shut_down`] or [`Handle::stop`], and an error if the
 /// socket fails. Aborting the task stops the node without a graceful leave. Dropping the
 /// [`JoinHandle`] leaves it running.
@@ -39,7 +41,7 @@ pub fn bind(addr: SocketAddr) -> io::Result<TokioIo> {
 /// Fails if the configuration is invalid, or if called outside a tokio runtime.
 #[expect(clippy::type_complexity, reason = "callers destructure the pair")]
 pub fn spawn<I, C, B>(
-    io: TokioIo,
+    io: impl Io + Send + Unpin + 'static,
     config: NodeConfig<I, C, B>,
 ) -> io::Result<(Handle<I, C, B>, JoinHandle<io::Result<()>>)>
 where

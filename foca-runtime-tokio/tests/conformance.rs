@@ -1,5 +1,6 @@
 //! The conformance suite on the current-thread and multi-thread runtimes, and custom transports.
 
+mod tcp;
 mod transport;
 
 use std::future::Future;

@@ -24,6 +24,7 @@ mod peer;
 #[cfg(all(debug_assertions, not(test)))]
 mod precompile;
 pub mod protocol;
+pub mod tcp;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod text;
@@ -45,6 +46,7 @@ pub use foca_meta::QueryError;
 pub use handle::Handle;
 pub use handle::leader::{Election, Leadership};
 pub use handle::query::{Queries, Query};
+pub use io::transports::Transports;
 pub use join::readiness::Readiness;
 pub use join::seed::Seed;
 #[doc(hidden)]

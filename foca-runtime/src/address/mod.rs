@@ -16,6 +16,7 @@ use crate::address::error::AddressError;
 use crate::address::interfaces::Selector;
 use crate::address::parse::Advertise;
 use crate::io::advertised_addr::advertised;
+use crate::io::transports::{BoundSockets, Transports};
 use crate::join::resolver::Resolver;
 use crate::join::seed::PORT_DEFAULT;
 use crate::{NodeConfig, NodeId, Seed};
@@ -48,6 +49,7 @@ pub struct Addresses {
     seed_names: Vec<String>,
     resolver: Resolver,
     route_timeout: Option<Duration>,
+    transports: Transports,
 }
 
 impl Addresses {
@@ -121,6 +123,21 @@ impl Addresses {
     pub fn route_timeout(mut self, timeout: Duration) -> Self {
         self.route_timeout = Some(timeout);
         self
+    }
+
+    /// Selects UDP, TCP or both. The default is UDP.
+    pub fn transports(mut self, transports: Transports) -> Self {
+        self.transports = transports;
+        self
+    }
+
+    /// Binds the sockets of the selected [`transports`](Self::transports).
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`bind_addr`](Self::bind_addr), or if that address cannot be bound.
+    pub fn bind_sockets(&self) -> io::Result<BoundSockets> {
+        BoundSockets::bind(self.bind_addr()?, self.transports)
     }
 
     /// Returns the address to bind the socket to.
@@ -222,6 +239,7 @@ impl fmt::Debug for Addresses {
             .field("advertise", &self.advertise)
             .field("seeds", &self.seeds)
             .field("seed_names", &self.seed_names)
+            .field("transports", &self.transports)
             .finish_non_exhaustive()
     }
 }

@@ -9,18 +9,21 @@ use std::net::{SocketAddr, UdpSocket};
 ///
 /// Returns the system error, with the address and a remedy added to its message.
 pub fn bind_udp(addr: SocketAddr) -> io::Result<UdpSocket> {
-    UdpSocket::bind(addr).map_err(|error| {
-        let kind = error.kind();
-        let remedy = if kind == ErrorKind::AddrInUse {
-            ": use another port, or 0 to pick a free one"
-        } else if kind == ErrorKind::AddrNotAvailable {
-            ": not a local address; bind to a wildcard address and advertise this one in the \
+    UdpSocket::bind(addr).map_err(|error| explain(addr, &error))
+}
+
+/// Adds the address and a remedy to the message of a bind error.
+pub(crate) fn explain(addr: SocketAddr, error: &io::Error) -> io::Error {
+    let kind = error.kind();
+    let remedy = if kind == ErrorKind::AddrInUse {
+        ": use another port, or 0 to pick a free one"
+    } else if kind == ErrorKind::AddrNotAvailable {
+        ": not a local address; bind to a wildcard address and advertise this one in the \
              identity"
-        } else {
-            ""
-        };
-        io::Error::new(kind, format!("cannot bind to {addr}: {error}{remedy}"))
-    })
+    } else {
+        ""
+    };
+    io::Error::new(kind, format!("cannot bind to {addr}: {error}{remedy}"))
 }
 
 #[cfg(test)]

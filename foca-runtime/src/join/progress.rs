@@ -162,9 +162,9 @@ impl JoinProgress {
         }
         let waited = now.duration_since(self.since);
         tracing::warn!(
-            "no answer for {} s from {}: no member runs there, it has another secret or cluster name, it runs version 0.1.0 \
-             and advertises another address, or it cannot send to our address {addr}; if this is the first member, all is \
-             well",
+            "no answer for {} s from {}: no member runs there, it has another secret or cluster name, it uses another \
+             transport, it runs version 0.1.0 and advertises another address, or it cannot send to our address {addr}; if \
+             this is the first member, all is well",
             waited.as_secs(),
             list_seeds(&self.seeds)
         );

@@ -16,6 +16,7 @@ mod icmp;
 pub mod memory;
 mod scenarios;
 mod shell;
+pub mod streams;
 
 pub use broadcast_log::Heard;
 pub use icmp::refused_datagrams_are_reported;

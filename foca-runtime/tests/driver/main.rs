@@ -29,6 +29,7 @@ mod shutdown;
 mod sim;
 mod socket_errors;
 mod stalled_process;
+mod tcp;
 mod termination;
 mod watching;
 mod yielding;
