@@ -6,14 +6,17 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::future::poll_fn;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use foca_runtime_tokio::io::Io as _;
 use foca_runtime_tokio::{
     ClusterTag, Instant, KeyId, Node, NodeConfig, NodeId, Plaintext, PostcardCodec, Reject,
-    SealedEnvelope, SealingKey,
+    SealedEnvelope, SealingKey, TokioSockets, Transports, bind_transports,
 };
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::spawn;
@@ -57,7 +60,12 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
 
     let tasks = members.iter().map(|member| {
         let keys = Arc::clone(&keys);
-        spawn(check_host(member.to_string(), keys, cluster))
+        spawn(check_host(
+            member.to_string(),
+            keys,
+            cluster,
+            options.transport,
+        ))
     });
     // Spawn all checks before awaiting the first.
     let tasks: Vec<_> = tasks.collect();
@@ -88,13 +96,14 @@ async fn check_host(
     member: String,
     keys: Arc<Vec<SealingKey>>,
     cluster: ClusterTag,
+    transports: Transports,
 ) -> Vec<KeyReport> {
     let addrs = match resolve(&member).await {
         Ok(addrs) => addrs,
         Err(error) => return vec![KeyReport::empty(member, Some(error))],
     };
     let tasks = addrs.into_iter().map(|addr| {
-        let check = KeyReport::check(member.clone(), addr, Arc::clone(&keys), cluster);
+        let check = KeyReport::check(member.clone(), addr, Arc::clone(&keys), cluster, transports);
         (addr, spawn(check))
     });
     let tasks: Vec<_> = tasks.collect();
@@ -147,15 +156,18 @@ impl KeyReport {
         addr: SocketAddr,
         keys: Arc<Vec<SealingKey>>,
         cluster: ClusterTag,
+        transports: Transports,
     ) -> Self {
         let _permit = PERMITS.acquire().await;
         let mut report = Self::empty(member, None);
         for key in keys.iter() {
-            report.try_key(addr, Some(key.id()), &keys, cluster).await;
+            report
+                .try_key(addr, Some(key.id()), &keys, cluster, transports)
+                .await;
         }
         if report.accepts.is_empty() {
             // Try plaintext only as a last resort, because members with a secret log the attempt.
-            report.try_key(addr, None, &keys, cluster).await;
+            report.try_key(addr, None, &keys, cluster, transports).await;
         }
         report
     }
@@ -166,8 +178,9 @@ impl KeyReport {
         key_id: SealedWith,
         keys: &[SealingKey],
         cluster: ClusterTag,
+        transports: Transports,
     ) {
-        match probe_key(addr, key_id, keys, cluster).await {
+        match probe_key(addr, key_id, keys, cluster, transports).await {
             Ok(None) => {}
             Ok(Some(sealed_with)) => {
                 self.accepts.push(key_id);
@@ -203,6 +216,7 @@ async fn probe_key(
     key_id: SealedWith,
     keys: &[SealingKey],
     cluster: ClusterTag,
+    transports: Transports,
 ) -> io::Result<Option<SealedWith>> {
     let any: SocketAddr = match target {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
@@ -211,32 +225,84 @@ async fn probe_key(
     // A connected socket selects the local address and reports ICMP port unreachable.
     let connected = UdpSocket::bind(any).await?;
     connected.connect(target).await?;
-    let mut own = connected.local_addr()?;
-    if let Some(response) =
-        exchange(&connected, 1, target, envelope(key_id, keys, cluster)?).await?
-    {
-        return Ok(Some(response));
+    let own = connected.local_addr()?;
+    let mut any_port = own;
+    any_port.set_port(0);
+    let mut attempts = ATTEMPTS;
+    if transports == Transports::Udp {
+        let envelope = envelope(key_id, keys, cluster)?;
+        let channel = Channel::Connected(connected);
+        if let Some(response) = exchange(channel, own, 1, target, envelope).await? {
+            return Ok(Some(response));
+        }
+        attempts -= 1;
     }
-    // An unconnected socket also receives a response sent from another address of the member.
-    own.set_port(0);
-    let unconnected = UdpSocket::bind(own).await?;
+    // These sockets also receive a response sent from another address of the member.
+    let sockets = bind_transports(any_port, transports)?;
+    let own = sockets.local_addr();
+    let envelope = envelope(key_id, keys, cluster)?;
     exchange(
-        &unconnected,
-        ATTEMPTS - 1,
+        Channel::Sockets(Box::new(sockets)),
+        own,
+        attempts,
         target,
-        envelope(key_id, keys, cluster)?,
+        envelope,
     )
     .await
 }
 
+/// The sockets of one exchange with a member.
+enum Channel {
+    Connected(UdpSocket),
+    Sockets(Box<TokioSockets>),
+}
+
+impl Channel {
+    async fn send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
+        match self {
+            Self::Connected(socket) => socket.send(datagram).await.map(|_| ()),
+            Self::Sockets(sockets) => poll_fn(|cx| sockets.poll_send(cx, datagram, to)).await,
+        }
+    }
+
+    async fn recv(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Self::Connected(socket) => socket.recv(buffer).await,
+            Self::Sockets(sockets) => poll_fn(|cx| poll_response(sockets, cx, buffer)).await,
+        }
+    }
+}
+
+/// Drives the sockets as a node's driver would, until a datagram arrives or ours is refused.
+fn poll_response(
+    sockets: &mut TokioSockets,
+    cx: &mut Context<'_>,
+    buffer: &mut [u8],
+) -> Poll<io::Result<usize>> {
+    loop {
+        if let Poll::Ready((len, _)) = sockets.poll_recv(cx, buffer)? {
+            return Poll::Ready(Ok(len));
+        }
+        if sockets.poll_refused(cx, buffer).is_ready() {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionRefused.into()));
+        }
+        let Some(deadline) = sockets.deadline() else {
+            return Poll::Pending;
+        };
+        ready!(sockets.poll_sleep(cx, deadline));
+        sockets.handle_deadline(cx);
+    }
+}
+
 /// Sends up to `attempts` `Announce` messages, and returns the key of the first response.
 async fn exchange(
-    socket: &UdpSocket,
+    mut channel: Channel,
+    own: SocketAddr,
     attempts: u32,
     target: SocketAddr,
     envelope: SealedEnvelope,
 ) -> io::Result<Option<SealedWith>> {
-    let id = NodeId::starting_now(socket.local_addr()?);
+    let id = NodeId::starting_now(own);
     let config = NodeConfig::new(id, PostcardCodec).envelope(envelope);
     let mut node = Node::new(config, Instant::ZERO)?;
     let mut buffer = [0; RECV_BUFFER_BYTES];
@@ -245,15 +311,12 @@ async fn exchange(
         let announced = node.join(now, &target);
         announced.map_err(io::Error::other)?;
         if let Some((_, len)) = node.poll_transmit(now, &mut buffer) {
-            match socket.peer_addr() {
-                Ok(_) => socket.send(&buffer[..len]).await?,
-                Err(_) => socket.send_to(&buffer[..len], target).await?,
-            };
+            channel.send(&buffer[..len], target).await?;
         }
-        let Ok(received) = timeout(ATTEMPT_TIMEOUT, socket.recv_from(&mut buffer)).await else {
+        let Ok(received) = timeout(ATTEMPT_TIMEOUT, channel.recv(&mut buffer)).await else {
             continue;
         };
-        let response = &buffer[..received?.0];
+        let response = &buffer[..received?];
         // The response may be plaintext, or sealed with a key that is not configured here.
         match node.handle_datagram(now, response) {
             Ok(()) | Err(Reject::Unsealed | Reject::UnknownKey) => {
@@ -291,10 +354,16 @@ impl fmt::Display for KeyReport {
         };
         write!(f, "{}  ", self.member)?;
         match (&self.accepts[..], &self.problem) {
-            ([], Some(error)) => write!(f, "{error}"),
-            ([], None) => {
-                f.write_str("no answer: another secret, another --cluster, or out of reach")
+            ([], Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                write!(
+                    f,
+                    "{error}: no member runs there, or it uses another --transport"
+                )
             }
+            ([], Some(error)) => write!(f, "{error}"),
+            ([], None) => f.write_str(
+                "no answer: another secret, another --cluster or --transport, or out of reach",
+            ),
             (accepts, _) => {
                 let accepts: Vec<String> = accepts.iter().map(name).collect();
                 let seals: Vec<String> = self.seals.iter().map(name).collect();
