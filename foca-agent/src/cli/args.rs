@@ -11,6 +11,7 @@ use clap::{
     ArgMatches, Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand,
     ValueEnum,
 };
+use foca_runtime_tokio::Transports;
 
 #[cfg(unix)]
 use crate::cli::client_args as client;
@@ -202,6 +203,11 @@ pub(crate) struct AgentOptions {
     #[arg(long)]
     pub(crate) check: bool,
 
+    /// Gossip transport: udp, tcp, udp,tcp or tcp,udp. The agent sends on the first and receives
+    /// on all, with the same port number.
+    #[arg(long, value_name = "LIST", default_value_t)]
+    pub(crate) transport: Transports,
+
     /// Log format.
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t)]
     pub(crate) log: LogFormat,
@@ -309,6 +315,7 @@ impl From<RunOptions> for AgentOptions {
             tuning: Tuning::default(),
             config: None,
             check: false,
+            transport: Transports::Udp,
             log: LogFormat::Text,
             name: None,
             secret_file: None,
@@ -375,6 +382,10 @@ pub(crate) struct KeysOptions {
     /// Cluster name, if the members use one.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) cluster: Option<String>,
+
+    /// Transport of the members, as for `run`. Over TCP they respond by connecting to this host.
+    #[arg(long, value_name = "LIST", default_value_t)]
+    pub(crate) transport: Transports,
 }
 
 #[cfg(test)]

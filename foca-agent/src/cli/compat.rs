@@ -65,7 +65,7 @@ pub enum Command {
 #[derive(Args, Clone, Debug)]
 #[command(after_help = RUN_EXAMPLES)]
 pub struct RunOptions {
-    /// UDP address to bind, as IP or IP:PORT. The port defaults to 7946, and 0 picks a free one.
+    /// Address to bind, as IP or IP:PORT. The port defaults to 7946, and 0 picks a free one.
     /// `auto` is 127.0.0.1, or with -i the wildcard address of the same IP family.
     #[arg(value_name = "BIND_ADDR", default_value = "auto")]
     pub bind_addr: String,

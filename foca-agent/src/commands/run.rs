@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use foca_runtime_tokio::Transports;
 use tracing::info;
 
 use crate::cli::args::AgentOptions;
@@ -46,7 +47,7 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
 
     let locate = |failure| options.locate(failure);
     let mut addresses = Addresses::parse(&options.run).map_err(locate)?;
-    let socket = addresses.bind()?;
+    let socket = addresses.bind(options.transport)?;
     let bound = addresses.bind_addr();
     let listeners = Listeners::bind(options, bound).map_err(locate)?;
 
@@ -73,6 +74,9 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
     let node = Member::start(policy.configure(config, secret), socket)?;
     startup.state.restore(&node.handle);
     log_startup(&options.run, &addresses, addr, saved_peers.len());
+    if options.transport != Transports::Udp {
+        info!("transport {}", options.transport);
+    }
     let merged_tags = startup.layers.merged();
     if !merged_tags.is_empty() {
         info!("{}", tags::describe(&merged_tags));

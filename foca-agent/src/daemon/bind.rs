@@ -1,10 +1,10 @@
-//! Binding of the node's UDP socket.
+//! Binding of the node's sockets.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime_tokio::error::AddressError;
-use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioIo};
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Seed, TokioSockets, Transports};
 use tracing::{info, warn};
 
 use crate::daemon::address::{self, invalid, unusable};
@@ -85,8 +85,8 @@ impl Addresses {
     }
 
     /// Binds the socket, validates the other addresses, and removes this node from the seeds.
-    pub(crate) fn bind(&mut self) -> Result<TokioIo, Failure> {
-        let (socket, bound) = bind_to(self.local)?;
+    pub(crate) fn bind(&mut self, transports: Transports) -> Result<TokioSockets, Failure> {
+        let (socket, bound) = bind_to(self.local, transports)?;
         self.local = bound;
         self.inner.check(bound).map_err(unusable)?;
         let is_local = |seed: &Seed| {

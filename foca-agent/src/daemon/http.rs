@@ -23,7 +23,7 @@ pub(crate) struct HttpServer {
 }
 
 impl HttpServer {
-    /// Binds the `--http` address, if one is configured. `gossip` is the node's UDP address.
+    /// Binds the `--http` address, if one is configured. `gossip` is the node's address.
     pub(crate) fn bind(
         options: &AgentOptions,
         gossip: SocketAddr,

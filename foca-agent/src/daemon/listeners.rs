@@ -31,7 +31,7 @@ pub(crate) struct Listeners {
 impl Listeners {
     /// Binds the listeners. Call this before joining, so that peers never see a failed start.
     ///
-    /// `bound` is the node's UDP address, after which the default control socket is named.
+    /// `bound` is the node's gossip address, after which the default control socket is named.
     pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
             http: HttpServer::bind(options, bound)?,

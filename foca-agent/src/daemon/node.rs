@@ -1,10 +1,12 @@
 //! A node and the task that drives it.
 
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 
-use foca_runtime_tokio::io::enable_icmp_errors;
-use foca_runtime_tokio::{Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, spawn};
+use foca_runtime_tokio::io::BoundSockets;
+use foca_runtime_tokio::{
+    Handle, NodeConfig, NodeId, PostcardCodec, TokioSockets, Transports, register, spawn,
+};
 use tokio::task::JoinHandle;
 
 use crate::Failure;
@@ -18,7 +20,7 @@ pub(crate) struct Member {
 impl Member {
     pub(crate) fn start(
         config: NodeConfig<NodeId, PostcardCodec>,
-        socket: TokioIo,
+        socket: TokioSockets,
     ) -> Result<Self, Failure> {
         let (handle, driver) =
             spawn(socket, config).map_err(|error| Failure::Running(error.to_string()))?;
@@ -51,7 +53,7 @@ pub(crate) fn alone() -> Handle {
 /// Starts a test node on loopback, with `configure` applied to its configuration.
 #[cfg(test)]
 pub(crate) fn started(configure: impl FnOnce(TestConfig) -> TestConfig) -> Handle {
-    let (socket, addr) = bind_to(([127, 0, 0, 1], 0).into()).expect("a free port");
+    let (socket, addr) = bind_to(([127, 0, 0, 1], 0).into(), Transports::Udp).expect("a free port");
     let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
         .config(foca_runtime_tokio::Config::local());
     Member::start(configure(config), socket)
@@ -62,13 +64,14 @@ pub(crate) fn started(configure: impl FnOnce(TestConfig) -> TestConfig) -> Handl
 #[cfg(test)]
 type TestConfig = NodeConfig<NodeId, PostcardCodec>;
 
-/// Binds a UDP socket with ICMP error reporting, and returns it with its local address.
-pub(crate) fn bind_to(addr: SocketAddr) -> Result<(TokioIo, SocketAddr), Failure> {
-    let bound = UdpSocket::bind(addr).and_then(|socket| {
-        enable_icmp_errors(&socket);
-        let socket = TokioIo::new(socket)?;
-        let addr = socket.local_addr()?;
-        Ok((socket, addr))
-    });
-    bound.map_err(|error| Failure::Bind { addr, error })
+/// Binds the sockets of `transports`, and returns them with their local address.
+pub(crate) fn bind_to(
+    addr: SocketAddr,
+    transports: Transports,
+) -> Result<(TokioSockets, SocketAddr), Failure> {
+    let sockets = BoundSockets::bind_raw(addr, transports)
+        .and_then(register)
+        .map_err(|error| Failure::Bind { addr, error })?;
+    let addr = sockets.local_addr();
+    Ok((sockets, addr))
 }

@@ -10,7 +10,7 @@ use crate::control::cli;
 use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
 
 /// Sends a `GET` request to the agent, and returns the response including its headers.
-fn get(agent: &Agent, path: &str) -> String {
+pub(crate) fn get(agent: &Agent, path: &str) -> String {
     let addr = wait_until(TIMEOUT, "the agent logs its HTTP address", || {
         let log = agent.log();
         let (_, rest) = log.iter().find_map(|line| line.split_once("http://"))?;

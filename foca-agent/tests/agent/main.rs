@@ -44,4 +44,5 @@ mod state_file;
 #[cfg(target_os = "linux")]
 mod systemd;
 mod tags;
+mod tcp;
 mod untrusted_input;

@@ -77,7 +77,7 @@ impl Cluster {
     }
 
     fn start_member(&self, index: usize, addr: SocketAddr) -> Result<Slot, Failure> {
-        let (socket, addr) = bind_to(addr)?;
+        let (socket, addr) = bind_to(addr, foca_runtime_tokio::Transports::Udp)?;
         let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
             .config(self.config.clone())
             .cluster(&self.name)
