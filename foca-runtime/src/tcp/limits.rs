@@ -6,6 +6,10 @@ use std::time::Duration;
 /// repeats a lost SYN only after a second. The second one is replaced at doubling intervals.
 pub const REDIAL_DELAY: Duration = Duration::from_millis(100);
 
+/// How often a peer is dialled again if it closes the connection before a queued datagram is
+/// written, as a seed does when many members join at once.
+pub const RECONNECTS_MAX: usize = 3;
+
 /// How long a peer may take no datagram before it is considered stalled. Its connection is then
 /// evicted first, and a graceful leave no longer waits for it.
 pub const STALL_TIME: Duration = Duration::from_millis(500);

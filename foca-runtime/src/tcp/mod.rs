@@ -19,7 +19,8 @@ pub(crate) mod transport;
 
 pub use crate::tcp::limits::{
     ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, OUTBOUND_IDLE_TIMEOUT,
-    REDIAL_DELAY, REJECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL, VERIFY_TIMEOUT,
+    RECONNECTS_MAX, REDIAL_DELAY, REJECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL,
+    VERIFY_TIMEOUT,
 };
 pub use crate::tcp::network::{Network, Stream};
 pub use crate::tcp::socket::{dial, listen};

@@ -9,7 +9,7 @@ use std::task::Poll;
 use foca_core::Instant;
 
 use crate::tcp::counters::{Counters, Series};
-use crate::tcp::limits::{Limits, SEND_TIMEOUT, STALL_TIME};
+use crate::tcp::limits::{Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME};
 use crate::tcp::network::{Stream, is_out_of_files};
 use crate::tcp::peer::{Frame, Peer};
 use crate::tcp::signal::Task;
@@ -159,10 +159,11 @@ impl<S: Stream> Outbound<S> {
             {
                 return self.fail_dial(index, error);
             }
-            if peer.queue.is_empty() || !std::mem::take(&mut peer.may_reconnect) {
+            if peer.queue.is_empty() || peer.reconnects == RECONNECTS_MAX {
                 self.close(index, Series::ClosedByPeer);
                 return Ok(());
             }
+            peer.reconnects += 1;
             self.counters.count(Series::ClosedByPeer);
             self.counters.count(Series::Dialled);
             let to = peer.addr;

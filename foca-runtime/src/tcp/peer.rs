@@ -34,9 +34,8 @@ pub(super) struct Peer<S> {
     pub(super) active_at: Instant,
     /// Whether frames have waited for [`STALL_TIME`].
     pub(super) is_stalled: bool,
-    /// Cleared by a reconnect until a frame is written, so that a listener that closes every
-    /// connection causes no loop.
-    pub(super) may_reconnect: bool,
+    /// Reconnects since a frame was last written.
+    pub(super) reconnects: usize,
     /// The connection, or the first dial. That one is kept, because the path may just be slow.
     stream: Option<S>,
     /// `None` once connected.
@@ -59,7 +58,7 @@ impl<S: Stream> Peer<S> {
             queue: VecDeque::new(),
             active_at: now,
             is_stalled: false,
-            may_reconnect: true,
+            reconnects: 0,
             stream: None,
             redial: None,
             written: 0,
@@ -129,7 +128,7 @@ impl<S: Stream> Peer<S> {
                 self.written = 0;
                 self.active_at = now;
                 self.is_stalled = false;
-                self.may_reconnect = true;
+                self.reconnects = 0;
             }
         }
         Poll::Pending

@@ -49,16 +49,19 @@ pub(super) struct Signal {
 
 impl Signal {
     /// Returns a context whose waker sets this signal and wakes the task.
+    #[inline]
     pub(super) const fn context(&self) -> Context<'_> {
         Context::from_waker(&self.waker)
     }
 
     /// Sets the signal without waking the task.
+    #[inline]
     pub(super) fn set(&self) {
         self.flag.is_set.store(true, Ordering::Release);
     }
 
     /// Clears the signal, and returns whether it was set.
+    #[inline]
     pub(super) fn take(&self) -> bool {
         let is_set = &self.flag.is_set;
         is_set.load(Ordering::Acquire) && is_set.swap(false, Ordering::AcqRel)

@@ -176,16 +176,16 @@ fn restarted_peer_is_redialled_and_killed_peer_is_reported() {
 }
 
 #[test]
-fn listener_that_closes_every_connection_is_dialled_twice() {
+fn listener_that_closes_every_connection_causes_no_loop() {
     let mut a = Host::new();
     let mut listener = a.streams.listen(addr(1));
     a.send(b"ping", 1);
-    for _ in 0..5 {
+    for _ in 0..10 {
         a.streams.deliver();
         drop(listener.poll_accept(&mut cx()));
         a.poll();
     }
-    assert_eq!(a.metric("opened_total", "dial"), 2);
+    assert_eq!(a.metric("opened_total", "dial"), 1 + tcp::RECONNECTS_MAX);
     assert_eq!(a.metric("dropped_total", "no_connection"), 1);
 }
 
