@@ -27,6 +27,6 @@ ENV PATH=/usr/local/bin:/bin RUNTIME_DIRECTORY=/run/foca
 # Numeric, because Kubernetes cannot verify `runAsNonRoot` for a user name.
 USER 65532:65532
 WORKDIR /var/lib/foca
-EXPOSE 7946/udp 7947/tcp
+EXPOSE 7946/udp 7946/tcp 7947/tcp
 ENTRYPOINT ["foca-agent"]
 CMD ["--help"]

@@ -12,6 +12,8 @@ spec:
   selector: {app: foca}
   ports:
   - {name: gossip, port: 7946, protocol: UDP}
+  # Used only with --transport.
+  - {name: gossip-tcp, port: 7946, protocol: TCP}
   - {name: http, port: 7947}
 ---
 apiVersion: apps/v1
@@ -56,6 +58,7 @@ spec:
         - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         ports:
         - {name: gossip, containerPort: 7946, protocol: UDP}
+        - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
         - {name: http, containerPort: 7947}
         readinessProbe: {httpGet: {path: "/readyz?strict", port: http}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /livez, port: http}}
