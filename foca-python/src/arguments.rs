@@ -1,10 +1,11 @@
 //! Validation of the arguments of `join`, and conversion of errors to Python exceptions.
 
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::{Config, Plaintext, StartError};
 use pyo3::exceptions::{PyOSError, PyValueError};
 use pyo3::prelude::*;
@@ -24,6 +25,7 @@ pub(crate) struct Options {
     pub(crate) secret: Option<PyBackedStr>,
     pub(crate) plaintext: Option<String>,
     pub(crate) advertise: Option<String>,
+    pub(crate) transport: String,
     pub(crate) profile: String,
     pub(crate) pause_tolerance: f64,
     pub(crate) probe_interval: Option<f64>,
@@ -103,6 +105,9 @@ pub(crate) fn os_error(py: Python<'_>, error: io::Error, name: &str) -> PyErr {
     }
 }
 
-pub(crate) fn bind(py: Python<'_>, addr: SocketAddr) -> PyResult<UdpSocket> {
-    UdpSocket::bind(addr).map_err(|error| os_error(py, error, &addr.to_string()))
+pub(crate) fn bind(py: Python<'_>, addr: SocketAddr, transport: &str) -> PyResult<BoundSockets> {
+    let transports = transport
+        .parse()
+        .map_err(|error| PyValueError::new_err(format!("transport={transport:?}: {error}")))?;
+    BoundSockets::bind_raw(addr, transports).map_err(|error| os_error(py, error, &addr.to_string()))
 }

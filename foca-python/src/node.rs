@@ -2,8 +2,8 @@
 
 use std::fs::File;
 use std::io;
-use std::net::UdpSocket;
-use std::os::fd::OwnedFd;
+use std::net::SocketAddr;
+use std::os::fd::{OwnedFd, RawFd};
 use std::os::unix::fs::MetadataExt as _;
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,10 +11,11 @@ use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
 
-use foca_runtime_tokio::io::enable_icmp_errors;
+use foca_runtime_tokio::io::BoundSockets;
 use foca_runtime_tokio::{
-    Handle, MetaError, NodeConfig, NodeId, PostcardCodec, Reading, Status, TokioIo, View, spawn,
+    Handle, MetaError, NodeConfig, NodeId, PostcardCodec, Reading, Status, View, register, spawn,
 };
+use nix::sys::socket::{SockaddrStorage, getpeername, getsockname};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use tokio::runtime::{Builder, Runtime};
@@ -44,10 +45,12 @@ pub(crate) struct Node {
     /// The advertised address.
     #[pyo3(get)]
     addr: String,
-    /// Device and inode of the socket and the lock file, so that a forked child can close its
+    /// Device and inode of the sockets and the lock file, so that a forked child can close its
     /// copies.
     #[pyo3(get)]
     files: Vec<(u64, u64)>,
+    /// The address of the TCP listener, if there is one.
+    listener: Option<SocketAddr>,
     /// The queue of the node's warnings.
     #[pyo3(get)]
     log: Py<Log>,
@@ -76,10 +79,10 @@ impl Node {
             address::parse(&options.addr, options.advertise.as_deref(), &options.seeds)?
                 // `join` blocks an event loop, so it must not wait forever.
                 .route_timeout(join_timeout);
-        let socket = arguments::bind(py, addresses.bind_addr().map_err(address::exception)?)?;
-        enable_icmp_errors(&socket);
+        let bind_addr = addresses.bind_addr().map_err(address::exception)?;
+        let sockets = arguments::bind(py, bind_addr, &options.transport)?;
         let (log, to_log) = Log::new()?;
-        let addr = address::advertised(py, &addresses, socket.local_addr()?, &log, &to_log)?;
+        let addr = address::advertised(py, &addresses, sockets.local_addr(), &log, &to_log)?;
         let mut node = addresses
             .node_config(addr)
             .config(config)
@@ -103,7 +106,14 @@ impl Node {
         if let Some(secret) = &options.secret {
             node = node.secret(&**secret);
         }
-        let mut files = vec![device_and_inode(socket.try_clone()?)?];
+        let mut files = Vec::new();
+        if let Some(socket) = sockets.udp() {
+            files.push(device_and_inode(socket.try_clone()?)?);
+        }
+        if let Some(listener) = sockets.tcp() {
+            files.push(device_and_inode(listener.try_clone()?)?);
+        }
+        let listener = sockets.tcp().map(|_| sockets.local_addr());
         let mut registration = None;
         if let Some(path) = options.folder {
             let raised = |error| os_error(py, error, &path.display().to_string());
@@ -113,15 +123,25 @@ impl Node {
             files.push(device_and_inode(own.lock.try_clone()?)?);
             registration = Some(own);
         }
-        let started = start(socket, registration, node, to_log);
+        let started = start(sockets, registration, node, to_log);
         let (handle, lifecycle) = started.map_err(arguments::start_error)?;
         Ok(Self {
             handle,
             addr: addr.to_string(),
             files,
+            listener,
             log: Py::new(py, log)?,
             lifecycle,
         })
+    }
+
+    /// Returns whether `file` is a connection that this node has accepted. If a forked child kept
+    /// it open, peers would keep writing to it after the parent was killed.
+    fn has_accepted(&self, file: RawFd) -> bool {
+        let (Some(listener), Some(local)) = (self.listener, connection_addr(file)) else {
+            return false;
+        };
+        local == listener || (listener.ip().is_unspecified() && local.port() == listener.port())
     }
 
     #[getter]
@@ -289,6 +309,14 @@ enum Number {
     Real(f64),
 }
 
+/// Returns the local address of `file`, if it is a connected IP socket.
+fn connection_addr(file: RawFd) -> Option<SocketAddr> {
+    getpeername::<SockaddrStorage>(file).ok()?;
+    let local: SockaddrStorage = getsockname(file).ok()?;
+    let v4 = local.as_sockaddr_in().map(|addr| (*addr).into());
+    v4.or_else(|| local.as_sockaddr_in6().map(|addr| (*addr).into()))
+}
+
 fn device_and_inode(file: impl Into<OwnedFd>) -> io::Result<(u64, u64)> {
     let found = File::from(file.into()).metadata()?;
     Ok((found.dev(), found.ino()))
@@ -296,7 +324,7 @@ fn device_and_inode(file: impl Into<OwnedFd>) -> io::Result<(u64, u64)> {
 
 /// Starts a node on a dedicated thread with its own tokio runtime.
 fn start(
-    socket: UdpSocket,
+    sockets: BoundSockets,
     registration: Option<Registration>,
     node: NodeConfig<NodeId, PostcardCodec>,
     log: Dispatch,
@@ -304,7 +332,7 @@ fn start(
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let (handle, driver) = {
         let _context = runtime.enter();
-        with_default(&log, || spawn(TokioIo::new(socket)?, node))?
+        with_default(&log, || spawn(register(sockets)?, node))?
     };
     let lifecycle = Arc::new(Lifecycle::new());
     let (own_handle, own_lifecycle) = (handle.clone(), Arc::clone(&lifecycle));

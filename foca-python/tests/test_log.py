@@ -15,7 +15,8 @@ from foca_cluster import _native
 seeds = [f"missing{n}.invalid:7000" for n in range(70)]
 unset = dict.fromkeys(["folder", "cluster", "secret", "plaintext", "advertise", "name", "meta"])
 numbers = {"join_timeout": 5, "retain_departed": 0, "random_seed": 1}
-node = _native.Node({"addr": "127.0.0.1:0", "seeds": seeds, "profile": "local", **unset, **numbers})
+texts = {"addr": "127.0.0.1:0", "transport": "udp", "profile": "local"}
+node = _native.Node({"seeds": seeds, **texts, **unset, **numbers})
 time.sleep(4)
 print(len(node.log.poll()))
 while not (lines := node.log.poll()):

@@ -19,7 +19,7 @@ from ._messages import Event
 from ._native import VERSION as __version__
 from ._native import EndedError, Query, UnansweredError
 from ._ring import Ring
-from ._running import Profile
+from ._running import Profile, Transport
 
 __all__ = [
     "Change",
@@ -33,6 +33,7 @@ __all__ = [
     "Query",
     "Question",
     "Ring",
+    "Transport",
     "UnansweredError",
     "__version__",
     "blocking",

@@ -17,6 +17,7 @@ from ._running import (
     Plaintext,
     Profile,
     RunningNode,
+    Transport,
     changes,
     start,
     unregister,
@@ -44,6 +45,7 @@ def join(
     secret: str | None = None,
     plaintext: Plaintext | None = None,
     advertise: str | None = None,
+    transport: Transport = "udp",
     profile: Profile = "lan",
     pause_tolerance: float = 0,
     probe_interval: float | None = None,
@@ -78,6 +80,9 @@ def join(
             Without it the node advertises ``addr``, or if that is ``"0.0.0.0"`` or ``"::"``, the
             local address that routes to the seeds. This call then blocks until a seed resolves and
             has a route, for about ``join_timeout`` at most.
+        transport: ``"udp"``, or ``"tcp"`` where UDP is blocked. To switch a running cluster,
+            restart all members with ``"udp,tcp"``, then ``"tcp,udp"``, then ``"tcp"``: a node sends
+            on the first and receives on all.
         profile: the timing preset: ``"lan"``, ``"wan"``, or ``"local"`` for tests on one machine.
             Use the same profile on all members, and likewise the next three arguments.
         pause_tolerance: extra seconds for which a silent member stays suspect before it is
@@ -115,6 +120,7 @@ def join(
         secret=secret,
         plaintext=plaintext,
         advertise=advertise,
+        transport=transport,
         profile=profile,
         pause_tolerance=pause_tolerance,
         probe_interval=probe_interval,

@@ -43,7 +43,7 @@ class Member:
 
     @property
     def port(self) -> int:
-        """The UDP port."""
+        """The gossip port."""
         return int(self.addr.rpartition(":")[2])
 
 

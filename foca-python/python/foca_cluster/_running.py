@@ -29,6 +29,7 @@ LEFT_MESSAGE = "this member has left the cluster"
 
 Profile = Literal["lan", "wan", "local"]
 Plaintext = Literal["send", "accept"]
+Transport = Literal["udp", "tcp", "udp,tcp", "tcp,udp"]
 
 _log = logging.getLogger("foca_cluster")
 
@@ -47,6 +48,7 @@ def start(
     secret: str | None,
     plaintext: Plaintext | None,
     advertise: str | None,
+    transport: Transport,
     profile: Profile,
     pause_tolerance: float,
     probe_interval: float | None,
@@ -77,6 +79,7 @@ def start(
             "secret": secret,
             "plaintext": plaintext,
             "advertise": advertise,
+            "transport": transport,
             "profile": profile,
             "pause_tolerance": pause_tolerance,
             "probe_interval": probe_interval,
@@ -292,13 +295,15 @@ def _leave_on_worker_exit() -> None:
 
 def _close_inherited_files() -> None:
     """Close the sockets and lock files that a forked child inherited from the parent's nodes."""
-    files = {file for native in _running for file in native.files}
+    nodes = list(_running)
+    files = {file for native in nodes for file in native.files}
     _running.clear()
     for file in map(int, os.listdir("/dev/fd") if files else ()):
         # The descriptor that `listdir` used is already closed.
         with suppress(OSError):
             found = os.fstat(file)
-            if (found.st_dev, found.st_ino) in files:
+            is_accepted = any(native.has_accepted(file) for native in nodes)
+            if is_accepted or (found.st_dev, found.st_ino) in files:
                 os.close(file)
 
 
