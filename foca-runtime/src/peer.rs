@@ -21,7 +21,9 @@ impl<I: Identity<Addr: Into<SocketAddr>>> Peer for I {}
 ///
 /// It is implemented for every type that converts into [`SocketAddr`]. To address members by public
 /// key, name or number, implement it for a type of your own crate, make that type the
-/// [`Identity::Addr`], and run the node on a [`Transport`](crate::io::Transport).
+/// [`Identity::Addr`], and run the node on a [`Transport`](crate::io::Transport). With
+/// [`PostcardCodec`](crate::PostcardCodec), the address and the identity must both implement
+/// serde's traits. Printing a [`Change`](crate::Change) requires `Display` on the identity.
 ///
 /// ```
 /// use foca_runtime::Address;

@@ -32,6 +32,8 @@ use crate::io::socket::{Io, WriteMetrics};
 ///   address, and all peers list a member that they cannot dial. Reusing an accepted connection is
 ///   safe only if its handshake proved the address, as mutual TLS proves a public key, and even
 ///   then it does not show that other members can dial the peer.
+/// * **Replace a connection whose peer has restarted.** Until then the peer gets no replies and
+///   cannot rejoin, so do not wait for an idle timeout.
 ///
 /// # Reaching a sender that is not a member yet
 ///
@@ -40,7 +42,8 @@ use crate::io::socket::{Io, WriteMetrics};
 /// find the route to a key. Do one of these:
 ///
 /// * Include the dial address in the address type, beside the key. Gossip then carries it, and a
-///   member that moves becomes a new member.
+///   member that moves becomes a new member. An [authenticated](Self::is_authenticated) source must
+///   equal the whole address, so the handshake must state the dial address too.
 /// * Resolve keys in a directory, such as DNS or a discovery service.
 /// * Let a peer state its dial address in the authenticated handshake, and keep it in a bounded
 ///   cache. Members that have never connected to each other still need one of the above.
@@ -52,8 +55,9 @@ pub trait Transport {
     /// source. Unless it [is authenticated](Self::is_authenticated), the source is only logged.
     ///
     /// This must not return `Pending` while a datagram is available, so that an ack that arrived in
-    /// time counts. An error can [stop the node](crate::io::SocketError::is_fatal), so do not
-    /// return the errors of a single connection.
+    /// time counts. A datagram that another task has yet to forward counts as late. An error can
+    /// [stop the node](crate::io::SocketError::is_fatal), so do not return the errors of a single
+    /// connection.
     fn poll_recv(
         &mut self,
         cx: &mut Context<'_>,
@@ -68,7 +72,8 @@ pub trait Transport {
     /// loss to the failure detector, so a peer that never reads is declared down.
     ///
     /// `Pending` holds back the datagrams for all peers until this one is sent, so return it only
-    /// if the whole transport is blocked. No error stops the node.
+    /// if the whole transport is blocked. No error stops the node. If there is no route to `to`,
+    /// return [`io::ErrorKind::HostUnreachable`], which counts as packet loss too.
     fn poll_send(
         &mut self,
         cx: &mut Context<'_>,
@@ -121,7 +126,8 @@ pub trait Transport {
 
     /// Returns whether every queued datagram has been written or discarded. A graceful leave waits
     /// for this, within its timeout, before the transport is dropped. The driver's task must be
-    /// woken when the queues drain.
+    /// woken when the queues drain, through the waker of `poll_recv` or a
+    /// [`deadline`](Self::deadline).
     fn is_flushed(&self) -> bool {
         true
     }
