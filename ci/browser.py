@@ -71,7 +71,6 @@ class Browser:
         arguments = [
             "--headless",
             "--disable-gpu",
-            "--disable-lcd-text",
             "--disable-quic",
             "--no-first-run",
             "--disable-background-networking",
@@ -137,9 +136,12 @@ class Browser:
 
 
 @contextmanager
-def sandbox() -> Iterator[Processes]:
-    """Restarts the script in new namespaces, and runs the block in a temporary directory."""
-    needed = ["unshare", "ip", "chromium", "chromedriver", AGENT]
+def sandbox(*programs: str) -> Iterator[Processes]:
+    """Restarts the script in new namespaces, and runs the block in a temporary directory.
+
+    Exits if Chromium, the agent or one of `programs` is missing.
+    """
+    needed = ["unshare", "ip", "chromium", "chromedriver", AGENT, *programs]
     if missing := [program for program in needed if not shutil.which(program)]:
         sys.exit(f"not installed: {', '.join(missing)}")
     if sys.argv[-1] != "inside":
