@@ -84,10 +84,10 @@ mod tests {
     fn parse(options: &str) -> Result<Tuning, String> {
         let line = format!("foca-agent run 127.0.0.1:0 {options}");
         let arguments = Arguments::try_parse_from(line.split_whitespace());
-        match arguments.map_err(|error| error.to_string())?.action {
-            Action::Run(options) => Ok(options.tuning),
-            action => panic!("expected the run command, not {action:?}"),
-        }
+        let Action::Run(options) = arguments.map_err(|error| error.to_string())?.action else {
+            panic!("expected the run command");
+        };
+        Ok(options.tuning)
     }
 
     #[test]

@@ -90,13 +90,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             config.config = with_extensions(&config.config)?;
         }
         let value = config.meta.value.take().transpose()?;
-        let own = take(&mut config.meta.own);
+        let own = Box::new(take(&mut config.meta.own));
         let has_meta = config.config.extensions;
         config.warn();
-        let random_seed = match config.random_seed {
-            Some(random_seed) => random_seed,
-            None => getrandom::u64().map_err(|_| StartError::Randomness)?,
-        };
+        let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
+        let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
         let joining = JoinProgress::new(now, &config);
         let (envelope, sealing) = config.envelope_config.build(now)?;
         // `placeholder` normalizes an address to the form that identities use.
@@ -122,7 +120,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             foca,
             meta: None,
             meta_setup: Box::new((config.meta.settings.unwrap_or_default(), random_seed)),
-            own: Box::new(own),
+            own,
             meta_decoder: Arc::default(),
             event_decoder: Arc::default(),
             now,
