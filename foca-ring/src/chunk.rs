@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use crate::RingNode;
-use crate::cost::hash;
+use crate::rendezvous::hash;
 
 /// A node with its value.
 #[derive(Clone, Debug)]

@@ -10,8 +10,8 @@ extern crate std;
 
 mod chunk;
 mod compat;
-mod cost;
 mod node;
+mod rendezvous;
 mod ring;
 
 pub use compat::*;

@@ -9,7 +9,7 @@ use core::{mem, ptr};
 
 use crate::RingNode;
 use crate::chunk::{Chunk, CostInput, Member};
-use crate::cost::{cost, draw, hash};
+use crate::rendezvous::{cost, draw, hash};
 
 /// Number of nodes in a new chunk. A chunk that grows to twice this size is split.
 const CHUNK_NODES: usize = 64;
