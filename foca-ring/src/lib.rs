@@ -10,6 +10,7 @@ extern crate std;
 
 mod chunk;
 mod compat;
+mod cow;
 mod node;
 mod rendezvous;
 mod ring;

@@ -1,14 +1,11 @@
 //! Assignment of keys to nodes.
 
-#[cfg(not(target_has_atomic = "ptr"))]
-use alloc::rc::Rc as Arc;
-#[cfg(target_has_atomic = "ptr")]
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::{mem, ptr};
 
 use crate::RingNode;
 use crate::chunk::{Chunk, CostInput, Member};
+use crate::cow::Cow;
 use crate::rendezvous::{cost, draw, hash};
 
 /// Number of nodes in a new chunk. A chunk that grows to twice this size is split.
@@ -20,12 +17,11 @@ const CHUNK_NODES: usize = 64;
 /// Each node carries a value of type `T`, such as its address. Two rings are equal if their
 /// [`RingNode`]s are equal. That includes the generation, so restarting a node changes the ring.
 ///
-/// Cloning is cheap, because clones share their nodes. Changing a clone copies about a hundred
-/// nodes at most.
+/// Cloning copies all nodes, unless [`share`](Self::share) was called first.
 #[derive(Clone, Debug)]
 pub struct Ring<T> {
     /// The nodes of the ring, sorted by name. No chunk is empty.
-    chunks: Vec<Arc<Chunk<T>>>,
+    chunks: Vec<Cow<Chunk<T>>>,
 }
 
 impl<T> Ring<T> {
@@ -52,7 +48,7 @@ impl<T> Ring<T> {
         let mut members = members.into_iter();
         while members.len() > 0 {
             let chunk = Chunk::new(members.by_ref().take(CHUNK_NODES).collect());
-            chunks.push(Arc::new(chunk));
+            chunks.push(Cow::new(chunk));
         }
         Self { chunks }
     }
@@ -67,7 +63,7 @@ impl<T> Ring<T> {
             *self = Self::new([(node, value)]);
             return;
         };
-        let chunk = Arc::make_mut(&mut self.chunks[index]);
+        let chunk = self.chunks[index].make_mut();
         let position = chunk.search(&node.name);
         let upper_half = chunk.edit(|members| {
             match position {
@@ -78,7 +74,7 @@ impl<T> Ring<T> {
             (members.len() == 2 * CHUNK_NODES).then(|| members.split_off(CHUNK_NODES))
         });
         if let Some(members) = upper_half {
-            self.chunks.insert(index + 1, Arc::new(Chunk::new(members)));
+            self.chunks.insert(index + 1, Cow::new(Chunk::new(members)));
         }
     }
 
@@ -89,7 +85,7 @@ impl<T> Ring<T> {
     {
         let index = self.chunk_index(name)?;
         let position = self.chunks[index].search(name).ok()?;
-        let chunk = Arc::make_mut(&mut self.chunks[index]);
+        let chunk = self.chunks[index].make_mut();
         let removed = chunk.edit(|members| {
             let removed = members.remove(position);
             // Names drift over time, which would leave many chunks almost empty.
@@ -104,9 +100,28 @@ impl<T> Ring<T> {
         Some(removed.value)
     }
 
+    /// Makes cloning cheap, by letting future clones share the ring's current nodes.
+    ///
+    /// A later change copies about a hundred nodes at most, which stay unshared until the next
+    /// call. Not available on targets without atomics.
+    #[cfg(target_has_atomic = "ptr")]
+    pub fn share(&mut self)
+    where
+        T: Send + Sync + 'static,
+    {
+        if self
+            .chunks
+            .iter()
+            .any(|chunk| matches!(chunk, Cow::Owned(_)))
+        {
+            let chunks = mem::take(&mut self.chunks).into_iter();
+            self.chunks = chunks.map(Cow::into_shared).collect();
+        }
+    }
+
     /// Returns the index of the chunk in which a name belongs, or `None` if the ring is empty.
     fn chunk_index(&self, name: &str) -> Option<usize> {
-        let starts_before = |chunk: &Arc<Chunk<T>>| chunk.members()[0].node.name() <= name;
+        let starts_before = |chunk: &Cow<Chunk<T>>| chunk.members()[0].node.name() <= name;
         Some(self.chunks.get(1..)?.partition_point(starts_before))
     }
 

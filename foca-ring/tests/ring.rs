@@ -1,5 +1,10 @@
 //! Key ownership as nodes join, restart and depart.
 
+use std::cell::Cell;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::MutexGuard;
+use std::{ptr, thread};
+
 use foca_ring::{Ring, RingNode};
 
 const KEYS: u32 = 10_000;
@@ -188,6 +193,9 @@ fn changed_ring_equals_a_rebuilt_one() {
     let mut inserted: Vec<(RingNode, u64)> = Vec::new();
     // The ring grows to several hundred nodes, is emptied, and grows again.
     for round in 0..60 {
+        if round % 3 > 0 {
+            ring.share();
+        }
         let before = ring.clone();
         let rebuilt_before = Ring::new(inserted.clone());
         for step in 0..50 {
@@ -220,6 +228,33 @@ fn changed_ring_equals_a_rebuilt_one() {
             assert_eq!(ring.owners(&key, 9), rebuilt.owners(&key, 9));
         }
     }
+}
+
+#[test]
+fn clones_share_nodes_on_request() {
+    let mut ring = Ring::new(nodes(&["a1"]));
+    let is_shared = |ring: &Ring<_>| ptr::eq(ring.owners("", 1)[0], ring.clone().owners("", 1)[0]);
+    assert!(!is_shared(&ring));
+    ring.share();
+    assert!(is_shared(&ring));
+}
+
+#[test]
+fn ring_has_the_auto_traits_and_variance_of_its_values() {
+    fn is_sync<T: Sync>() {}
+    fn is_unwind_safe<T: UnwindSafe>() {}
+    fn is_ref_unwind_safe<T: RefUnwindSafe>() {}
+    fn shorten<'a>(ring: Ring<&'static str>) -> Ring<&'a str> {
+        ring
+    }
+    is_sync::<Ring<MutexGuard<'_, u8>>>();
+    is_unwind_safe::<Ring<Cell<u8>>>();
+    is_ref_unwind_safe::<Ring<&mut u8>>();
+    assert_eq!(shorten(Ring::new(nodes(&["a1"]))).owners("", 1), [&"a1"]);
+
+    let ring = Ring::new([(RingNode::new("a1"), Cell::new(7))]);
+    let owner = thread::spawn(move || ring.owners("", 1)[0].get());
+    assert_eq!(owner.join().expect("no panic"), 7);
 }
 
 #[test]
