@@ -13,6 +13,7 @@ use crate::node::Node;
 use crate::notify::{Wakers, Watched};
 use crate::view::departed::Departed;
 use crate::view::pending_metadata::Pending;
+use crate::view::ring_cache::RingCache;
 use crate::view::treap;
 use crate::{Addressable, GoneReason, MemberView, View};
 
@@ -71,7 +72,12 @@ pub(crate) struct Publisher<I: Addressable> {
 }
 
 impl<I: Addressable> Publisher<I> {
-    pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self {
+    pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self
+    where
+        I: Send + Sync + 'static,
+    {
+        let mut view = View::new();
+        view.rings = Arc::new(RingCache::sharing());
         // A placeholder until `publish` runs.
         let latest = Latest {
             view: View::new(),
@@ -79,7 +85,7 @@ impl<I: Addressable> Publisher<I> {
             is_last: false,
         };
         let mut publisher = Self {
-            view: View::new(),
+            view,
             departed: Departed::new(node.retention),
             pending: Pending::new(),
             // A node that is ready has the metadata of the members that it knows.

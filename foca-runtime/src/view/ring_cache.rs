@@ -6,6 +6,7 @@
 //!
 //! Filters run outside the lock, because they may be slow or request a ring themselves.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use foca_core::Identity;
@@ -32,6 +33,9 @@ pub(crate) type Trees<I> = [Tree<I>; 2];
 pub(crate) struct RingCache<I> {
     named: Mutex<Vec<NamedRing<I>>>,
     unnamed: Mutex<Vec<UnnamedRing<I>>>,
+    /// [`Ring::share`], if `I` is known to meet its bounds. Otherwise each request copies the ring.
+    share: fn(&mut Ring<MemberView<I>>),
+    evicted: AtomicU64,
 }
 
 impl<I: Identity> RingCache<I> {
@@ -39,7 +43,25 @@ impl<I: Identity> RingCache<I> {
         Self {
             named: Mutex::new(Vec::new()),
             unnamed: Mutex::new(Vec::new()),
+            share: |_| {},
+            evicted: AtomicU64::new(0),
         }
+    }
+
+    /// Creates a cache that shares its nodes with the rings that it returns.
+    pub(crate) fn sharing() -> Self
+    where
+        I: Send + Sync + 'static,
+    {
+        Self {
+            share: Ring::share,
+            ..Self::new()
+        }
+    }
+
+    /// Returns the number of rings that were evicted because of [`RINGS_MAX`].
+    pub(crate) fn evicted(&self) -> u64 {
+        self.evicted.load(Ordering::Relaxed)
     }
 
     /// Returns the ring of the members of `view` that `belongs` accepts, reusing the most similar
@@ -69,7 +91,9 @@ impl<I: Identity> RingCache<I> {
                 members: selected.into_iter().cloned().collect(),
             },
         };
-        push_front(&mut rings, cached).state.ring.clone()
+        let ring = &mut self.push_front(&mut rings, cached).state.ring;
+        (self.share)(ring);
+        ring.clone()
     }
 
     /// Updates the ring called `name` to `view` and returns it.
@@ -82,7 +106,7 @@ impl<I: Identity> RingCache<I> {
     ) -> Ring<MemberView<I>> {
         let mut rings = lock(&self.named);
         loop {
-            let cached = named_ring(&mut rings, name, place);
+            let cached = self.named_ring(&mut rings, name, place);
             if is_same(&cached.trees, view) {
                 return cached.state.ring.clone();
             }
@@ -101,20 +125,42 @@ impl<I: Identity> RingCache<I> {
                 });
             }
             rings = lock(&self.named);
-            let cached = named_ring(&mut rings, name, place);
+            let cached = self.named_ring(&mut rings, name, place);
             // Otherwise another thread has changed the ring meanwhile.
             if is_same(&cached.trees, &base) {
                 cached.state.update(&removed, &Vec::from_iter(&added));
+                (self.share)(&mut cached.state.ring);
                 cached.trees.clone_from(view);
             }
         }
     }
-}
 
-fn push_front<T>(rings: &mut Vec<T>, ring: T) -> &mut T {
-    rings.truncate(RINGS_MAX - 1);
-    rings.insert(0, ring);
-    &mut rings[0]
+    /// Returns the ring with this name, or a new empty one, and marks it as most recently used.
+    fn named_ring<'a>(
+        &self,
+        rings: &'a mut Vec<NamedRing<I>>,
+        name: &str,
+        place: Placement<I>,
+    ) -> &'a mut NamedRing<I> {
+        let ring = match rings.iter().position(|ring| ring.name == name) {
+            Some(index) => rings.remove(index),
+            None => NamedRing {
+                name: name.to_owned(),
+                trees: [None, None],
+                state: RingState::new(&[], place),
+            },
+        };
+        self.push_front(rings, ring)
+    }
+
+    fn push_front<'a, T>(&self, rings: &'a mut Vec<T>, ring: T) -> &'a mut T {
+        if rings.len() == RINGS_MAX {
+            rings.pop();
+            self.evicted.fetch_add(1, Ordering::Relaxed);
+        }
+        rings.insert(0, ring);
+        &mut rings[0]
+    }
 }
 
 fn is_selected<I>(member: &MemberView<I>, belongs: impl Fn(&MemberView<I>) -> bool) -> bool {
@@ -126,23 +172,6 @@ struct NamedRing<I> {
     /// The view that the ring reflects.
     trees: Trees<I>,
     state: RingState<I>,
-}
-
-/// Returns the ring with this name, or a new empty one, and marks it as most recently used.
-fn named_ring<'a, I: Identity>(
-    rings: &'a mut Vec<NamedRing<I>>,
-    name: &str,
-    place: Placement<I>,
-) -> &'a mut NamedRing<I> {
-    let ring = match rings.iter().position(|ring| ring.name == name) {
-        Some(index) => rings.remove(index),
-        None => NamedRing {
-            name: name.to_owned(),
-            trees: [None, None],
-            state: RingState::new(&[], place),
-        },
-    };
-    push_front(rings, ring)
 }
 
 fn is_same<I>(one: &Trees<I>, other: &Trees<I>) -> bool {
@@ -383,6 +412,7 @@ mod tests {
         }
         assert_eq!(lock(&view.rings.unnamed).len(), RINGS_MAX);
         assert_eq!([only(39), only(1)], [0, 1]);
+        assert_eq!(view.rings.evicted(), 41 - RINGS_MAX as u64);
     }
 
     #[test]
@@ -408,6 +438,7 @@ mod tests {
             steps in prop::collection::vec((0..6_u8, 0..40_u16, 1..3_u64, 0..12_u16), 1..40),
         ) {
             let mut view = cluster(32);
+            view.rings = Arc::new(RingCache::sharing());
             let mut versions = Vec::new();
             for (operation, port, generation, name) in steps {
                 let member = member(port, generation, name, name % 3);
