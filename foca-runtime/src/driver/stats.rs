@@ -59,6 +59,8 @@ foca_core::counters! {
         pub metadata_timeouts: u64,
         /// Members assumed to have no metadata, because none had arrived after 15 seconds.
         pub pending_timeouts: u64,
+        /// Rings evicted from the cache, which holds 16 with a name and 16 without.
+        pub rings_evicted: u64,
     }
 }
 

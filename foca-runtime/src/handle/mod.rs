@@ -333,6 +333,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             .publisher
             .as_ref()
             .map_or(0, |publisher| publisher.pending().timeouts);
+        let rings_evicted = state
+            .publisher
+            .as_ref()
+            .map_or(0, |publisher| publisher.view().rings.evicted());
         let former_forgotten = state
             .election_state()
             .map_or(0, |state| state.changes_forgotten);
@@ -348,6 +352,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             sealed_forgotten,
             gone_dropped,
             pending_timeouts,
+            rings_evicted,
             silent_forgotten,
             undecodable,
             metadata_timeouts,

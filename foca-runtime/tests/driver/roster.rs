@@ -104,6 +104,21 @@ fn roster_reports_each_join_once_with_its_tags_despite_loss() {
 }
 
 #[test]
+fn cached_rings_are_shared_and_evictions_are_counted() {
+    let net = Net::new();
+    let handle = &Observer::new(&net).member.handle;
+    let view = handle.view();
+    for name in 0..20 {
+        let named = || view.cached_ring(&name.to_string(), |_| true);
+        let unnamed = || view.ring(|_| true);
+        for [one, other] in [[named(), named()], [unnamed(), unnamed()]] {
+            assert!(std::ptr::eq(one.owners("", 1)[0], other.owners("", 1)[0]));
+        }
+    }
+    assert_eq!(handle.driver_stats().rings_evicted, 4);
+}
+
+#[test]
 fn roster_waits_for_late_metadata() {
     let net = Net::new();
     let mut observer = Observer::new(&net);
