@@ -2,10 +2,12 @@
 
 use alloc::vec::Vec;
 
+use foca_base::chunks::Chunks;
+
 /// A vector in which the index of a value stays valid until that value is removed. Passing any
 /// other index panics.
 pub(super) struct Slab<T> {
-    values: Vec<Option<T>>,
+    values: Chunks<Option<T>>,
     /// The indices of removed values, which are reused first.
     vacant: Vec<u32>,
 }
@@ -13,7 +15,7 @@ pub(super) struct Slab<T> {
 impl<T> Slab<T> {
     pub(super) const fn new() -> Self {
         Self {
-            values: Vec::new(),
+            values: Chunks::new(),
             vacant: Vec::new(),
         }
     }
@@ -25,10 +27,6 @@ impl<T> Slab<T> {
             return index;
         }
         let len = self.values.len();
-        if len == self.values.capacity() {
-            // Doubling would leave up to half of the memory unused.
-            self.values.reserve_exact(len / 4 + 4);
-        }
         self.values.push(Some(value));
         u32::try_from(len).expect("fewer than 2^32 values")
     }
@@ -64,6 +62,6 @@ mod tests {
                 .zip(indices)
                 .all(|(value, index)| *slab.get(index) == -value)
         );
-        assert!(slab.values.capacity() <= 1_400);
+        assert_eq!(slab.values.len(), 1_100);
     }
 }
