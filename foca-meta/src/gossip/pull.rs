@@ -1,5 +1,6 @@
 //! Pulls (requests for missing metadata values and events): scheduling, retries and reassembly.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -57,8 +58,9 @@ pub(crate) struct Pull<I> {
     /// Whether the missing value or event was announced by gossip rather than found by
     /// anti-entropy.
     pub(crate) is_gossip: bool,
-    /// The fragments received so far, if the metadata value spans several datagrams.
-    partial: Option<Partial<I>>,
+    /// The fragments received so far, if the metadata value spans several datagrams. Boxed, because
+    /// a joining node has thousands of pulls, and the allocator keeps the memory that they took.
+    partial: Option<Box<Partial<I>>>,
     /// Response datagrams expected for the request in flight. Kept outside `partial`, which may be
     /// replaced before they arrive.
     expected: usize,
@@ -275,19 +277,19 @@ impl<I: Clone + PartialEq> Pulls<I> {
                 self.queue.push_front(key);
             }
         }
-        let is_same = |partial: &&mut Partial<I>| {
+        let is_same = |partial: &&mut Box<Partial<I>>| {
             partial.owner == fragment.owner
                 && (partial.version, partial.total) == (fragment.version, fragment.total)
         };
         let is_other = pull.partial.as_mut().filter(is_same).is_none();
         if is_other {
-            pull.partial = Some(Partial {
+            pull.partial = Some(Box::new(Partial {
                 owner: fragment.owner.clone(),
                 version: fragment.version,
                 total: fragment.total,
                 bytes: Vec::new(),
                 requested_offset: 0,
-            });
+            }));
         }
         let partial = pull.partial.as_mut()?;
         if fragment.offset == partial.bytes.len() {
