@@ -83,56 +83,74 @@ pub(crate) enum EventKind {
     },
 }
 
-#[derive(Serialize)]
-pub(crate) struct MemberSnapshot {
-    pub(crate) addr: String,
-    pub(crate) name: String,
-    /// The member's tags at the time of the event. Used only for filtering.
-    #[serde(skip)]
-    pub(crate) tags: Tags,
+/// A member's address, name and tags at the time of an event. The tags are used only for filtering.
+///
+/// The address and the name are packed as one more pair before the tags, which saves two
+/// allocations per entry.
+pub(crate) struct MemberSnapshot(Box<str>);
+
+impl MemberSnapshot {
+    pub(crate) fn new(addr: &str, name: &str, tags: &Tags) -> Self {
+        let mut text = String::new();
+        push_pair(&mut text, addr, name);
+        Self([&*text, &tags.0].concat().into())
+    }
+
+    fn addr_and_name(&self) -> (&str, &str) {
+        pairs(&self.0).next().unwrap_or_default()
+    }
+
+    /// Returns the value of a tag, or the empty string if it is missing.
+    pub(crate) fn tag(&self, key: &str) -> &str {
+        let found = pairs(&self.0).skip(1).find(|(other, _)| *other == key);
+        found.map_or("", |(_, value)| value)
+    }
+}
+
+impl Serialize for MemberSnapshot {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (addr, name) = self.addr_and_name();
+        serializer.collect_map([("addr", addr), ("name", name)])
+    }
 }
 
 /// A member's tags, packed into one string because that takes less memory than a map.
-#[derive(Clone)]
 pub(crate) struct Tags(Box<str>);
 
-/// Terminates each key and each value in the packed tags.
+/// Terminates each key and each value in a packed string.
 const TERMINATOR: char = '\0';
 
 impl Tags {
     pub(crate) fn new<'a>(tags: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut text = String::new();
         for (key, value) in tags {
-            if text.len() + key.len() + value.len() + 2 * TERMINATOR.len_utf8() > TAGS_BYTES_MAX {
-                continue;
-            }
-            for part in [key, value] {
-                // No information is lost, because the JSON output replaces NUL anyway.
-                text.extend(part.chars().map(|char| match char {
-                    TERMINATOR => char::REPLACEMENT_CHARACTER,
-                    char => char,
-                }));
-                text.push(TERMINATOR);
+            if text.len() + key.len() + value.len() + 2 * TERMINATOR.len_utf8() <= TAGS_BYTES_MAX {
+                push_pair(&mut text, key, value);
             }
         }
         Self(text.into())
     }
+}
 
-    fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        let mut parts = self.0.split_terminator(TERMINATOR);
-        std::iter::from_fn(move || Some((parts.next()?, parts.next()?)))
+fn push_pair(packed: &mut String, key: &str, value: &str) {
+    for part in [key, value] {
+        // No information is lost, because the JSON output replaces NUL anyway.
+        packed.extend(part.chars().map(|char| match char {
+            TERMINATOR => char::REPLACEMENT_CHARACTER,
+            char => char,
+        }));
+        packed.push(TERMINATOR);
     }
+}
 
-    /// Returns the value of a tag, or the empty string if it is missing.
-    pub(crate) fn get(&self, key: &str) -> &str {
-        let found = self.iter().find(|(other, _)| *other == key);
-        found.map_or("", |(_, value)| value)
-    }
+fn pairs(packed: &str) -> impl Iterator<Item = (&str, &str)> {
+    let mut parts = packed.split_terminator(TERMINATOR);
+    std::iter::from_fn(move || Some((parts.next()?, parts.next()?)))
 }
 
 impl Serialize for Tags {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.iter())
+        serializer.collect_map(pairs(&self.0))
     }
 }
 
@@ -152,11 +170,7 @@ impl Entry {
             | EventKind::Accused { .. }
             | EventKind::Stalled { .. } => 0,
         };
-        size_of::<Self>()
-            + self.member.addr.len()
-            + self.member.name.len()
-            + self.member.tags.0.len()
-            + payload_bytes
+        size_of::<Self>() + self.member.0.len() + payload_bytes
     }
 }
 
@@ -264,15 +278,12 @@ mod tests {
         let value = "v".repeat(900);
         let tags =
             Tags::new([("long", &*value), ("longer", &*value), ("zone", "a\0b")].into_iter());
-        assert_eq!([tags.get("long"), tags.get("longer")], [&*value, ""]);
-        assert_eq!(tags.get("zone"), "a\u{FFFD}b");
+        let member = MemberSnapshot::new("zone", "db\0", &tags);
+        assert_eq!(member.addr_and_name(), ("zone", "db\u{FFFD}"));
+        assert_eq!([member.tag("long"), member.tag("longer")], [&*value, ""]);
+        assert_eq!(member.tag("zone"), "a\u{FFFD}b");
         for n in 0..5_000 {
-            let member = MemberSnapshot {
-                addr: format!("10.0.0.1:{n}"),
-                name: String::new(),
-                tags: tags.clone(),
-            };
-
+            let member = MemberSnapshot::new(&format!("10.0.0.1:{n}"), "", &tags);
             history.add(vec![Entry {
                 time: 0.0,
                 kind: EventKind::Up,
@@ -287,8 +298,8 @@ mod tests {
         );
         assert_eq!(log.written, 5_000);
         assert_eq!(
-            log.get(5_000).expect("newest entry").member.addr,
-            "10.0.0.1:4999"
+            log.get(5_000).expect("newest entry").member.addr_and_name(),
+            ("10.0.0.1:4999", "")
         );
         assert!(log.get(log.first() - 1).is_none() && log.get(5_001).is_none());
     }

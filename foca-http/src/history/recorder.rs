@@ -260,11 +260,8 @@ fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Ent
 /// address is still known.
 fn snapshot<I>(addr: impl ToString, member: Option<&MemberView<I>>) -> MemberSnapshot {
     let name = member.map_or("", MemberView::name);
-    MemberSnapshot {
-        addr: addr.to_string(),
-        name: name.chars().take(NAME_CHARS_MAX).collect(),
-        tags: tags(member),
-    }
+    let name: String = name.chars().take(NAME_CHARS_MAX).collect();
+    MemberSnapshot::new(&addr.to_string(), &name, &tags(member))
 }
 
 fn tags<I>(member: Option<&MemberView<I>>) -> Tags {

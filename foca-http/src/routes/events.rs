@@ -158,8 +158,7 @@ impl http_body::Body for EventStream {
         while text.len() < CHUNK_BYTES
             && let Some(entry) = log.get(this.next)
         {
-            let tags = &entry.member.tags;
-            if Filter::all_accept(&this.filters, |key| tags.get(key)) {
+            if Filter::all_accept(&this.filters, |key| entry.member.tag(key)) {
                 let _ = writeln!(text, "id: {start}-{}", this.next);
                 text.extend([b"data: ", &*to_json(entry), b"\n\n"].concat());
             }
@@ -197,13 +196,13 @@ mod tests {
         Entry {
             time: f64::from(n),
             kind: EventKind::Down,
-            member: MemberSnapshot {
-                addr: format!("10.0.0.1:{n}"),
-                tags: Tags::new(
+            member: MemberSnapshot::new(
+                &format!("10.0.0.1:{n}"),
+                &name,
+                &Tags::new(
                     [("name", &*name), ("even", ["yes", ""][usize::from(n % 2)])].into_iter(),
                 ),
-                name,
-            },
+            ),
         }
     }
 

@@ -107,12 +107,8 @@ fn stalled_stream_reports_lost_events() {
     let mut stream = server.get("/");
     stream.read_exact(&mut [0; 12]).expect("response");
     for n in 0..20_000 {
-        let member = MemberSnapshot {
-            addr: "10.0.0.1:7000".to_owned(),
-            name: format!("member {n}"),
-            tags: Tags::new(std::iter::empty()),
-        };
-
+        let tags = Tags::new(std::iter::empty());
+        let member = MemberSnapshot::new("10.0.0.1:7000", &format!("member {n}"), &tags);
         history.add(vec![Entry {
             time: 0.0,
             kind: EventKind::Down,
