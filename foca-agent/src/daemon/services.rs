@@ -14,7 +14,7 @@ use crate::daemon::tasks::Tasks;
 use crate::handlers::Handlers;
 use crate::keyring::rotation::Rotation;
 use crate::persist::files::Files;
-use crate::persist::writer::WriterTask;
+use crate::persist::writer::{DelayedWrites, WriterTask};
 
 /// The tasks that run beside the node. Dropping this aborts all but the file writers, which stop
 /// with the node.
@@ -45,6 +45,7 @@ impl Services {
         let dispatcher = Dispatcher::new(&context.handle);
         let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);
+        let delayed_writes = DelayedWrites::default();
 
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
         let mut leave_handlers = Tasks::default();
@@ -52,13 +53,15 @@ impl Services {
         let status = {
             let socket = listeners.control_path();
             let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
-            let status = handlers.extend_services(&service);
+            let status = handlers.extend_services(&service, &delayed_writes);
             tasks.spawn(handlers.dispatch(dispatcher));
             status
         };
         #[cfg(not(unix))]
         let status = {
             tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
+            let delayed_writes = delayed_writes.clone();
+            let service = service.with_extension(|| (), move || delayed_writes.metrics());
             crate::daemon::listeners::StatusServices {
                 public: service.clone(),
                 private: service,
@@ -66,7 +69,7 @@ impl Services {
         };
 
         // Before the listeners, because the control socket flushes the state file through the tags.
-        let writers = files.spawn_writers(&context.handle, &mut context.tags);
+        let writers = files.spawn_writers(&context.handle, &mut context.tags, &delayed_writes);
         listeners.serve(&context, status, &mut tasks)?;
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {

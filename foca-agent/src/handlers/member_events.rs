@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, Update};
+use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, Update, Updates};
 use tokio::time::{Instant, sleep_until};
 
+use crate::handlers::metrics::Counters;
 use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
 use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
@@ -32,7 +33,8 @@ pub(crate) async fn run(runner: &Runner) {
     let mut has_warned = false;
     let mut next_filter_check = Instant::now();
     // No queue is needed, because updates coalesce while the command runs.
-    while let Some(update) = updates.next().await {
+    let mut next = updates.next().await;
+    while let Some(update) = next {
         let start = Instant::now();
         let interval = batch_interval(update.view.len());
         if !has_warned && start >= next_filter_check {
@@ -56,10 +58,24 @@ pub(crate) async fn run(runner: &Runner) {
         if update.view.me().is_none() {
             return;
         }
-        if !interval.is_zero() {
-            sleep_until(start + interval).await;
+        next = next_batch(&mut updates, start + interval, &runner.counters).await;
+    }
+}
+
+/// Waits for the next update, and holds it back until `earliest`.
+async fn next_batch(
+    updates: &mut Updates,
+    earliest: Instant,
+    counters: &Counters,
+) -> Option<Update> {
+    if Instant::now() < earliest {
+        sleep_until(earliest).await;
+        if let Some(update) = updates.try_next() {
+            counters.add_delayed_batch();
+            return Some(update);
         }
     }
+    updates.next().await
 }
 
 /// Returns the minimum interval between batches in a cluster of this size, or zero if running a
@@ -122,11 +138,48 @@ fn tag_update(change: RosterChange) -> Option<MemberEvent> {
 
 #[cfg(test)]
 mod tests {
+    use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, bind, spawn};
+
     use super::*;
+    use crate::handlers::metrics::metrics;
+    use crate::handlers::spec::parse_handler;
 
     #[test]
     fn only_large_clusters_wait_between_batches() {
         let millis = [1, 399, 400, 10_000, usize::MAX].map(|size| batch_interval(size).as_millis());
         assert_eq!(millis, [0, 0, 10, 250, 500]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batches_that_wait_are_counted() {
+        let socket = bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let id = NodeId::starting_now(socket.local_addr().unwrap());
+        let (node, _task) = spawn(socket, NodeConfig::new(id, PostcardCodec).name("db3")).unwrap();
+        let mut updates = node.watch();
+        let counters = Counters::default();
+        let delayed = || {
+            let text =
+                metrics([(&parse_handler("member-join=true").unwrap(), &counters)].into_iter());
+            let name = r#"foca_handler_batches_delayed_total{handler="1",on="member-join"} "#;
+            text.lines()
+                .find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok())
+        };
+
+        assert!(
+            next_batch(&mut updates, Instant::now(), &counters)
+                .await
+                .is_some()
+        );
+        assert_eq!(delayed(), Some(0));
+
+        node.set_tags([("role", "db")]).unwrap();
+        let earliest = Instant::now() + BATCH_INTERVAL_MAX;
+        assert!(
+            next_batch(&mut updates, earliest, &counters)
+                .await
+                .is_some()
+        );
+        assert!(Instant::now() >= earliest);
+        assert_eq!(delayed(), Some(1));
     }
 }

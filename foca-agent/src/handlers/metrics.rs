@@ -24,6 +24,7 @@ struct Inner {
     runs: [Totals; Outcome::ALL.len()],
     last: Option<SystemTime>,
     code: Option<i32>,
+    delayed_batches: u64,
 }
 
 /// A handler's entry in `/v1/info`.
@@ -62,6 +63,11 @@ impl Counters {
         count
     }
 
+    /// Records that member events had to wait for the minimum interval between batches.
+    pub(crate) fn add_delayed_batch(&self) {
+        self.lock().delayed_batches += 1;
+    }
+
     pub(crate) fn info(
         &self,
         number: usize,
@@ -90,6 +96,7 @@ impl Counters {
 /// Renders the counters of all handlers in the Prometheus text format.
 pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>) -> String {
     let mut series = Vec::new();
+    let mut delayed = Vec::new();
     for (number, (handler, counters)) in (1..).zip(all) {
         let on = handler.on.join(",");
         for (outcome, totals) in Outcome::ALL.into_iter().zip(counters.lock().runs) {
@@ -100,6 +107,7 @@ pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>
             ];
             series.push((labels, totals));
         }
+        delayed.push((format!("{number}"), on, counters.lock().delayed_batches));
     }
 
     let mut writer = PrometheusWriter::new();
@@ -121,6 +129,12 @@ pub(crate) fn metrics<'a>(all: impl Iterator<Item = (&'a Handler, &'a Counters)>
             "Time spent running handlers, by result.",
             |totals| totals.time.as_secs_f64(),
         );
+        let name = "foca_handler_batches_delayed_total";
+        let help = "Batches of member events that waited for the minimum interval between runs.";
+        writer.describe(name, MetricKind::Counter, help);
+        for (number, on, count) in &delayed {
+            writer.sample(name, &[("handler", number), ("on", on)], count);
+        }
     }
 
     writer.finish()

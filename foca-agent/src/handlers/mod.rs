@@ -21,6 +21,7 @@ use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::listeners::StatusServices;
 use crate::daemon::tasks::Tasks;
+use crate::persist::writer::DelayedWrites;
 use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
@@ -83,17 +84,25 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Adds the handlers' counters to the HTTP API. Only the control socket shows their commands.
-    pub(crate) fn extend_services(&self, service: &StatusService) -> StatusServices {
+    /// Adds the counters of handlers and files to the HTTP API. Only the control socket shows the
+    /// handlers' commands.
+    pub(crate) fn extend_services(
+        &self,
+        service: &StatusService,
+        files: &DelayedWrites,
+    ) -> StatusServices {
         StatusServices {
-            public: self.extend(service, |_| None),
-            private: self.extend(service, |handler| Some(handler.command.clone())),
+            public: self.extend(service, files.clone(), |_| None),
+            private: self.extend(service, files.clone(), |handler| {
+                Some(handler.command.clone())
+            }),
         }
     }
 
     fn extend(
         &self,
         service: &StatusService,
+        files: DelayedWrites,
         command: fn(&Handler) -> Option<String>,
     ) -> StatusService {
         let handlers = self.clone();
@@ -112,7 +121,7 @@ impl Handlers {
                 handlers
                     .runners()
                     .map(|runner| (&runner.handler, &runner.counters)),
-            )
+            ) + &files.metrics()
         };
         service.with_extension(info, metrics)
     }

@@ -1,10 +1,12 @@
 //! Background file writers, which keep disk latency away from the node.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
 
 use foca_runtime_tokio::Handle;
+use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 use tokio::sync::{Mutex, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
@@ -39,6 +41,22 @@ impl fmt::Display for Kind {
     }
 }
 
+/// The number of writes that [`BYTES_PER_SECOND_MAX`] has delayed. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct DelayedWrites(Arc<AtomicU64>);
+
+impl DelayedWrites {
+    /// Renders the counter in the Prometheus text format.
+    pub(crate) fn metrics(&self) -> String {
+        let name = "foca_file_writes_delayed_total";
+        let help = "Writes of member and state files that the rate limit delayed.";
+        let mut writer = PrometheusWriter::new();
+        writer.describe(name, MetricKind::Counter, help);
+        writer.sample(name, &[], self.0.load(Ordering::Relaxed));
+        writer.finish()
+    }
+}
+
 /// The task that writes a file after changes.
 pub(crate) struct WriterTask(Kind, JoinHandle<()>);
 
@@ -47,7 +65,7 @@ impl WriterTask {
     ///
     /// Between writes it pauses for at least the writer's interval. It pauses longer if needed to
     /// stay within [`BYTES_PER_SECOND_MAX`] and to use at most half a thread.
-    pub(crate) fn spawn(writer: Writer, handle: &Handle) -> Self {
+    pub(crate) fn spawn(writer: Writer, handle: &Handle, delayed: DelayedWrites) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
         // Exits when the node stops.
@@ -56,7 +74,7 @@ impl WriterTask {
                 changes.send_replace(());
             }
         });
-        Self(writer.kind, spawn(write_loop(writer, changed)))
+        Self(writer.kind, spawn(write_loop(writer, changed, delayed)))
     }
 
     /// Waits up to [`FINISH_TIME_MAX`] for the final write. Call this after the node has stopped.
@@ -82,7 +100,11 @@ trait Target {
 
 /// Writes after changes, coalescing bursts, and whenever the file was removed or truncated. Writes
 /// once more when `changes` closes.
-async fn write_loop(mut target: impl Target, mut changes: watch::Receiver<()>) {
+async fn write_loop(
+    mut target: impl Target,
+    mut changes: watch::Receiver<()>,
+    delayed: DelayedWrites,
+) {
     loop {
         let change = timeout(CHECK_INTERVAL, changes.changed()).await;
         if change.is_err() && target.is_intact().await {
@@ -96,13 +118,16 @@ async fn write_loop(mut target: impl Target, mut changes: watch::Receiver<()>) {
             return;
         }
         let paced = Duration::from_secs(bytes as u64) / BYTES_PER_SECOND_MAX;
-        let pause = target.interval().max(paced).max(start.elapsed());
+        let pause_min = target.interval().max(start.elapsed());
         // Cut the pause short on shutdown.
         let mut rest = changes.clone();
         let closed = async { while rest.changed().await.is_ok() {} };
         tokio::select! {
-            () = sleep(pause) => {}
+            () = sleep(pause_min.max(paced)) => {}
             () = closed => {}
+        }
+        if paced > pause_min && changes.has_changed().unwrap_or(false) {
+            delayed.0.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
@@ -236,16 +261,20 @@ mod tests {
         is_intact: bool,
         script: impl FnOnce(watch::Sender<()>) -> F,
     ) -> Vec<u128> {
-        written_with_size(10_000, write_duration, is_intact, script)
+        let (times, delayed) = written_with_size(10_000, write_duration, is_intact, script);
+        assert_eq!(delayed, 0);
+        times
     }
 
-    /// Runs [`write_loop`] alongside `script`, and returns the times of the writes in milliseconds.
+    /// Runs [`write_loop`] alongside `script`, and returns the times of the writes in milliseconds
+    /// and the number of delayed writes.
     fn written_with_size<F: Future<Output = ()>>(
         bytes: usize,
         write_duration: Duration,
         is_intact: bool,
         script: impl FnOnce(watch::Sender<()>) -> F,
-    ) -> Vec<u128> {
+    ) -> (Vec<u128>, u64) {
+        let delayed = DelayedWrites::default();
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .build()
@@ -261,9 +290,9 @@ mod tests {
                 is_intact,
                 bytes,
             };
-            tokio::join!(write_loop(target, changes), script(sender));
+            tokio::join!(write_loop(target, changes, delayed.clone()), script(sender));
         });
-        milliseconds
+        (milliseconds, delayed.0.load(Ordering::Relaxed))
     }
 
     #[test]
@@ -300,7 +329,7 @@ mod tests {
     #[test]
     fn large_files_are_paced_and_miss_no_change() {
         let bytes = 4 * BYTES_PER_SECOND_MAX as usize;
-        let times = written_with_size(bytes, Duration::ZERO, true, async |changes| {
+        let (times, delayed) = written_with_size(bytes, Duration::ZERO, true, async |changes| {
             for _ in 0..90 {
                 changes.send_replace(());
                 sleep(Duration::from_millis(100)).await;
@@ -313,6 +342,7 @@ mod tests {
         // the final write waits.
         let seconds: Vec<_> = times.iter().map(|time| time / 1_000).collect();
         assert_eq!(seconds, [0, 4, 8, 12, 30, 31]);
+        assert_eq!(delayed, 3);
     }
 
     #[test]
