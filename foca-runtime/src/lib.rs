@@ -49,6 +49,7 @@ pub use handle::query::{Queries, Query};
 pub use io::transports::Transports;
 pub use join::readiness::Readiness;
 pub use join::seed::Seed;
+pub use join::seed_list::SeedStatus;
 #[doc(hidden)]
 pub use log_throttle::LogThrottle;
 pub use node::probe_failures::ProbeFailures;

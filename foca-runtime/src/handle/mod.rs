@@ -5,6 +5,7 @@ pub(crate) mod leader;
 pub(crate) mod metadata;
 pub(crate) mod prometheus;
 pub(crate) mod query;
+mod seeds;
 pub(crate) mod views;
 
 use std::fmt;
@@ -63,7 +64,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 
     /// Sends one join request to an address, without retrying. Use
-    /// [`seeds`](crate::NodeConfig::seeds) for addresses that should be retried.
+    /// [`add_seeds`](Self::add_seeds) for addresses that should be retried.
     ///
     /// # Errors
     ///

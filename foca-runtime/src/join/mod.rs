@@ -9,3 +9,4 @@ pub(crate) mod resolver;
 pub(crate) mod schedule;
 pub(crate) mod seed;
 pub(crate) mod seed_aliases;
+pub(crate) mod seed_list;

@@ -51,6 +51,13 @@ struct Name<A> {
     is_missing: bool,
 }
 
+impl<A> Name<A> {
+    const UNKNOWN: Self = Self {
+        addrs: Vec::new(),
+        is_missing: false,
+    };
+}
+
 impl<A: Clone + Ord> Seeds<A> {
     pub(crate) fn new(
         now: Instant,
@@ -61,17 +68,16 @@ impl<A: Clone + Ord> Seeds<A> {
     ) -> Self {
         let addrs: Vec<A> = addrs.into_iter().collect();
         let due = (!addrs.is_empty() || !names.is_empty()).then_some(now);
-        let unknown = || Name {
-            addrs: Vec::new(),
-            is_missing: false,
-        };
         Self {
             unresponsive: addrs.iter().cloned().collect(),
             unconfirmed: addrs.iter().cloned().collect(),
             aliases: BTreeMap::new(),
             is_retrying: false,
             addrs,
-            names: names.into_iter().map(|name| (name, unknown())).collect(),
+            names: names
+                .into_iter()
+                .map(|name| (name, Name::UNKNOWN))
+                .collect(),
             is_lookup_due: false,
             cursor: 0,
             due,
@@ -84,6 +90,39 @@ impl<A: Clone + Ord> Seeds<A> {
 
     pub(crate) const fn poll_timeout(&self) -> Option<Instant> {
         self.due
+    }
+
+    /// Adds a seed, or expects a new response from a known one.
+    pub(crate) fn add(&mut self, addr: A) {
+        if !self.addrs.contains(&addr) {
+            self.addrs.push(addr.clone());
+        }
+        self.unresponsive.insert(addr.clone());
+        self.unconfirmed.insert(addr);
+    }
+
+    /// Adds a seed name, or expects a new response from the addresses of a known one.
+    pub(crate) fn add_name(&mut self, name: String) {
+        let known = self.names.entry(name).or_insert(Name::UNKNOWN);
+        self.unresponsive.extend(known.addrs.iter().cloned());
+    }
+
+    /// Restarts the backoff, with a round of join requests to the unresponsive seeds at `now`.
+    pub(crate) fn retry_now(&mut self, now: Instant, status: Status) {
+        self.status = status;
+        self.attempts = 0;
+        self.is_retrying = status == Status::Joined;
+        self.due = matches!(status, Status::Alone | Status::Joined).then_some(now);
+    }
+
+    /// Iterates over the seeds that were given as addresses.
+    pub(crate) fn addrs(&self) -> impl Iterator<Item = &A> {
+        self.addrs.iter()
+    }
+
+    /// Iterates over the seed names and their resolved addresses.
+    pub(crate) fn names(&self) -> impl Iterator<Item = (&String, &[A])> {
+        self.names.iter().map(|(name, known)| (name, &*known.addrs))
     }
 
     /// Reschedules the next round of join requests if the status of the node has changed.

@@ -1,5 +1,6 @@
 //! Driver tests on a simulated socket in virtual time, without an executor.
 
+mod added_seeds;
 mod blocked_socket;
 mod cluster;
 mod commands;
