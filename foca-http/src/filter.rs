@@ -5,11 +5,19 @@ use std::str::FromStr;
 
 use foca_runtime::MemberView;
 
-/// A condition on one of a member's tags, written as `role=web` or `role!=web`.
+/// Maximum size of the patterns in one filter, and in all filters of one HTTP request. It bounds
+/// the time that matching takes.
+pub(crate) const PATTERNS_BYTES_MAX: usize = 512;
+
+/// A condition on one of a member's tags: `role=web`, `role!=web`, `role~web,db*` or `role!~db*`.
 ///
 /// A missing tag has the empty value, like a Prometheus label, so `drain=` matches members without
-/// a `drain` tag. Whitespace around the key and the value is ignored. Otherwise values are compared
-/// literally.
+/// a `drain` tag. Whitespace around the key and the value is ignored. Otherwise `=` and `!=`
+/// compare literally.
+///
+/// `~` takes up to 512 bytes of comma-separated patterns, one of which must match the whole value.
+/// In a pattern, `*` matches any text. No pattern matches a missing tag. `!~` is the negation. A
+/// filter that contains `=` is always literal.
 ///
 /// ```
 /// use foca_http::Filter;
@@ -26,6 +34,7 @@ pub struct Filter {
     key: String,
     value: String,
     is_negated: bool,
+    is_pattern: bool,
 }
 
 impl Filter {
@@ -35,23 +44,34 @@ impl Filter {
         &self.key
     }
 
-    /// Returns the value that the tag is compared with.
+    /// Returns the value or the patterns that the tag is compared with.
     #[must_use]
     pub fn value(&self) -> &str {
         &self.value
     }
 
-    /// Returns whether the operator is `!=`.
+    /// Returns whether the operator is `!=` or `!~`.
     #[must_use]
     pub const fn is_negated(&self) -> bool {
         self.is_negated
+    }
+
+    /// Returns whether the operator is `~` or `!~`.
+    #[must_use]
+    pub const fn is_pattern(&self) -> bool {
+        self.is_pattern
     }
 
     /// Returns whether a set of tags matches this filter. `tag` looks up a key and returns the
     /// empty string if it is missing.
     pub fn accepts<'a>(&self, tag: impl FnOnce(&str) -> &'a str) -> bool {
         // Applications can publish tag values with surrounding whitespace.
-        (trim(tag(&self.key)) == self.value) != self.is_negated
+        let value = trim(tag(&self.key));
+        let is_match = match self.is_pattern {
+            true => !value.is_empty() && patterns(&self.value).any(|glob| matches(glob, value)),
+            false => value == self.value,
+        };
+        is_match != self.is_negated
     }
 
     /// Returns whether the tags that `tag` looks up match all `filters`.
@@ -72,7 +92,7 @@ impl Filter {
     ///
     /// # Errors
     ///
-    /// Returns a message that quotes `text` if it is not `KEY=VALUE` or `KEY!=VALUE`.
+    /// Returns a message that quotes `text` if it is not a valid filter.
     pub fn read(text: &str) -> Result<Self, String> {
         text.parse()
             .map_err(|error| format!("invalid filter {text:?}: {error}"))
@@ -83,7 +103,13 @@ impl FromStr for Filter {
     type Err = FilterError;
 
     fn from_str(text: &str) -> Result<Self, FilterError> {
-        let (key, value) = text.split_once('=').ok_or(FilterError)?;
+        let is_pattern = !text.contains('=');
+        let operator = if is_pattern { '~' } else { '=' };
+        let (key, value) = text.split_once(operator).ok_or(FilterError)?;
+        let value = trim(value);
+        if is_pattern && (value.len() > PATTERNS_BYTES_MAX || patterns(value).any(str::is_empty)) {
+            return Err(FilterError);
+        }
         let key = trim(key);
         let is_negated = key.ends_with('!');
         let key = trim(key.strip_suffix('!').unwrap_or(key));
@@ -92,10 +118,31 @@ impl FromStr for Filter {
         }
         Ok(Self {
             key: key.to_owned(),
-            value: trim(value).to_owned(),
+            value: value.to_owned(),
             is_negated,
+            is_pattern,
         })
     }
+}
+
+fn patterns(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(trim)
+}
+
+/// Returns whether `glob` matches all of `value`, in linear time.
+fn matches(glob: &str, value: &str) -> bool {
+    let Some((prefix, rest)) = glob.split_once('*') else {
+        return glob == value;
+    };
+    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = value
+        .strip_prefix(prefix)
+        .and_then(|rest| rest.strip_suffix(suffix));
+    // The first occurrence of a part leaves the most room for the rest, so nothing is retried.
+    let skip_past = |rest, part| Some(str::split_once(rest, part)?.1);
+    inner
+        .and_then(|inner| middle.split('*').try_fold(inner, skip_past))
+        .is_some()
 }
 
 /// Trims whitespace, and the byte order mark of a filter that was read from a file.
@@ -105,8 +152,9 @@ fn trim(text: &str) -> &str {
 
 impl fmt::Display for Filter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sign = if self.is_negated { "!=" } else { "=" };
-        write!(f, "{}{sign}{}", self.key, self.value)
+        let not = if self.is_negated { "!" } else { "" };
+        let operator = if self.is_pattern { '~' } else { '=' };
+        write!(f, "{}{not}{operator}{}", self.key, self.value)
     }
 }
 
@@ -117,7 +165,11 @@ pub struct FilterError;
 
 impl fmt::Display for FilterError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("expected KEY=VALUE or KEY!=VALUE")
+        write!(
+            f,
+            "expected KEY=VALUE or KEY!=VALUE, or KEY~PATTERNS or KEY!~PATTERNS with up to \
+             {PATTERNS_BYTES_MAX} bytes of patterns such as web,db*"
+        )
     }
 }
 
@@ -149,6 +201,46 @@ mod tests {
         }
     }
 
+    #[test]
+    fn patterns_are_alternatives_with_wildcards() {
+        let matches = |filter: &str| {
+            let filter: Filter = filter.parse().expect(filter);
+            ["", "web", "db", "db2"]
+                .map(|role| filter.accepts(|key| if key == "role" { role } else { "" }))
+        };
+        assert_eq!(matches("role~web,db"), [false, true, true, false]);
+        assert_eq!(matches("role ~ web , *2"), [false, true, false, true]);
+        assert_eq!(matches("role!~db*"), [true, true, false, false]);
+        assert_eq!(matches("role~*"), [false, true, true, true]);
+        for literal in ["role=web,db", "role=db*", "role=~web", "role~=web"] {
+            assert_eq!(matches(literal), [false; 4], "{literal}");
+        }
+        let long = format!("role~{}", "a".repeat(PATTERNS_BYTES_MAX + 1));
+        for text in ["role~", "role~web,", "role!~,", "~web", "!~web", &long] {
+            assert_eq!(text.parse::<Filter>(), Err(FilterError), "{text}");
+        }
+    }
+
+    #[test]
+    fn matching_agrees_with_backtracking() {
+        fn backtrack(glob: &[u8], value: &[u8]) -> bool {
+            match glob {
+                [] => value.is_empty(),
+                [b'*', rest @ ..] => (0..=value.len()).any(|skip| backtrack(rest, &value[skip..])),
+                [first, rest @ ..] => value.first() == Some(first) && backtrack(rest, &value[1..]),
+            }
+        }
+        let mut seed = 0xF117_E200_0000_0003;
+        for _ in 0..20_000 {
+            let glob = random_text(&mut seed, &["a", "é", "*"], 6);
+            let value = random_text(&mut seed, &["a", "é", "a"], 6);
+            let expected = backtrack(glob.as_bytes(), value.as_bytes());
+            assert_eq!(matches(&glob, &value), expected, "{glob} {value}");
+        }
+        // Backtracking would never finish this.
+        assert!(!matches(&("*a".repeat(250) + "*b*"), &"a".repeat(1_000)));
+    }
+
     /// Concatenates up to `count_max` pieces, chosen with an xorshift generator (Marsaglia 2003).
     fn random_text(seed: &mut u64, pieces: &[&str], count_max: usize) -> String {
         let mut next = || {
@@ -165,7 +257,7 @@ mod tests {
     #[test]
     fn any_text_is_rejected_or_round_trips() {
         let pieces = [
-            "=", "!", "!=", " ", "\r\n", "\0", "\u{feff}", "é", "role", "\"",
+            "=", "!", "!=", " ", "\r\n", "\0", "\u{feff}", "é", "role", "\"", "~", ",", "*",
         ];
         let mut seed = 0xF117_E200_0000_0001;
         let mut accepted = 0;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use http::Uri;
 
+use crate::filter::PATTERNS_BYTES_MAX;
 use crate::{Filter, Problem};
 
 pub(crate) struct Params {
@@ -26,6 +27,11 @@ impl Params {
                 query.others.insert(key.into_owned(), value.into_owned());
             }
         }
+        let patterns = query.filters.iter().filter(|filter| filter.is_pattern());
+        if patterns.map(|filter| filter.value().len()).sum::<usize>() > PATTERNS_BYTES_MAX {
+            let message = format!("the patterns together exceed {PATTERNS_BYTES_MAX} bytes");
+            return Err(Problem::bad_filter(message));
+        }
         Ok(query)
     }
 
@@ -40,5 +46,21 @@ impl Params {
             Some(key) => Err(Problem::bad_filter(format!("unknown parameter {key:?}"))),
             None => Ok(self.filters),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_need_no_encoding_and_share_one_limit() {
+        let parse = |count| {
+            let uri = format!("/?{}", "tag=role!~web,db*a&".repeat(count));
+            Params::from_uri(&uri.parse().expect("valid")).ok()
+        };
+        let filters = parse(64).expect("within the limit").filters;
+        assert_eq!(filters[0].to_string(), "role!~web,db*a");
+        assert!(parse(65).is_none());
     }
 }
