@@ -158,6 +158,15 @@ pub(crate) enum Action {
     /// Wait until enough members are alive, or until the agent is ready.
     #[cfg(unix)]
     Wait(client::WaitOptions),
+    /// Add seeds to a running agent, and report whether they respond.
+    #[cfg(unix)]
+    Join(client::JoinOptions),
+    /// Make a running agent leave the cluster gracefully and exit.
+    #[cfg(unix)]
+    Leave(client::ClientOptions),
+    /// Make a running agent reload its config file, tags and secret, and report any error.
+    #[cfg(unix)]
+    Reload(client::ClientOptions),
     #[cfg(not(unix))]
     #[command(name = "members", aliases = unix_only::COMMANDS, hide = true)]
     Client(unix_only::ClientOptions),
@@ -368,24 +377,36 @@ pub(crate) struct SecretOptions {
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "Exits with 1 if a member does not respond, lacks a secret, or does not encrypt with the first one."
+    after_help = "Without ADDR, exits with 1 unless the next step of a key rotation is safe. \
+                  With ADDR, exits with 1 if a member does not respond, lacks a secret, or does \
+                  not encrypt with the first one."
 )]
 pub(crate) struct KeysOptions {
-    /// Members to check, as HOST or HOST:PORT. Every address of a host name is checked.
-    #[arg(value_name = "ADDR", required = true)]
+    /// Members to check, as HOST or HOST:PORT. Every address of a host name is checked. If omitted,
+    /// the local agent asks all members, and the step of the rotation is shown.
+    #[arg(value_name = "ADDR", required = cfg!(not(unix)))]
+    #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) members: Vec<String>,
 
     /// File with the secrets, one per line. The default is the same as for `run`.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "members")]
+    #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) secret_file: Option<PathBuf>,
 
     /// Cluster name, if the members use one.
-    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", requires = "members")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) cluster: Option<String>,
 
     /// Transport of the members, as for `run`. Over TCP they respond by connecting to this host.
-    #[arg(long, value_name = "LIST", default_value_t)]
+    #[arg(long, value_name = "LIST", default_value_t, requires = "members")]
+    #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) transport: Transports,
+
+    #[cfg(unix)]
+    #[command(flatten)]
+    pub(crate) client: client::ClientOptions,
 }
 
 #[cfg(test)]
@@ -410,6 +431,15 @@ mod tests {
     #[test]
     fn clap_definition_is_consistent() {
         Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn keys_never_ignores_an_option_for_probing() {
+        let parses = |line: &str| Arguments::try_parse_from(line.split(' ')).is_ok();
+        assert!(parses("foca-agent keys --cluster c a:1"));
+        assert!(!parses("foca-agent keys --cluster c"));
+        assert!(!parses("foca-agent keys --secret-file f --json"));
+        assert_eq!(parses("foca-agent keys --json"), cfg!(unix));
     }
 
     #[test]

@@ -8,6 +8,25 @@ use clap::Args;
 use crate::tags::parse::parse_tag;
 use crate::util::time::parse_time;
 
+const FILTER_HELP: &str = "Select members by name, address or tag: role=web, role!=web, drain= for \
+    an unset tag, role~web,db for alternatives, and 'name~web*' or 'name!~web*' for patterns";
+
+/// The types of the events in the agent's history.
+const EVENT_TYPES: [&str; 12] = [
+    "up",
+    "suspect",
+    "refuted",
+    "down",
+    "left",
+    "restarted",
+    "replaced",
+    "tags",
+    "silent",
+    "user",
+    "accused",
+    "stalled",
+];
+
 // Options shared by all client commands. A doc comment would replace each command's description.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ClientOptions {
@@ -23,13 +42,16 @@ pub(crate) struct ClientOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct MembersOptions {
-    /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
-    #[arg(value_name = "FILTER")]
+    #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
     /// Include members that have left.
     #[arg(long)]
     pub(crate) all: bool,
+
+    /// List only members in one of these comma-separated states.
+    #[arg(long, value_delimiter = ',', value_parser = ["alive", "suspect", "down", "left"])]
+    pub(crate) state: Vec<String>,
 
     #[command(flatten)]
     pub(crate) client: ClientOptions,
@@ -37,9 +59,12 @@ pub(crate) struct MembersOptions {
 
 #[derive(Args, Debug)]
 pub(crate) struct LogOptions {
-    /// Select members by tag (role=web, role!=web), name or address.
-    #[arg(value_name = "FILTER")]
+    #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
+
+    /// Show only events of these comma-separated types.
+    #[arg(long = "type", value_name = "TYPE", value_delimiter = ',', value_parser = EVENT_TYPES)]
+    pub(crate) types: Vec<String>,
 
     /// Show only events newer than this, such as 10m, 2h or 1d.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
@@ -67,8 +92,7 @@ pub(crate) struct InfoOptions {
 #[derive(Args, Debug)]
 #[command(after_help = "Exits with 1 if a member does not respond.")]
 pub(crate) struct PingOptions {
-    /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
-    #[arg(value_name = "FILTER")]
+    #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
     #[command(flatten)]
@@ -82,8 +106,7 @@ pub(crate) struct QueryOptions {
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
 
-    /// Select members by tag (role=web, role!=web, or drain= for an unset tag), name or address.
-    #[arg(value_name = "FILTER")]
+    #[arg(value_name = "FILTER", help = FILTER_HELP)]
     pub(crate) selectors: Vec<String>,
 
     /// Payload to send with the query.
@@ -160,6 +183,17 @@ pub(crate) struct WaitOptions {
     /// How long to wait, such as 10s or 5m.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) timeout: Option<Duration>,
+
+    #[command(flatten)]
+    pub(crate) client: ClientOptions,
+}
+
+#[derive(Args, Debug)]
+#[command(after_help = "Exits with 1 if no seed responds within 5 s. The agent keeps retrying.")]
+pub(crate) struct JoinOptions {
+    /// Seeds to add, as HOST, HOST:PORT or dnssrv+NAME.
+    #[arg(value_name = "ADDR", required = true)]
+    pub(crate) seeds: Vec<String>,
 
     #[command(flatten)]
     pub(crate) client: ClientOptions,

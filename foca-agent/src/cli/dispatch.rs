@@ -69,6 +69,16 @@ fn execute(action: Action) -> Result<(), Failure> {
         Action::Tags(options) => commands::tags::tags(&options),
         #[cfg(unix)]
         Action::Wait(options) => commands::wait::wait(&options),
+        #[cfg(unix)]
+        Action::Join(options) => commands::join::join(&options),
+        #[cfg(unix)]
+        Action::Leave(options) => commands::leave::leave(&options),
+        #[cfg(unix)]
+        Action::Reload(options) => commands::reload::reload(&options),
+        #[cfg(unix)]
+        Action::Keys(options) if options.members.is_empty() => {
+            commands::keys_cluster::cluster_keys(&options.client)
+        }
         #[cfg(not(unix))]
         Action::Client(_) => Err(crate::cli::unix_only::client_failure()),
         Action::Secret(options) => new_secret(options.file.as_deref()),

@@ -8,8 +8,8 @@ use clap::Args;
 use crate::Failure;
 
 /// The client commands other than `members`.
-pub(crate) const COMMANDS: [&str; 8] = [
-    "log", "info", "ping", "query", "event", "forget", "tags", "wait",
+pub(crate) const COMMANDS: [&str; 11] = [
+    "log", "info", "ping", "query", "event", "forget", "tags", "wait", "join", "leave", "reload",
 ];
 
 #[derive(Args, Debug)]

@@ -146,6 +146,11 @@ impl Agent {
         Ok(text)
     }
 
+    /// Returns whether a process listens on the control socket.
+    pub(crate) fn is_listening(&self) -> bool {
+        control::connect(&self.path, DISCOVERY_TIMEOUT).is_ok()
+    }
+
     /// Fetches the agent's own status.
     pub(crate) fn info(&self) -> Result<Info, Failure> {
         parse(&self.request_text("GET /v1/info", "")?)
@@ -254,6 +259,17 @@ fn error_from_response(text: &str) -> Failure {
                     .to_owned(),
             ),
             "unknown_member" | "ambiguous_member" => Failure::WhichMember(error.message),
+            _ if error.message.contains("unknown field `") && error.code != "bad_config" => {
+                Failure::Running(format!(
+                    "the running agent is a different version: {}",
+                    error.message
+                ))
+            }
+            // How version 0.1.0 rejects a filter without `=`.
+            "bad_filter" if error.message.ends_with("KEY!=VALUE") => Failure::Running(
+                "the running agent is an older version and does not support `~` in filters"
+                    .to_owned(),
+            ),
             _ => Failure::Running(error.message),
         },
         Err(_) => Failure::Running(format!("the agent rejected the request: {}", text.trim())),
@@ -269,6 +285,17 @@ pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn agent_without_patterns_is_reported_as_old() {
+        let response =
+            r#"{"error":{"code":"bad_filter","message":"expected KEY=VALUE or KEY!=VALUE"}}"#;
+        assert!(
+            error_from_response(response)
+                .to_string()
+                .contains("older version")
+        );
+    }
 
     #[test]
     fn permission_error_is_not_reported_as_a_missing_agent() {

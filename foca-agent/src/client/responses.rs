@@ -32,8 +32,8 @@ pub(crate) struct QueryOutcome {
 
 impl Query<'_> {
     /// Checks the filters against the members, and returns the body of the request.
-    fn request_body(&self, members: &[Member]) -> Result<Value, Failure> {
-        let selector = Selector::parse(self.selectors)?;
+    fn request_body(&self, agent: &Agent, members: &[Member]) -> Result<Value, Failure> {
+        let selector = Selector::parse(self.selectors, agent)?;
         reject_split_filter(self.selectors, members)?;
         // The agent checks too, but it may be older than this command.
         for finding in selector.check_filters(members) {
@@ -53,7 +53,7 @@ impl Query<'_> {
 
     /// Returns one line of JSON per target, without sending the query.
     pub(crate) fn dry_run(&self, agent: &Agent) -> Result<String, Failure> {
-        let mut body = self.request_body(&agent.current_members()?)?;
+        let mut body = self.request_body(agent, &agent.current_members()?)?;
         // An agent that does not know this field rejects the request.
         body["dry_run"] = true.into();
         agent.request_text("POST /v1/query", &body.to_string())
@@ -66,7 +66,7 @@ impl Query<'_> {
         mut on_response: impl FnMut(&str, &Response) -> Result<(), Failure>,
     ) -> Result<QueryOutcome, Failure> {
         let members = agent.current_members()?;
-        let body = self.request_body(&members)?;
+        let body = self.request_body(agent, &members)?;
         let stopped =
             |error| Failure::NoAgent(format!("incomplete response from the agent: {error}"));
         let shared = shared_names(&members);

@@ -61,6 +61,12 @@ pub(crate) struct Member {
     pub(crate) since: f64,
 }
 
+impl Member {
+    pub(crate) fn iter_tags(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.tags.iter().map(|(key, value)| (&**key, &**value))
+    }
+}
+
 /// The address and name of a member. The name is empty if it has none.
 #[derive(Debug, Deserialize, PartialEq, Serialize)]
 pub(crate) struct MemberRef {
@@ -104,6 +110,8 @@ pub(crate) struct Response {
     pub(crate) code: Option<u8>,
     #[serde(rename = "answer")]
     pub(crate) output: Option<String>,
+    /// The end of a failed handler's stderr.
+    pub(crate) stderr: Option<String>,
     /// Machine-readable reason for a missing response. `message` is the human-readable one.
     pub(crate) error: Option<String>,
     pub(crate) message: Option<String>,

@@ -6,8 +6,9 @@ use foca_http::Filter;
 use form_urlencoded::Serializer;
 
 use crate::Failure;
+use crate::client::connection::Agent;
 use crate::client::schema::Member;
-use crate::control::filter_check::{Finding, check_filters};
+use crate::control::filter_check::{Finding, check_filters, explain_no_match};
 use crate::util::names::is_name_of;
 
 pub(crate) struct Selector<'a> {
@@ -16,9 +17,19 @@ pub(crate) struct Selector<'a> {
 }
 
 impl<'a> Selector<'a> {
-    pub(crate) fn parse(args: &'a [String]) -> Result<Self, Failure> {
+    /// Separates filters from names. A name may contain `~`, so `agent` is asked about such words.
+    pub(crate) fn parse(args: &'a [String], agent: &Agent) -> Result<Self, Failure> {
+        let members = match args
+            .iter()
+            .any(|arg| arg.contains('~') && !arg.contains('='))
+        {
+            true => agent.all_members()?,
+            false => Vec::new(),
+        };
+        let is_name = |arg: &str| members.iter().any(|member| member.name == arg);
+        let is_filter = |arg: &&str| arg.contains('=') || arg.contains('~') && !is_name(arg);
         let args = args.iter().map(String::as_str);
-        let (filters, names): (Vec<&str>, Vec<&str>) = args.partition(|arg| arg.contains('='));
+        let (filters, names): (Vec<&str>, Vec<&str>) = args.partition(is_filter);
         let filters: Result<_, _> = filters.into_iter().map(Filter::read).collect();
         Ok(Self {
             filters: filters.map_err(Failure::Running)?,
@@ -32,10 +43,16 @@ impl<'a> Selector<'a> {
     }
 
     pub(crate) fn check_filters(&self, members: &[Member]) -> Vec<Finding> {
-        let tags = members
-            .iter()
-            .map(|member| member.tags.iter().map(|(key, value)| (&**key, &**value)));
-        check_filters(&self.filters, tags)
+        check_filters(&self.filters, members.iter().map(Member::iter_tags))
+    }
+
+    /// Returns `message`, or a correction if a filter uses the syntax of another tool.
+    pub(crate) fn explain_no_match(&self, message: &str, members: &[Member]) -> String {
+        explain_no_match(
+            message,
+            &self.filters,
+            members.iter().map(Member::iter_tags),
+        )
     }
 
     /// Builds a `GET` request for `path`, with `parameters` and the filters as its query string.

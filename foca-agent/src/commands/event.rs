@@ -50,7 +50,9 @@ fn looks_like_filter(payload: &str) -> bool {
         let is_base64 = payload.len().is_multiple_of(4)
             && payload.ends_with('=')
             && payload.contains(|char: char| char.is_ascii_uppercase());
-        filter.key().chars().all(is_key) && !is_base64
+        // Such as 1.0~rc1.
+        let is_version = filter.is_pattern() && !payload.contains(['!', ',', '*']);
+        filter.key().chars().all(is_key) && !is_base64 && !is_version
     })
 }
 
@@ -60,13 +62,20 @@ mod tests {
 
     #[test]
     fn detects_payloads_that_look_like_filters() {
-        for payload in ["role=web", "role != db", "drain=", "app.io/tier=a"] {
+        for payload in [
+            "role=web",
+            "role != db",
+            "drain=",
+            "app.io/tier=a",
+            "role~web,db",
+        ] {
             assert!(looks_like_filter(payload), "{payload}");
         }
         for payload in [
             "",
             "-",
             "v2",
+            "1.0~rc1",
             "YQ==",
             "https://a/?b=c",
             r#"{"a":"b=c"}"#,

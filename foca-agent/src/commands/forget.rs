@@ -11,7 +11,8 @@ use crate::client::selector::Selector;
 use crate::util::names::with_name;
 
 pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
-    let selector = Selector::parse(&options.selectors)?;
+    let agent = Agent::find(&options.client)?;
+    let selector = Selector::parse(&options.selectors, &agent)?;
     let body = match selector.names.first() {
         None => json!({"tag": selector.filter_texts(), "state": options.state}),
         Some(member) if options.selectors.len() == 1 && options.state.is_none() => {
@@ -24,7 +25,6 @@ pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
             )));
         }
     };
-    let agent = Agent::find(&options.client)?;
     let response = agent.request_text("POST /v1/forget", &body.to_string())?;
     if options.client.json {
         print_json(&response)?;

@@ -22,7 +22,8 @@ use crate::util::time::date;
 const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
 
 pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
-    let selector = Selector::parse(&options.selectors)?;
+    let agent = Agent::find(&options.client)?;
+    let selector = Selector::parse(&options.selectors, &agent)?;
     let print = if options.client.json {
         print_json
     } else {
@@ -33,10 +34,16 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     let follow = options.follow.to_string();
     let route = selector.route("/v1/events", &[("since", &since), ("follow", &follow)]);
     let mut history = String::new();
-    read(&Agent::find(&options.client)?, &route, |data, entry| {
+    read(&agent, &route, |data, entry| {
         let is_selected =
             |member_ref: &MemberRef| selector.matches_name(&member_ref.name, &member_ref.addr);
-        if !entry.member.as_ref().is_none_or(is_selected) {
+        let has_type = options.types.is_empty() || options.types.contains(&entry.event);
+        // An entry without a member reports a gap, which may hide any event.
+        if entry
+            .member
+            .as_ref()
+            .is_some_and(|member| !has_type || !is_selected(member))
+        {
             return Ok(());
         }
         let line = match options.client.json {
@@ -58,8 +65,13 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
     if history.is_empty() && !options.selectors.is_empty() {
         // The name may be misspelt.
         let when = options.since.map_or("", |_| " in that time");
+        let what = if options.types.is_empty() {
+            "nothing"
+        } else {
+            "no such event"
+        };
         note(format!(
-            "nothing happened to {}{when}",
+            "{what} happened to {}{when}",
             options.selectors.join(" ")
         ));
     }
@@ -175,6 +187,7 @@ mod tests {
         let read = |follow| {
             log(&LogOptions {
                 selectors: Vec::new(),
+                types: Vec::new(),
                 since: None,
                 follow,
                 client: ClientOptions {

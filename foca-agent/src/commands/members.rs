@@ -1,5 +1,7 @@
 //! `foca-agent members`: the member list.
 
+use std::io::{IsTerminal as _, stdout};
+
 use serde_json::Value;
 
 use crate::Failure;
@@ -15,8 +17,8 @@ use crate::util::names::{
 use crate::util::time::{age, now};
 
 pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
-    let selector = Selector::parse(&options.selectors)?;
     let agent = Agent::find(&options.client)?;
+    let selector = Selector::parse(&options.selectors, &agent)?;
     if selector.filters.iter().any(|filter| filter.accepts(|_| "")) {
         // A mistaken filter is harmless in a listing, but a script may act on the result.
         let members = agent.all_members()?;
@@ -26,7 +28,9 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
             .filter(|finding| finding.is_error())
             .for_each(warn);
     }
-    let states: &[_] = if options.all {
+    // `--state` is applied here, to tell a misspelt filter from one whose members are all healthy.
+    let includes_left = options.all || !options.state.is_empty();
+    let states: &[_] = if includes_left {
         &[]
     } else {
         &[("state", "alive,suspect,down")]
@@ -38,7 +42,7 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
         .iter()
         .map(|member| (&*member.name, &*member.addr));
     if let Some(word) = selector.first_unknown_name(known) {
-        return Err(Failure::WhichMember(match options.all {
+        return Err(Failure::WhichMember(match includes_left {
             _ if !selector.filters.is_empty() => {
                 format!("{} and has such tags", unknown_name(word))
             }
@@ -46,37 +50,48 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
             false => unknown_current_member(word),
         }));
     }
+    let is_unmatched = list.members.is_empty() && !selector.filters.is_empty();
+    let is_selected = |name: &str, addr: &str, state: &str| {
+        let has_state =
+            options.state.is_empty() || options.state.iter().any(|other| other == state);
+        has_state && selector.matches_name(name, addr)
+    };
     list.members
-        .retain(|member| selector.matches_name(&member.name, &member.addr));
+        .retain(|member| is_selected(&member.name, &member.addr, &member.state));
     match options.client.json {
-        true if !selector.has_names() => print_json(&text)?,
-        true => print_json(&format!("{}\n", filter_json(&text, &selector)?))?,
-        false => print_text(&table(&list.members, now()))?,
+        true if !selector.has_names() && options.state.is_empty() => print_json(&text)?,
+        true => print_json(&format!("{}\n", filter_json(&text, is_selected)?))?,
+        false => print_text(&table(&list.members, now(), stdout().is_terminal()))?,
+    }
+    if !is_unmatched {
+        return Ok(());
     }
     // A misspelt filter must not look like success.
-    match list.members.is_empty() && !selector.filters.is_empty() {
-        true => Err(Failure::WhichMember(match options.all {
-            true => NO_FILTER_MATCH.to_owned(),
-            false => NO_FILTER_MATCH.to_owned() + LEFT_MEMBERS_HINT,
-        })),
-        false => Ok(()),
-    }
+    let hint = if includes_left { "" } else { LEFT_MEMBERS_HINT };
+    let message = format!("{NO_FILTER_MATCH}{hint}");
+    Err(Failure::WhichMember(
+        selector.explain_no_match(&message, &agent.all_members()?),
+    ))
 }
 
-/// Removes the members that are not selected by name from the agent's JSON response.
-fn filter_json(text: &str, selector: &Selector<'_>) -> Result<Value, Failure> {
+/// Keeps the members of the agent's JSON response whose name, address and state are selected.
+fn filter_json(
+    text: &str,
+    is_selected: impl Fn(&str, &str, &str) -> bool,
+) -> Result<Value, Failure> {
     let mut list: Value = parse(text)?;
     if let Some(members) = list["members"].as_array_mut() {
-        let field = |member: &Value, key| member[key].as_str().unwrap_or_default().to_owned();
-        members
-            .retain(|member| selector.matches_name(&field(member, "name"), &field(member, "addr")));
+        members.retain(|member| {
+            let field = |key| member[key].as_str().unwrap_or_default();
+            is_selected(field("name"), field("addr"), field("state"))
+        });
     }
     Ok(list)
 }
 
 /// Renders one line per member: name, address, state, time in that state, and tags. The first three
 /// columns match `serf members`.
-fn table(members: &[Member], now: f64) -> String {
+fn table(members: &[Member], now: f64, has_header: bool) -> String {
     let row = |member: &Member| {
         [
             called(&member.name, &member.addr).to_owned(),
@@ -86,7 +101,13 @@ fn table(members: &[Member], now: f64) -> String {
             tags(&member.tags),
         ]
     };
-    let rows: Vec<[String; 5]> = members.iter().map(row).collect();
+    let mut rows: Vec<[String; 5]> = members.iter().map(row).collect();
+    if has_header && !rows.is_empty() {
+        rows.insert(
+            0,
+            ["NAME", "ADDRESS", "STATE", "AGE", "TAGS"].map(str::to_owned),
+        );
+    }
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
     let widths = [0, 1, 2, 3].map(|column| width(column).unwrap_or_default());
     let mut lines = String::new();
@@ -129,8 +150,12 @@ mod tests {
         let expected = "db1             10.0.0.1:7946   alive    3d   role=db zone=a\n\
                         10.0.0.12:7946  10.0.0.12:7946  suspect  100s\n";
         assert_eq!(
-            table(&members, 259_200.0),
+            table(&members, 259_200.0, false),
             expected.replace("100s", "1m").replace("3d   ", "3d  ")
         );
+        let expected = "NAME  ADDRESS        STATE  AGE  TAGS\n\
+                        db1   10.0.0.1:7946  alive  3d   role=db zone=a\n";
+        assert_eq!(table(&members[..1], 259_200.0, true), expected);
+        assert_eq!(table(&[], 0.0, true), "");
     }
 }

@@ -11,7 +11,13 @@ pub(crate) mod forget;
 pub(crate) mod info;
 #[cfg(unix)]
 pub(crate) mod info_member;
+#[cfg(unix)]
+pub(crate) mod join;
 pub(crate) mod keys;
+#[cfg(unix)]
+pub(crate) mod keys_cluster;
+#[cfg(unix)]
+pub(crate) mod leave;
 #[cfg(unix)]
 pub(crate) mod log;
 pub(crate) mod man;
@@ -21,6 +27,8 @@ pub(crate) mod members;
 pub(crate) mod ping;
 #[cfg(unix)]
 pub(crate) mod query;
+#[cfg(unix)]
+pub(crate) mod reload;
 pub(crate) mod run;
 #[cfg(unix)]
 pub(crate) mod tags;

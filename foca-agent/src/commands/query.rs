@@ -3,7 +3,7 @@
 use crate::Failure;
 use crate::cli::client_args::QueryOptions;
 use crate::client::connection::{Agent, parse};
-use crate::client::output::{print_json, print_text};
+use crate::client::output::{note, print_json, print_text};
 use crate::client::responses::Query;
 use crate::client::schema::{Response, Target};
 
@@ -27,7 +27,17 @@ pub(crate) fn query(options: &QueryOptions) -> Result<(), Failure> {
     }
     let print = |line: &str, response: &Response| match options.client.json {
         true => print_json(&format!("{line}\n")),
-        false => print_text(&describe(response)),
+        false => {
+            // On stderr, so that scripts read only the handler's stdout.
+            for line in response.stderr.iter().flat_map(|text| text.lines()) {
+                note(format_args!(
+                    "{}: {}",
+                    response.member.label(),
+                    line.replace('\t', " ")
+                ));
+            }
+            print_text(&describe(response))
+        }
     };
     query.send(&agent, print)?.check()
 }

@@ -13,6 +13,7 @@ use crate::daemon::event_log::EventLog;
 use crate::daemon::lifecycle::run_until_signal;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
+use crate::daemon::requests::Requests;
 use crate::daemon::services::Services;
 use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
@@ -87,6 +88,7 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         handle: node.handle.clone(),
         options: Arc::new(options.clone()),
         tags: LocalTags::new(&node.handle, startup.layers),
+        requests: Arc::new(Requests::new()),
         has_secret: rotation.is_some(),
     };
     let services = Services::start(context, files, listeners, hangups, rotation)?;

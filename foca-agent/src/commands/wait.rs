@@ -54,7 +54,7 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
             Err(_) => (1, &options.selectors[..]),
         },
     };
-    let selector = Selector::parse(args)?;
+    let selector = Selector::parse(args, &agent)?;
     let members = agent.fetch_members(&selector.route("/v1/members", &[("state", "alive")]))?;
     let alive = members
         .iter()

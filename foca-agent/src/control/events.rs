@@ -8,7 +8,7 @@ use foca_runtime_tokio::{EventError, Handle, MemberView, NamedEvent, NodeId, Sta
 use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 
-use crate::control::filter_check::check_filters;
+use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::query::{MemberRef, parse_filters};
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::daemon::forget::{address_event, forget, member_events};
@@ -170,10 +170,9 @@ fn forget_matching(
 ) -> Result<Removal, Problem> {
     let filters = parse_filters(filters)?;
     let roster: Vec<_> = handle.view().roster().collect();
+    let tags = roster.iter().map(|member| member.iter_tags());
     // Stricter than a query, because forgetting every departed member would hide real crashes.
-    if let Some(finding) =
-        check_filters(&filters, roster.iter().map(|member| member.iter_tags())).first()
-    {
+    if let Some(finding) = check_filters(&filters, tags.clone()).first() {
         return Err(bad_request("bad_filter", finding.to_string()));
     }
     let has_state = |member: State| match state {
@@ -182,12 +181,17 @@ fn forget_matching(
         None => !member.is_active(),
     };
     let members: Vec<_> = roster
-        .into_iter()
+        .iter()
         .filter(|member| has_state(member.state) && Filter::all_match(&filters, member))
+        .cloned()
         .collect();
     match members.len() {
         // A misspelt filter must not look like success.
-        0 => Err(unknown_member("no departed member matches")),
+        0 => Err(unknown_member(explain_no_match(
+            "no departed member matches",
+            &filters,
+            tags,
+        ))),
         _ => Ok(Removal::new(&members)),
     }
 }

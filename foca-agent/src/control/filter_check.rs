@@ -56,11 +56,13 @@ impl fmt::Display for Finding {
         } else {
             "matches"
         };
-        let operator = if self.filter.is_negated() { "!=" } else { "=" };
+        if self.filter.is_pattern() && self.filter.value().contains(',') {
+            write!(f, "a part of ")?;
+        }
         write!(f, "the filter {filter:?} {verb} no member: ")?;
         match &self.cause {
             Cause::State => f.write_str(
-                "filters match tags, and the state is not a tag; `foca-agent members` shows it",
+                "filters match tags, and the state is not a tag; use `foca-agent members --state`",
             ),
             Cause::MisspeltKey(known) => write!(
                 f,
@@ -68,14 +70,58 @@ impl fmt::Display for Finding {
             ),
             Cause::DecoratedValue(known) => write!(
                 f,
-                "values are literal and case-sensitive, one per filter; did you mean {:?}? \
-                 If not, remove the filter",
-                format!("{key}{operator}{known}")
+                "`=` takes one literal value, `~` a list such as web,db*, and case matters; did \
+                 you mean {:?}? If not, remove the filter",
+                suggest(&self.filter, known)
             ),
             Cause::UnknownKey => write!(f, "no member has the tag {key:?}"),
             Cause::SimilarValue(known) => write!(f, "did you mean the value {known:?}?"),
         }
     }
+}
+
+/// Rewrites a filter whose value was probably meant to match `known`.
+fn suggest(filter: &Filter, known: &str) -> String {
+    let key = filter.key();
+    let not = if filter.is_negated() { "!" } else { "" };
+    let globs = filter.value().split([',', '|']).map(to_glob).map(|glob| {
+        match glob.eq_ignore_ascii_case(known) {
+            true => known.to_owned(),
+            false => glob,
+        }
+    });
+    let globs = Vec::from_iter(globs).join(",");
+    match globs.contains([',', '*']) && glob_matches(&globs, known) {
+        true => format!("{key}{not}~{globs}"),
+        false => format!("{key}{not}={known}"),
+    }
+}
+
+/// Strips quotes and the pattern syntax of other tools from one item of a list.
+fn to_glob(item: &str) -> String {
+    item.trim_matches(|char| PUNCTUATION.contains(char))
+        .replace(".*", "*")
+}
+
+fn glob_matches(globs: &str, value: &str) -> bool {
+    let filter = format!("key~{globs}").parse::<Filter>();
+    filter.is_ok_and(|filter| filter.is_pattern() && filter.accepts(|_| value))
+}
+
+/// Returns the error message for filters that match no member, with the correct syntax if one of
+/// them uses that of another tool.
+pub(crate) fn explain_no_match<'a>(
+    message: &str,
+    filters: &[Filter],
+    members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
+) -> String {
+    let findings = check_handler_filters(filters, members);
+    let is_syntax =
+        |finding: &&Finding| matches!(finding.cause, Cause::State | Cause::DecoratedValue(_));
+    findings
+        .iter()
+        .find(is_syntax)
+        .map_or_else(|| message.to_owned(), ToString::to_string)
 }
 
 /// Returns the filters that seem to select every member by mistake, given the tags of all members.
@@ -132,11 +178,20 @@ fn diagnose<'a>(
     if value.is_empty() || values.contains(value) {
         return None;
     }
-    if let Some(known) = values.iter().find(|known| is_decorated(value, known)) {
-        return Some(Cause::DecoratedValue((*known).to_owned()));
-    }
-    let similar = values.iter().find(|known| is_near_miss(value, known))?;
-    Some(Cause::SimilarValue((*similar).to_owned()))
+    let is_unused = |glob: &&str| !values.iter().any(|known| glob_matches(glob, known));
+    let unused: Vec<&str> = match filter.is_pattern() {
+        true => value.split(',').map(str::trim).filter(is_unused).collect(),
+        false => vec![value],
+    };
+    let find = |is_like: fn(&str, &str) -> bool| {
+        let is_meant = |known: &&&str| unused.iter().any(|typed| is_like(typed, known));
+        values
+            .iter()
+            .find(is_meant)
+            .map(|known| (*known).to_owned())
+    };
+    let decorated = find(is_decorated).map(Cause::DecoratedValue);
+    decorated.or_else(|| find(is_near_miss).map(Cause::SimilarValue))
 }
 
 /// Returns whether two words differ only in case, punctuation and one edit (two in long words).
@@ -165,11 +220,8 @@ fn is_decorated(typed: &str, known: &str) -> bool {
     let has_second_filter = typed.contains('=');
     let items = typed.split(|char| matches!(char, ',' | '|') || char == ' ' && has_second_filter);
     items.chain([&*typed]).any(|item| {
-        let item = item.trim_matches(|char| PUNCTUATION.contains(char));
-        match item.strip_suffix('*') {
-            Some(prefix) => known.starts_with(prefix.trim_end_matches('.')),
-            None => !item.is_empty() && item == known,
-        }
+        let glob = to_glob(item);
+        !glob.is_empty() && glob == known || glob.contains('*') && glob_matches(&glob, &known)
     })
 }
 
@@ -235,6 +287,30 @@ mod tests {
             assert!(finding.is_error(), "{value}");
             assert_eq!(finding.cause, Cause::DecoratedValue("db".to_owned()));
         }
+    }
+
+    #[test]
+    fn errors_suggest_a_filter_that_passes_the_check() {
+        for (typed, meant) in [
+            ("role!=db,cache", "role!~db,cache"),
+            ("role!=(cache|DB)", "role!~cache,db"),
+            ("role!=~d.*", "role!~d*"),
+            ("role!=*eb", "role!~*eb"),
+            ("role!=db dc=a", "role!=db"),
+            ("role!~db|web", "role!~db,web"),
+            ("role!~web,DB", "role!~web,db"),
+            ("role!~D*", "role!=db"),
+        ] {
+            let finding = check(typed).expect(typed);
+            assert!(finding.is_error(), "{typed}");
+            assert!(
+                finding.to_string().contains(&format!("mean {meant:?}?")),
+                "{finding}"
+            );
+            assert!(check(meant).is_none(), "{meant}");
+        }
+        assert!(check("rol!~db*").expect("a misspelt key").is_error());
+        assert!(!check("role!~db,wbe").expect("a near miss").is_error());
     }
 
     #[test]

@@ -5,6 +5,8 @@
 pub(crate) mod directory;
 mod events;
 pub(crate) mod filter_check;
+pub(crate) mod join;
+mod lifecycle;
 mod listener;
 mod query;
 pub(crate) mod request;
@@ -107,6 +109,7 @@ impl Control {
             service,
             tags: context.tags,
             handle: context.handle,
+            requests: context.requests,
         };
         serve(listener, routes, limits, rejections).await;
     }

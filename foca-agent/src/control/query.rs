@@ -18,8 +18,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::control::filter_check::check_filters;
+use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
+use crate::handlers::stderr::split_stderr;
 use crate::util::names::{NO_FILTER_MATCH, matches_member, truncated, unknown_current_member};
 
 /// Concurrent requests per query. Keeps the total of all queries below the runtime's limit on
@@ -112,7 +113,8 @@ impl QueryRequest {
             .roster()
             .filter(|member| member.state != State::Left)
             .collect();
-        let findings = check_filters(&filters, members.iter().map(|member| member.iter_tags()));
+        let tags = members.iter().map(|member| member.iter_tags());
+        let findings = check_filters(&filters, tags.clone());
         if let Some(finding) = findings.iter().find(|finding| finding.is_error()) {
             return Err(bad_request("bad_filter", finding.to_string()));
         }
@@ -124,7 +126,7 @@ impl QueryRequest {
         if let Some(selector) = self.member.iter().find(is_unknown) {
             return Err(unknown_member(unknown_current_member(selector)));
         }
-        let is_selected = |member: &Arc<MemberView<NodeId>>| {
+        let is_selected = |member: &&Arc<MemberView<NodeId>>| {
             let is_named = self.member.is_empty()
                 || self
                     .member
@@ -132,10 +134,14 @@ impl QueryRequest {
                     .any(|selector| matches_member(selector, member));
             is_named && Filter::all_match(&filters, member)
         };
-        let selected: Vec<_> = members.into_iter().filter(is_selected).collect();
+        let selected: Vec<_> = members.iter().filter(is_selected).cloned().collect();
         match selected.is_empty() {
             // A misspelt filter must not look like success.
-            true => Err(unknown_member(NO_FILTER_MATCH)),
+            true => Err(unknown_member(explain_no_match(
+                NO_FILTER_MATCH,
+                &filters,
+                tags,
+            ))),
             false => Ok(Targets {
                 members: selected,
                 warnings: findings.iter().map(ToString::to_string).collect(),
@@ -246,6 +252,8 @@ enum Outcome {
     Response {
         code: u8,
         answer: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        stderr: Option<String>,
     },
     NoResponse {
         error: &'static str,
@@ -278,13 +286,22 @@ async fn query_member(
 
 impl Outcome {
     fn from_response(code: u8, text: &[u8]) -> Self {
-        // A bare CR would let the response overwrite the line that names its sender.
         let text = String::from_utf8_lossy(text);
+        let (text, stderr) = match code {
+            0 => (&*text, None),
+            _ => split_stderr(&text),
+        };
+        let stderr = stderr.map(|text| replace_controls(text, &['\n', '\t']).into_owned());
+        // A bare CR would let the response overwrite the line that names its sender.
         let lines = text
             .split("\r\n")
             .map(|line| replace_controls(line, &['\n', '\t']));
         let answer = Vec::from_iter(lines).join("\r\n");
-        Self::Response { code, answer }
+        Self::Response {
+            code,
+            answer,
+            stderr,
+        }
     }
 
     fn from_error(cause: &QueryError, query: &QueryRequest, time_limit: Duration) -> Self {

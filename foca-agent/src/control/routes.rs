@@ -1,8 +1,8 @@
 //! The router of the control socket: the read-only HTTP API plus the `POST` routes.
 
 use std::convert::Infallible;
-use std::future::ready;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -15,8 +15,11 @@ use tower_service::Service;
 use tracing::info;
 
 use crate::control::events::{post_event, post_forget};
+use crate::control::join::post_join;
+use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
 use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
+use crate::daemon::requests::Requests;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
@@ -28,6 +31,23 @@ pub(crate) struct Routes {
     pub(crate) service: StatusService,
     pub(crate) tags: LocalTags,
     pub(crate) handle: Handle,
+    pub(crate) requests: Arc<Requests>,
+}
+
+impl Routes {
+    async fn post(&self, request: &Request<Bytes>) -> Option<Result<Response<Body>, Problem>> {
+        let body = request.body();
+        Some(match request.uri().path() {
+            "/v1/event" => post_event(&self.handle, body),
+            "/v1/forget" => post_forget(&self.handle, body),
+            "/v1/join" => post_join(&self.handle, body).await,
+            "/v1/leave" => post_leave(&self.requests).await,
+            "/v1/query" => query(&self.handle, body),
+            "/v1/reload" => post_reload(&self.requests).await,
+            "/v1/tags" => set_tags(&self.tags, body).await,
+            _ => return None,
+        })
+    }
 }
 
 /// Changes the tags of this agent, and responds with all of them once the state file is durable.
@@ -92,20 +112,14 @@ impl Service<Request<Bytes>> for Routes {
     }
 
     fn call(&mut self, request: Request<Bytes>) -> Self::Future {
-        let body = request.body();
-        let response = match (request.method(), request.uri().path()) {
-            (&Method::POST, "/v1/event") => post_event(&self.handle, body),
-            (&Method::POST, "/v1/forget") => post_forget(&self.handle, body),
-            (&Method::POST, "/v1/query") => query(&self.handle, body),
-            (&Method::POST, "/v1/tags") => {
-                let tags = self.tags.clone();
-                return Box::pin(async move {
-                    let response = set_tags(&tags, request.body()).await;
-                    Ok(response.unwrap_or_else(Response::from))
-                });
+        let mut routes = self.clone();
+        Box::pin(async move {
+            if request.method() == Method::POST
+                && let Some(response) = routes.post(&request).await
+            {
+                return Ok(response.unwrap_or_else(Response::from));
             }
-            _ => return Box::pin(self.service.call(request)),
-        };
-        Box::pin(ready(Ok(response.unwrap_or_else(Response::from))))
+            routes.service.call(request).await
+        })
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use foca_runtime_tokio::Handle;
 
 use crate::cli::args::AgentOptions;
+use crate::daemon::requests::Requests;
 use crate::tags::overrides::LocalTags;
 
 /// The node, options and tags of a running agent. Clones share them.
@@ -14,6 +15,7 @@ pub(crate) struct Context {
     /// The options at startup. A reload does not change them.
     pub(crate) options: Arc<AgentOptions>,
     pub(crate) tags: LocalTags,
+    pub(crate) requests: Arc<Requests>,
     /// Whether the node has a cluster secret. Only a restart changes this.
     #[cfg_attr(not(unix), expect(dead_code, reason = "there are no handlers"))]
     pub(crate) has_secret: bool,

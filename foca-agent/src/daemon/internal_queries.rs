@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use crate::daemon::forget::forget;
 use crate::daemon::status::{STATUS, Status};
+use crate::keyring::report::{KEYS, KeyReporter};
 
 /// Prefix of query and event names reserved for the agent. Commands and handlers cannot use it.
 pub(crate) const RESERVED_PREFIX: char = '_';
@@ -20,6 +21,7 @@ pub(crate) struct Dispatcher {
     queries: Queries,
     events: UserEvents<NodeId, AnyEvent>,
     status: Option<CachedStatus>,
+    keys: KeyReporter,
 }
 
 /// A response to the status query, which is reused until it expires.
@@ -30,12 +32,13 @@ struct CachedStatus {
 
 impl Dispatcher {
     /// Subscribes to queries and events, so that none is missed before [`Self::run`].
-    pub(crate) fn new(handle: &Handle) -> Self {
+    pub(crate) fn new(handle: &Handle, keys: KeyReporter) -> Self {
         Self {
             handle: handle.clone(),
             queries: handle.queries(),
             events: handle.user_events(),
             status: None,
+            keys,
         }
     }
 
@@ -67,6 +70,12 @@ impl Dispatcher {
     }
 
     fn handle_query(&mut self, query: Query) {
+        if query.name == KEYS {
+            // Strings always serialise, and eight key IDs fit in a response.
+            let json = serde_json::to_vec(&self.keys.report(&self.handle)).unwrap_or_default();
+            let _ = query.respond(&json);
+            return;
+        }
         if query.name != STATUS {
             return;
         }
@@ -102,7 +111,7 @@ mod tests {
             }
         };
         let on_event = move |from, _, event| sender.send((from, event)).expect("a reader");
-        tokio::spawn(Dispatcher::new(&handle).run(on_query, on_event));
+        tokio::spawn(Dispatcher::new(&handle, KeyReporter::default()).run(on_query, on_event));
 
         let timeout = Duration::from_secs(20);
         let ask = |name| handle.query(&me, name, b"", timeout);

@@ -9,6 +9,7 @@ use tracing::{info, warn};
 use crate::Failure;
 use crate::daemon::event_log::EventLog;
 use crate::daemon::node::Member;
+use crate::daemon::requests::LeaveReport;
 use crate::daemon::services::Services;
 use crate::daemon::signals::Signals;
 
@@ -20,9 +21,9 @@ const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFUNCT: &str = "permanently declared down: another node uses or spoofs this address";
 
-/// Logs events until a signal arrives or the node fails, then shuts the agent down.
+/// Logs events until a signal or leave request arrives or the node fails, then shuts down.
 ///
-/// The first signal starts a graceful leave. A second one interrupts it.
+/// A signal or a request starts a graceful leave. A signal during the leave interrupts it.
 pub(crate) async fn run_until_signal(
     node: Member,
     mut services: Services,
@@ -36,6 +37,10 @@ pub(crate) async fn run_until_signal(
         caught = signals.next() => {
             services.notifier.stopping();
             leave(&handle, caught.name, &mut signals).await
+        }
+        () = services.requests.next_leave() => {
+            services.notifier.stopping();
+            leave(&handle, "requested through the control socket", &mut signals).await
         }
     };
     if matches!(outcome, Err(Failure::Interrupted(_))) {
@@ -62,6 +67,11 @@ pub(crate) async fn run_until_signal(
         },
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     }
+    let report = LeaveReport {
+        peers: handle.members_count(),
+        notified: handle.leave_recipients(),
+    };
+    services.requests.finish_leave(report).await;
     outcome.and(stopped)
 }
 
@@ -95,8 +105,8 @@ async fn log_events(
 }
 
 /// Flushes events and tags and leaves the cluster, within [`LEAVE_TIME_MAX`].
-async fn leave(handle: &Handle, signal: &str, signals: &mut Signals) -> Result<(), Failure> {
-    info!("{signal}: leaving the cluster");
+async fn leave(handle: &Handle, cause: &str, signals: &mut Signals) -> Result<(), Failure> {
+    info!("{cause}: leaving the cluster");
     tokio::select! {
         // The runtime logs a failed flush, and an unsent leave is logged below. Neither changes the
         // exit code, because a service manager would take that for a crash.

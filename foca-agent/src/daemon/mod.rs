@@ -11,6 +11,7 @@ pub(crate) mod lifecycle;
 pub(crate) mod listeners;
 pub(crate) mod node;
 pub(crate) mod reload;
+pub(crate) mod requests;
 pub(crate) mod services;
 pub(crate) mod signals;
 pub(crate) mod startup;

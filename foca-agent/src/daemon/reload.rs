@@ -1,17 +1,24 @@
-//! Reloading of the config file, the secret and the tags on SIGHUP.
+//! Reloading of the config file, the secret and the tags on SIGHUP or on request.
 
-use tokio::join;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use tokio::task::spawn_blocking;
+use tokio::{join, select};
 use tracing::{error, info, warn};
 
 use crate::Failure;
 use crate::cli::args::{Action, AgentOptions, Arguments};
 use crate::cli::config_file::clap_error_line;
+use crate::daemon::bind::Addresses;
 use crate::daemon::context::Context;
+use crate::daemon::http;
+use crate::daemon::requests::ReloadReport;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
+use crate::keyring::policy::EncryptionPolicy;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
+use crate::persist::files::check_distinct_paths;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{self as tags, Tags, describe};
 
@@ -45,74 +52,130 @@ impl Reloader {
         }
     }
 
-    /// Reloads on every SIGHUP. Never returns.
+    /// Reloads on every SIGHUP and request. Never returns.
     pub(crate) async fn run(mut self) {
         loop {
-            self.hangups.next().await;
+            let (cause, clients) = select! {
+                () = self.hangups.next() => ("SIGHUP", Vec::new()),
+                clients = self.context.requests.next_reload() => ("reload", clients),
+            };
+            let log = ReloadLog {
+                cause,
+                report: Mutex::default(),
+            };
             self.notifier.reloading(&self.context.handle);
             if self.options.config.is_some() {
-                self.read_options().await;
-                self.warn_if_restart_needed();
+                self.reload_options(&log).await;
             }
+            // Under `nohup`, SIGHUP reloads only files named on the command line.
+            let skips_secret =
+                clients.is_empty() && self.hangups.is_nohup() && self.options.secret_file.is_none();
+            let secret = async {
+                if !skips_secret {
+                    read_secret(&mut self.rotation, &self.options, &log).await;
+                }
+            };
             // Concurrently, because either file can be a pipe that blocks forever.
-            join!(
-                read_secret(&mut self.rotation, &self.options, &self.hangups),
-                read_tags(&self.context.tags, &self.options)
-            );
+            join!(secret, read_tags(&self.context.tags, &self.options, &log));
             self.notifier.reloaded(&self.context.handle);
+            for client in clients {
+                // The client may have timed out.
+                let _ = client.send(log.report().clone());
+            }
         }
     }
 
-    fn warn_if_restart_needed(&self) {
+    async fn reload_options(&mut self, log: &ReloadLog) {
+        // The file can be a pipe, which must not block the thread that drives the node.
+        let read = spawn_blocking(read_options).await;
+        match read.unwrap_or_else(|error| Err(error.to_string())) {
+            Ok(options) => {
+                for warning in options.warnings() {
+                    log.warn(warning.clone());
+                }
+                self.options = *options;
+            }
+            Err(problem) => log.error(format!("keeping the current settings: {problem}")),
+        }
         let mut changed = self
             .options
             .settings
             .changed(&self.context.options.settings);
         changed.retain(|key| !RELOADABLE.contains(key));
         if !changed.is_empty() {
-            warn!("SIGHUP: only a restart changes {}", changed.join(", "));
+            warn!(
+                "{}: only a restart changes {}",
+                log.cause,
+                changed.join(", ")
+            );
         }
-    }
-
-    async fn read_options(&mut self) {
-        // The file can be a pipe, which must not block the thread that drives the node.
-        let read = spawn_blocking(|| Arguments::parse_with_config(std::env::args_os().collect()));
-        match read.await {
-            Ok(Ok(Arguments { action })) => {
-                if let Action::Run(options) = action {
-                    for warning in options.warnings() {
-                        warn!("SIGHUP: {warning}");
-                    }
-                    self.options = *options;
-                }
-            }
-            Ok(Err(error)) => {
-                error!(
-                    "SIGHUP: keeping the current settings: {}",
-                    clap_error_line(&error)
-                );
-            }
-            Err(error) => error!("SIGHUP: keeping the current settings: {error}"),
-        }
+        log.report().restart = changed.into_iter().map(str::to_owned).collect();
     }
 }
 
-async fn read_secret(rotation: &mut Option<Rotation>, options: &AgentOptions, hangups: &Hangups) {
-    // Under `nohup`, only files named on the command line are reloaded.
-    if hangups.is_nohup() && options.secret_file.is_none() {
-        return;
+/// Logs the messages of one reload, and collects them for the clients that requested it.
+struct ReloadLog {
+    cause: &'static str,
+    report: Mutex<ReloadReport>,
+}
+
+impl ReloadLog {
+    fn report(&self) -> MutexGuard<'_, ReloadReport> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn info(&self, message: String) {
+        info!("{}: {message}", self.cause);
+        self.report().messages.push(message);
+    }
+
+    fn warn(&self, message: String) {
+        warn!("{}: {message}", self.cause);
+        self.report().warnings.push(message);
+    }
+
+    fn error(&self, message: String) {
+        error!("{}: {message}", self.cause);
+        self.report().errors.push(message);
+    }
+}
+
+/// Parses the command line and the config file again. May block.
+fn read_options() -> Result<Box<AgentOptions>, String> {
+    let arguments = Arguments::parse_with_config(std::env::args_os().collect());
+    let arguments = arguments.map_err(|error| clap_error_line(&error))?;
+    let Action::Run(options) = arguments.action else {
+        return Err("the agent was not started with `run`".to_owned());
+    };
+    validate(&options).map_err(|failure| options.locate(failure).to_string())?;
+    Ok(options)
+}
+
+/// Rejects options that a reload does not apply, but with which the next start would fail.
+fn validate(options: &AgentOptions) -> Result<(), Failure> {
+    let addresses = Addresses::parse(&options.run)?;
+    if let Some(text) = &options.http {
+        http::parse_addr(text, addresses.bind_addr())?;
+    }
+    EncryptionPolicy::from_options(options)?;
+    check_distinct_paths(options)
+}
+
+async fn read_secret(rotation: &mut Option<Rotation>, options: &AgentOptions, log: &ReloadLog) {
     let source = Source::find(options.secret_file.as_deref());
     match (rotation, source) {
-        (Some(rotation), Some(source)) => rotation.reload(source).await,
-        (None, None) => info!("SIGHUP: no secret to reload"),
+        (Some(rotation), Some(source)) => match rotation.reload(source).await {
+            Ok(keys) => log.info(keys),
+            Err(failure) => log.error(format!("keeping the current secret: {failure}")),
+        },
+        (None, None) => log.info("no secret to reload".to_owned()),
         (Some(_), None) | (None, Some(_)) => {
-            warn!("SIGHUP: enabling or disabling encryption requires a restart");
+            log.warn("enabling or disabling encryption requires a restart".to_owned());
         }
     }
 }
 
-async fn read_tags(local: &LocalTags, options: &AgentOptions) {
+async fn read_tags(local: &LocalTags, options: &AgentOptions, log: &ReloadLog) {
     if options.tags.is_none() && options.config.is_none() {
         return;
     }
@@ -123,13 +186,15 @@ async fn read_tags(local: &LocalTags, options: &AgentOptions) {
     };
     match read.and_then(set) {
         Ok((merged, tags)) => {
-            info!("SIGHUP: {}", describe(&merged));
+            log.info(describe(&merged));
             for (key, value) in &tags {
                 if merged.get(key) != Some(value) {
-                    info!("SIGHUP: {key}={value} is overridden by a tag set at runtime");
+                    log.info(format!(
+                        "{key}={value} is overridden by a tag set at runtime"
+                    ));
                 }
             }
         }
-        Err(failure) => error!("SIGHUP: keeping the current tags: {failure}"),
+        Err(failure) => log.error(format!("keeping the current tags: {failure}")),
     }
 }

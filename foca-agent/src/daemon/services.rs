@@ -1,5 +1,7 @@
 //! Background tasks of a running agent.
 
+use std::sync::Arc;
+
 use foca_http::StatusService;
 
 use crate::Failure;
@@ -7,6 +9,7 @@ use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::reload::Reloader;
+use crate::daemon::requests::Requests;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
 use crate::daemon::tasks::Tasks;
@@ -20,6 +23,7 @@ use crate::persist::writer::{DelayedWrites, WriterTask};
 /// with the node.
 pub(crate) struct Services {
     pub(crate) notifier: Notifier,
+    pub(crate) requests: Arc<Requests>,
     /// File writers, which write once more after the node has stopped.
     pub(crate) writers: Vec<WriterTask>,
     /// Handlers for `member-leave`, which finish after this agent's own leave.
@@ -28,7 +32,7 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    /// Starts systemd notification, handlers, file writers, listeners and reloading on SIGHUP.
+    /// Starts systemd notification, handlers, file writers, listeners and reloading.
     pub(crate) fn start(
         mut context: Context,
         files: Files,
@@ -42,7 +46,8 @@ impl Services {
         if let Some(rotation) = &rotation {
             tasks.spawn(rotation.watch());
         }
-        let dispatcher = Dispatcher::new(&context.handle);
+        let keys = rotation.as_ref().map(|rotation| rotation.reporter.clone());
+        let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default());
         let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);
         let delayed_writes = DelayedWrites::default();
@@ -71,9 +76,11 @@ impl Services {
         // Before the listeners, because the control socket flushes the state file through the tags.
         let writers = files.spawn_writers(&context.handle, &mut context.tags, &delayed_writes);
         listeners.serve(&context, status, &mut tasks)?;
+        let requests = Arc::clone(&context.requests);
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {
             notifier,
+            requests,
             writers,
             leave_handlers,
             _tasks: tasks,

@@ -8,6 +8,7 @@ mod reaper;
 mod runner;
 mod serf_format;
 pub(crate) mod spec;
+pub(crate) mod stderr;
 mod user_events;
 
 use std::path::Path;

@@ -12,6 +12,7 @@ use crate::daemon::tasks::spawn;
 use crate::handlers::process::Outcome;
 use crate::handlers::runner::Runner;
 use crate::handlers::spec::{QUERY, USER, is_user_name};
+use crate::handlers::stderr::append_stderr;
 
 /// Capacity of each handler's user event queue. Further events are dropped.
 pub(crate) const QUEUE_CAPACITY: usize = 64;
@@ -101,7 +102,7 @@ async fn respond(runner: &Runner, mut query: Query) {
     let output = runner.run_query(&variables, payload).await;
     let mut text = output.stdout;
     if output.outcome == Outcome::TimedOut {
-        query.fail(1, "handler timed out");
+        query.fail(1, append_stderr("handler timed out".into(), &output.stderr));
     } else if text.len() > RESPONSE_BYTES_MAX {
         // Respond with a failure, so that the sender cannot mistake this for the full output.
         text.truncate(RESPONSE_BYTES_MAX - TRUNCATION_NOTICE.len());
@@ -112,7 +113,10 @@ async fn respond(runner: &Runner, mut query: Query) {
         // This cannot fail, because the length was checked above.
         let _ = query.respond(text);
     } else {
-        query.fail(output.code.try_into().unwrap_or(u8::MAX), text);
+        query.fail(
+            output.code.try_into().unwrap_or(u8::MAX),
+            append_stderr(text, &output.stderr),
+        );
     }
 }
 

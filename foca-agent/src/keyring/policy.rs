@@ -9,6 +9,7 @@ use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
 use crate::cli::args::{AgentOptions, Allowed};
+use crate::keyring::report::KeyReporter;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::{Failure, RunOptions};
@@ -128,6 +129,7 @@ impl EncryptionPolicy {
             source,
             cluster: self.cluster,
             allowed_plaintext: self.allowed_plaintext,
+            reporter: KeyReporter::new(self.allowed_plaintext == Some(Allowed::Send)),
         };
         info!("{}", rotation.describe());
         Some(rotation)

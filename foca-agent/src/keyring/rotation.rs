@@ -6,10 +6,11 @@ use std::time::Duration;
 use foca_runtime_tokio::{ClusterTag, Handle, KeyId};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval_at};
-use tracing::{error, info, warn};
+use tracing::{info, warn};
 
 use crate::Failure;
 use crate::cli::args::Allowed;
+use crate::keyring::report::KeyReporter;
 use crate::keyring::source::Source;
 
 /// Interval between reports of key usage.
@@ -24,6 +25,7 @@ pub(crate) struct Rotation {
     pub(crate) source: Source,
     pub(crate) cluster: ClusterTag,
     pub(crate) allowed_plaintext: Option<Allowed>,
+    pub(crate) reporter: KeyReporter,
 }
 
 impl Rotation {
@@ -33,8 +35,9 @@ impl Rotation {
         watch(self.handle.clone(), self.allowed_plaintext)
     }
 
-    /// Reloads the secret from `source`. On failure, logs the error and keeps the current keys.
-    pub(crate) async fn reload(&mut self, source: Source) {
+    /// Reloads the secret from `source` and describes the keys. A failure changes nothing.
+    pub(crate) async fn reload(&mut self, source: Source) -> Result<String, Failure> {
+        let old_keys = self.handle.keys();
         let before = self.describe();
         let handle = self.handle.clone();
         let new_source = source.clone();
@@ -46,19 +49,15 @@ impl Rotation {
                 .set_secret(secret)
                 .map_err(|error| Failure::Secret(error.to_string()))
         });
-        match changed.await {
-            Ok(Ok(())) => {
-                self.source = source;
-                match self.describe() {
-                    now if now == before => {
-                        info!("SIGHUP: {now}, {}", self.source.unchanged_note())
-                    }
-                    now => info!("SIGHUP: {now}"),
-                }
-            }
-            Ok(Err(failure)) => error!("SIGHUP: keeping the current secret: {failure}"),
-            Err(error) => error!("SIGHUP: keeping the current secret: {error}"),
-        }
+        changed
+            .await
+            .map_err(|error| Failure::Running(error.to_string()))??;
+        self.source = source;
+        self.reporter.record_reload(&old_keys, &self.handle.keys());
+        Ok(match self.describe() {
+            now if now == before => format!("{now}, {}", self.source.unchanged_note()),
+            now => now,
+        })
     }
 
     /// Describes the keys in use and their source, for the log.

@@ -25,6 +25,7 @@ mod kubernetes;
 mod member_file;
 #[cfg(target_os = "linux")]
 mod namespace;
+mod operating;
 #[cfg(target_os = "linux")]
 mod pause;
 mod query;

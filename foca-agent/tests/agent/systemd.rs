@@ -28,7 +28,7 @@ until [ -S agent.sock ]; do sleep 0.1; done
 "$0" tags drain=kernel
 "$0" query copy
 bash -c 'exec 3<>/dev/tcp/127.0.0.1/7947; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; cat <&3'
-kill -HUP $!
+"$0" reload
 kill -TERM $!
 wait $!
 "#;

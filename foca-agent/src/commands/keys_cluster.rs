@@ -1,0 +1,238 @@
+//! `foca-agent keys` without addresses: the keys of all members, and the progress of a rotation.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::json;
+
+use crate::Failure;
+use crate::cli::client_args::ClientOptions;
+use crate::client::connection::Agent;
+use crate::client::output::{print_json, print_text};
+use crate::client::responses::Query;
+use crate::client::schema::Response;
+use crate::keyring::report::{KEYS, Keys, PLAINTEXT};
+use crate::util::names::{few, members, printable};
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// One member's keys, or the reason why they are unknown.
+#[derive(Serialize)]
+struct Row {
+    name: String,
+    addr: String,
+    #[serde(flatten)]
+    keys: Option<Keys>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+/// How far a rotation has come.
+struct Progress {
+    summary: String,
+    /// The next step, if all members have completed this one.
+    next: Option<String>,
+}
+
+pub(crate) fn cluster_keys(options: &ClientOptions) -> Result<(), Failure> {
+    let agent = Agent::find(options)?;
+    let query = Query {
+        name: KEYS,
+        payload: "",
+        selectors: &[],
+        timeout: TIMEOUT,
+    };
+    let mut rows = Vec::new();
+    query.send(&agent, |_, response| {
+        rows.push(Row::new(response));
+        Ok(())
+    })?;
+    rows.sort_by(|a, b| a.name.cmp(&b.name));
+    let known: Vec<&Keys> = rows.iter().filter_map(|row| row.keys.as_ref()).collect();
+    let Progress { summary, next } = progress(&known);
+    let unknown = rows.iter().filter(|row| row.keys.is_none());
+    let info = agent.info()?;
+    let next = if known.len() < rows.len() {
+        let names = few(unknown.map(|row| printable(&row.name)), ", ");
+        Err(format!(
+            "the keys of {} are unknown: {names}",
+            members(rows.len() - known.len())
+        ))
+    } else if let Some(reason) = info.not_ready.or(info.unanswered) {
+        Err(format!("the agent may not know all members: {reason}"))
+    } else {
+        next.ok_or_else(|| "the members have different keys".to_owned())
+    };
+    if options.json {
+        let report = json!({"members": rows, "summary": summary, "safe": next.is_ok()});
+        print_json(&format!("{report}\n"))?;
+    } else {
+        let mut text: String = rows.iter().map(Row::describe).collect();
+        text += &format!(
+            "{} of {} reported: {summary}\n",
+            known.len(),
+            members(rows.len())
+        );
+        if let Ok(next) = &next {
+            text += &format!("safe to continue: {next}\n");
+        }
+        print_text(&text)?;
+    }
+    next.map(drop)
+        .map_err(|reason| Failure::Running(format!("not safe to continue: {reason}")))
+}
+
+impl Row {
+    fn new(response: &Response) -> Self {
+        let addr = &response.member.addr;
+        let output = response.output.as_deref();
+        let keys = output
+            .and_then(|text| serde_json::from_str::<Keys>(text).ok())
+            .map(|keys| Keys {
+                accepts: keys.accepts.iter().map(|id| printable(id)).collect(),
+                sends: printable(&keys.sends),
+                newest: keys.newest,
+            });
+        let error = keys.is_none().then(|| match response.error.as_deref() {
+            Some("down") => "down: bring it back, or remove it with `foca-agent forget`".to_owned(),
+            Some("unanswered" | "takes_no_part") => format!(
+                "version 0.1.0 or an application: check it with `foca-agent keys --secret-file FILE {addr}`"
+            ),
+            _ => response.message.as_deref().unwrap_or("invalid response").to_owned(),
+        });
+        Self {
+            name: response.member.label().to_owned(),
+            addr: addr.clone(),
+            keys,
+            error,
+        }
+    }
+
+    fn describe(&self) -> String {
+        let status = match &self.keys {
+            Some(keys) => format!("accepts {}, sends {}", keys.accepts.join(" "), keys.sends),
+            None => self.error.clone().unwrap_or_default(),
+        };
+        format!("{}  {status}\n", self.name)
+    }
+}
+
+fn progress(all: &[&Keys]) -> Progress {
+    let incomplete = |summary: &str| Progress {
+        summary: summary.to_owned(),
+        next: None,
+    };
+    let Some(first) = all.first() else {
+        return incomplete("the step is unknown");
+    };
+    let sent: BTreeSet<&String> = all.iter().map(|keys| &keys.sends).collect();
+    let accepted: BTreeSet<&String> = all.iter().flat_map(|keys| &keys.accepts).collect();
+    let all_accept = |id: &&String| all.iter().all(|keys| keys.accepts.contains(id));
+    // A member with one key can only remember an earlier rotation.
+    let rotating = all.iter().filter(|keys| keys.accepts.len() > 1);
+    let newest: BTreeSet<&String> = rotating.filter_map(|keys| keys.newest.as_ref()).collect();
+    let sends_newest = (newest.len() == 1).then(|| newest == sent);
+    if !sent.iter().all(all_accept) {
+        incomplete("a step was skipped, and some members reject the key that others send with")
+    } else if sent.len() == 1 && accepted.iter().all(all_accept) {
+        completed_step(first, sends_newest)
+    } else if accepted.iter().any(|id| *id == PLAINTEXT) {
+        incomplete("a step of enabling encryption is in progress")
+    } else {
+        incomplete(match sends_newest {
+            _ if sent.len() > 1 => "step 2 is in progress",
+            Some(false) => "step 1 is in progress",
+            Some(true) => "step 3 is in progress",
+            None => "step 1 or 3 is in progress",
+        })
+    }
+}
+
+/// Names the step of a cluster in which all members have these `keys`.
+fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
+    let sends = &keys.sends;
+    let others = keys.accepts.iter().filter(|id| *id != sends);
+    let others = few(others, " and ");
+    let (summary, next) = match sends_newest {
+        _ if sends == PLAINTEXT && others.is_empty() => (
+            "nothing is encrypted",
+            "step 1 of enabling encryption".to_owned(),
+        ),
+        _ if sends == PLAINTEXT => (
+            "step 1 of enabling encryption is complete",
+            "step 2, --plaintext accept".to_owned(),
+        ),
+        _ if keys.accepts.iter().any(|id| id == PLAINTEXT) => (
+            "step 2 of enabling encryption is complete",
+            "step 3, remove --plaintext".to_owned(),
+        ),
+        _ if others.is_empty() => (
+            "one key is in use, as before step 1 and after step 3",
+            "step 1, add a new secret as the last line".to_owned(),
+        ),
+        Some(false) => (
+            "step 1 is complete",
+            "step 2, move the new secret to the first line".to_owned(),
+        ),
+        Some(true) => ("step 2 is complete", format!("step 3, remove {others}")),
+        None => (
+            "step 1 or 2 is complete",
+            format!("step 3 if {sends} is the new key, otherwise step 2"),
+        ),
+    };
+    Progress {
+        summary: summary.to_owned(),
+        next: Some(next),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses one letter per accepted key. The first is sent, a capital is the newest, and `-` is
+    /// plaintext.
+    fn keys(letters: &str) -> Keys {
+        let id = |letter: char| match letter {
+            '-' => PLAINTEXT.to_owned(),
+            letter => letter.to_ascii_lowercase().to_string(),
+        };
+        let accepts: Vec<String> = letters.chars().map(id).collect();
+        Keys {
+            sends: accepts[0].clone(),
+            accepts,
+            newest: letters.chars().find(char::is_ascii_uppercase).map(id),
+        }
+    }
+
+    #[test]
+    fn only_a_completed_step_is_safe() {
+        for (cluster, summary, is_safe) in [
+            ("a a", "one key", true),
+            ("A aB", "step 1 is in progress", false),
+            ("ab aB", "step 1 is complete", true),
+            ("Ba aB", "step 2 is in progress", false),
+            ("Ba ba", "step 2 is complete", true),
+            ("Ba B", "step 3 is in progress", false),
+            ("ab ab", "step 1 or 2 is complete", true),
+            ("A ab", "step 1 or 3 is in progress", false),
+            ("a Ba", "a step was skipped", false),
+            ("aB aC", "step 1 or 3 is in progress", false),
+            ("- -", "nothing is encrypted", true),
+            ("- -a", "a step of enabling", false),
+            ("-a -a", "step 1 of enabling", true),
+            ("a- a-", "step 2 of enabling", true),
+            ("", "the step is unknown", false),
+        ] {
+            let all: Vec<Keys> = cluster.split_whitespace().map(keys).collect();
+            let progress = progress(&Vec::from_iter(&all));
+            assert!(
+                progress.summary.starts_with(summary),
+                "{cluster}: {}",
+                progress.summary
+            );
+            assert_eq!(progress.next.is_some(), is_safe, "{cluster}");
+        }
+    }
+}

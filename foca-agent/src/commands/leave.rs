@@ -1,0 +1,38 @@
+//! `foca-agent leave`: a graceful leave and exit of a running agent.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use crate::Failure;
+use crate::cli::client_args::ClientOptions;
+use crate::client::connection::{Agent, parse};
+use crate::client::output::{print_json, print_text};
+use crate::daemon::requests::LeaveReport;
+
+/// How long to wait for an agent that has left to close its control socket.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
+    let agent = Agent::find(options)?;
+    let text = agent.request_text("POST /v1/leave", "")?;
+    let LeaveReport { peers, notified } = parse(&text)?;
+    // The next command may start another agent on the same socket.
+    let start = Instant::now();
+    while agent.is_listening() && start.elapsed() < EXIT_TIMEOUT {
+        sleep(POLL_INTERVAL);
+    }
+    match options.json {
+        true => print_json(&text)?,
+        false => print_text(&format!(
+            "left the cluster, and notified {notified} of {peers} peers\n"
+        ))?,
+    }
+    match notified == 0 && peers > 0 {
+        true => Err(Failure::Running(
+            "no leave notice was sent, so peers will report the agent as down".to_owned(),
+        )),
+        false => Ok(()),
+    }
+}

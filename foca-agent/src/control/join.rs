@@ -1,0 +1,107 @@
+//! `POST /v1/join`, which adds seeds and reports whether they respond.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use foca_http::{Body, Problem, json};
+use foca_runtime_tokio::{Handle, NodeId, SeedStatus};
+use http::Response;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+use tracing::info;
+
+use crate::control::lifecycle::stopping;
+use crate::control::request::{bad_request, parse_body};
+use crate::daemon::address;
+use crate::{Failure, srv};
+
+/// How long a request waits for its seeds to respond.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct JoinRequest {
+    seeds: Vec<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(crate) struct JoinResponse {
+    pub(crate) seeds: Vec<SeedReport>,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(crate) struct SeedReport {
+    pub(crate) seed: String,
+    pub(crate) status: JoinStatus,
+}
+
+/// What the agent has found at a seed.
+#[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JoinStatus {
+    Joined,
+    Local,
+    Unresolved,
+    NoAnswer,
+}
+
+pub(crate) async fn post_join(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {
+    let request: JoinRequest = parse_body(body)?;
+    let own = handle.identity().socket_addr();
+    let seeds: Result<Vec<String>, _> = request
+        .seeds
+        .iter()
+        .map(|text| normalize(text, own))
+        .collect();
+    let seeds = seeds.map_err(|failure| bad_request("bad_seed", failure.to_string()))?;
+    for seed in &seeds {
+        let added = match seed.parse::<SocketAddr>() {
+            Ok(addr) => handle.add_seeds([addr]),
+            Err(_) => handle.add_seed_names([seed]),
+        };
+        added.map_err(|_| stopping())?;
+        info!("announcing to {seed}");
+    }
+    let deadline = Instant::now() + JOIN_TIMEOUT;
+    loop {
+        let seeds = reports(handle, &seeds);
+        let is_settled =
+            |report: &SeedReport| matches!(report.status, JoinStatus::Joined | JoinStatus::Local);
+        if seeds.iter().all(is_settled) || Instant::now() >= deadline {
+            return Ok(json(&JoinResponse { seeds }));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Validates a seed for a node at `own`, and returns it as [`Handle::seeds`] spells it.
+fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
+    if text.starts_with(srv::PREFIX) {
+        return srv::check("ADDR", text).map(|()| text.to_owned());
+    }
+    let seed = address::seed("ADDR", text)?;
+    seed.check(own).map_err(|error| Failure::Seed {
+        seed: text.escape_debug().to_string(),
+        problem: error.to_string(),
+    })?;
+    Ok(match seed.addr() {
+        Some(addr) => NodeId::new(addr, 0).socket_addr().to_string(),
+        None => seed.to_string(),
+    })
+}
+
+fn reports(handle: &Handle, seeds: &[String]) -> Vec<SeedReport> {
+    let all = handle.seeds();
+    let report = |seed: &String| SeedReport {
+        seed: seed.clone(),
+        status: match all.iter().find(|(other, _)| other == seed) {
+            Some((_, SeedStatus::Active)) => JoinStatus::Joined,
+            Some((_, SeedStatus::Local)) => JoinStatus::Local,
+            Some((_, SeedStatus::Unresolved)) => JoinStatus::Unresolved,
+            _ => JoinStatus::NoAnswer,
+        },
+    };
+    seeds.iter().map(report).collect()
+}

@@ -1,0 +1,45 @@
+//! `POST /v1/reload` and `POST /v1/leave`.
+
+use std::time::Duration;
+
+use foca_http::{Body, Problem, json};
+use http::{Response, StatusCode};
+use tokio::time::timeout;
+
+use crate::daemon::requests::Requests;
+
+/// How long a request waits for a reload, which blocks if a file is a pipe or on a hung mount.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(8);
+
+pub(crate) async fn post_reload(requests: &Requests) -> Result<Response<Body>, Problem> {
+    let Ok(Some(report)) = timeout(RELOAD_TIMEOUT, requests.reload()).await else {
+        let message =
+            format!("the reload has not finished after {RELOAD_TIMEOUT:?}: reading a file blocks");
+        return Err(Problem::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "busy",
+            message,
+        ));
+    };
+    match report.errors.is_empty() {
+        true => Ok(json(&report)),
+        false => Err(Problem::new(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "bad_config",
+            report.errors.join("; "),
+        )),
+    }
+}
+
+pub(crate) async fn post_leave(requests: &Requests) -> Result<Response<Body>, Problem> {
+    let report = requests.leave().await;
+    report.map(|report| json(&report)).ok_or_else(stopping)
+}
+
+pub(crate) fn stopping() -> Problem {
+    Problem::new(
+        StatusCode::SERVICE_UNAVAILABLE,
+        "stopping",
+        "the agent is stopping",
+    )
+}

@@ -1,0 +1,94 @@
+//! Requests from the control socket to reload or to leave, which other tasks carry out.
+
+#![cfg_attr(not(unix), allow(dead_code, reason = "there is no control socket"))]
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::timeout;
+
+/// How long the agent delays its exit to respond to leave requests.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The result of a reload.
+#[derive(Clone, Default, Deserialize, Serialize)]
+pub(crate) struct ReloadReport {
+    /// Descriptions of the tags and keys now in effect.
+    pub(crate) messages: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    /// Changed options that take effect only after a restart.
+    pub(crate) restart: Vec<String>,
+    #[serde(skip)]
+    pub(crate) errors: Vec<String>,
+}
+
+/// The result of a graceful leave.
+#[derive(Clone, Copy, Deserialize, Serialize)]
+pub(crate) struct LeaveReport {
+    pub(crate) peers: usize,
+    /// The number of peers that the leave notice was sent to.
+    pub(crate) notified: usize,
+}
+
+/// The pending requests of one agent.
+pub(crate) struct Requests {
+    reload: Notify,
+    /// At most one per connection to the control socket.
+    reload_clients: Mutex<Vec<oneshot::Sender<ReloadReport>>>,
+    leave: Notify,
+    left: watch::Sender<Option<LeaveReport>>,
+}
+
+impl Requests {
+    pub(crate) fn new() -> Self {
+        Self {
+            reload: Notify::new(),
+            reload_clients: Mutex::default(),
+            leave: Notify::new(),
+            left: watch::channel(None).0,
+        }
+    }
+
+    /// Returns the result of a reload that starts after this call.
+    pub(crate) async fn reload(&self) -> Option<ReloadReport> {
+        let (client, report) = oneshot::channel();
+        self.reload_clients().retain(|client| !client.is_closed());
+        self.reload_clients().push(client);
+        self.reload.notify_one();
+        report.await.ok()
+    }
+
+    /// Waits for reload requests, and returns the channels for the result. Cancel safe.
+    pub(crate) async fn next_reload(&self) -> Vec<oneshot::Sender<ReloadReport>> {
+        while self.reload_clients().is_empty() {
+            self.reload.notified().await;
+        }
+        std::mem::take(&mut self.reload_clients())
+    }
+
+    fn reload_clients(&self) -> MutexGuard<'_, Vec<oneshot::Sender<ReloadReport>>> {
+        self.reload_clients
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Requests a graceful leave, and returns its result just before the agent exits.
+    pub(crate) async fn leave(&self) -> Option<LeaveReport> {
+        let mut left = self.left.subscribe();
+        self.leave.notify_one();
+        *left.wait_for(Option::is_some).await.ok()?
+    }
+
+    /// Waits for a leave request.
+    pub(crate) async fn next_leave(&self) {
+        self.leave.notified().await;
+    }
+
+    /// Passes `report` to all leave requests, and waits until they have responded.
+    pub(crate) async fn finish_leave(&self, report: LeaveReport) {
+        self.left.send_replace(Some(report));
+        let _ = timeout(RESPONSE_TIMEOUT, self.left.closed()).await;
+    }
+}

@@ -1,0 +1,51 @@
+//! The stderr of a failed query handler, which follows its stdout in the response.
+
+use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
+use foca_runtime_tokio::text::sanitize_lines;
+
+/// Precedes stderr. It is readable, because version 0.1.0 and applications show the whole response.
+const SEPARATOR: &str = "\n--- stderr ---\n";
+
+/// Appends as much of the end of `stderr` as fits in a response.
+pub(crate) fn append_stderr(mut response: Vec<u8>, stderr: &[u8]) -> Vec<u8> {
+    let room = RESPONSE_BYTES_MAX.saturating_sub(response.len() + SEPARATOR.len());
+    let stderr = sanitize_lines(&String::from_utf8_lossy(stderr));
+    let stderr = stderr.trim_end();
+    let mut starts = stderr.len().saturating_sub(room)..stderr.len();
+    if let Some(tail) = starts.find_map(|start| stderr.get(start..)) {
+        response.extend(SEPARATOR.as_bytes());
+        response.extend(tail.as_bytes());
+    }
+    response
+}
+
+/// Splits the response of a failed handler into its stdout and, if present, its stderr.
+pub(crate) fn split_stderr(response: &str) -> (&str, Option<&str>) {
+    match response.split_once(SEPARATOR) {
+        Some((stdout, stderr)) => (stdout, Some(stderr)),
+        None => (response, None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stderr_is_sanitised_and_never_displaces_stdout() {
+        let join = |stdout: &str, stderr: &str| {
+            String::from_utf8(append_stderr(stdout.into(), stderr.as_bytes())).expect("UTF-8")
+        };
+        assert_eq!(join("out\n", "\n"), "out\n");
+        let response = join("out\n", "a\u{1b}\nb\n");
+        assert_eq!(split_stderr(&response), ("out\n", Some("a\u{fffd}\nb")));
+        for len in 990..=RESPONSE_BYTES_MAX {
+            let stdout = "x".repeat(len);
+            let response = join(&stdout, &("é".repeat(500) + "!"));
+            assert!(response.len() <= RESPONSE_BYTES_MAX);
+            let (kept, stderr) = split_stderr(&response);
+            assert_eq!(kept, stdout);
+            assert!(stderr.is_none_or(|text| text.ends_with('!')));
+        }
+    }
+}

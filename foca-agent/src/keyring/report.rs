@@ -1,0 +1,73 @@
+//! The key IDs that an agent reports to its peers.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use foca_runtime_tokio::{Handle, KeyId, KeyUse};
+use serde::{Deserialize, Serialize};
+
+/// Name of the built-in query that an agent responds to with its [`Keys`]. Version 0.1.0 has no
+/// handler for it.
+pub(crate) const KEYS: &str = "_keys";
+
+/// Stands in for the key ID of unencrypted traffic.
+pub(crate) const PLAINTEXT: &str = "plaintext";
+
+/// The response to a [`KEYS`] query.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Keys {
+    pub(crate) accepts: Vec<String>,
+    pub(crate) sends: String,
+    /// The key that a reload last added, or else promoted. Steps 1 and 2 of a rotation look alike
+    /// without it.
+    pub(crate) newest: Option<String>,
+}
+
+/// Builds [`Keys`] responses. Clones share their state.
+#[derive(Clone, Default)]
+pub(crate) struct KeyReporter {
+    sends_plaintext: bool,
+    newest: Arc<Mutex<Option<KeyId>>>,
+}
+
+impl KeyReporter {
+    pub(crate) fn new(sends_plaintext: bool) -> Self {
+        Self {
+            sends_plaintext,
+            newest: Arc::default(),
+        }
+    }
+
+    /// Records that a reload replaced the keys `before` with `after`.
+    pub(crate) fn record_reload(&self, before: &[KeyUse], after: &[KeyUse]) {
+        let ids = |keys: &[KeyUse]| Vec::from_iter(keys.iter().filter_map(|key| key.id));
+        let before = ids(before);
+        let after = ids(after);
+        let added = after.iter().find(|id| !before.contains(id));
+        let promoted = after.first().filter(|id| before.first() != Some(id));
+        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = newest.filter(|id| after.contains(id));
+        *newest = added.copied().or(kept).or_else(|| promoted.copied());
+    }
+
+    pub(crate) fn report(&self, handle: &Handle) -> Keys {
+        let name = |key: &KeyUse| {
+            key.id
+                .map_or_else(|| PLAINTEXT.to_owned(), |id| id.to_string())
+        };
+        let mut accepts: Vec<String> = handle.keys().iter().map(name).collect();
+        if accepts.is_empty() {
+            accepts.push(PLAINTEXT.to_owned());
+        }
+        let sends = if self.sends_plaintext {
+            PLAINTEXT
+        } else {
+            &accepts[0]
+        };
+        let newest = *self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        Keys {
+            sends: sends.to_owned(),
+            accepts,
+            newest: newest.map(|id| id.to_string()),
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Daily tasks on a running cluster: finding members, `join`, `leave`, `reload` and key rotation.
+
+use std::fs;
+use std::net::UdpSocket;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::control::{TestCluster, cli, cli_output};
+use crate::harness::{TIMEOUT, directory};
+
+/// Returns the sorted first words of the lines that a successful command prints.
+fn names(agent: &Path, line: &str) -> String {
+    let (code, text) = cli(agent, line);
+    assert_eq!(code, 0, "{line}: {text}");
+    let mut names: Vec<&str> = text
+        .lines()
+        .filter_map(|line| line.split(' ').next())
+        .collect();
+    names.sort_unstable();
+    names.join(" ")
+}
+
+#[test]
+fn members_join_are_found_and_leave() {
+    let cluster = TestCluster::new("operating");
+    let (db, socket) = cluster.start("db1", &["--tag", "role=db"]);
+    let (web, web_socket) = cluster.start("web1", &["--tag", "role=web"]);
+    let (cache, _) = cluster.start("old~cache", &["--tag", "role=cache"]);
+    let join = format!("join {} {} {}", web.addr, cache.addr, db.addr);
+    let joined = format!(
+        "{}: joined\n{}: joined\n{}: this agent itself\n",
+        web.addr, cache.addr, db.addr
+    );
+    assert_eq!(cli(&socket, &join), (0, joined));
+    assert_eq!(cli(&socket, "wait 3 role~* --timeout 20s").0, 0);
+
+    assert_eq!(names(&socket, "members role~web,db"), "db1 web1");
+    assert_eq!(names(&socket, "members name!~*1"), "old~cache");
+    assert_eq!(names(&socket, "members old~cache"), "old~cache");
+    assert_eq!(names(&socket, "query load name~w* --dry-run"), "web1");
+    assert_eq!(names(&socket, "members role=db --state down"), "");
+    assert_eq!(cli(&socket, "members role=none --state down").0, 11);
+    for command in ["members", "ping", "forget"] {
+        let (code, message) = cli(&socket, &format!("{command} role=web|db"));
+        assert!(
+            code == 11 && message.contains("\"role~web,db\""),
+            "{message}"
+        );
+    }
+
+    let (code, text) = cli(&web_socket, "leave");
+    assert!(code == 0 && text.starts_with("left the cluster"), "{text}");
+    assert!(!web_socket.exists());
+    assert_eq!(web.wait_for_exit(TIMEOUT).0, Some(0));
+    db.wait_for_file(&[db.addr, cache.addr]);
+    assert_eq!(names(&socket, "members --state down,left"), "web1");
+    let list: Value =
+        serde_json::from_str(&cli(&socket, "members --state left --json").1).expect("JSON");
+    assert_eq!(list["members"].as_array().map(Vec::len), Some(1));
+    let (_, log) = cli(&socket, "log --type down,left");
+    assert!(
+        log.lines().count() == 1 && log.contains(" left       web1 "),
+        "{log}"
+    );
+}
+
+#[test]
+fn join_fails_if_no_seed_responds() {
+    let cluster = TestCluster::new("join-fails");
+    let (_agent, socket) = cluster.start("a", &[]);
+    let silent = UdpSocket::bind("127.0.0.1:0").expect("a socket");
+    let addr = silent.local_addr().expect("an address");
+    let (code, text, error) = cli_output(&socket, &format!("join {addr}"));
+    assert!(text.starts_with(&format!("{addr}: no answer")), "{text}");
+    assert!(code == 1 && error.contains("no seed responded"), "{error}");
+    let (code, error) = cli(&socket, "join 127.0.0.1:0");
+    assert!(code == 1 && error.contains("port 0"), "{error}");
+}
+
+#[test]
+fn reload_reports_errors_and_restarts() {
+    let cluster = TestCluster::new("reload");
+    let config = directory("reload-config").join("agent.toml");
+    let write = |text: &str| fs::write(&config, text).expect("a file");
+    write("tag.zone = 'a'");
+    let (_agent, socket) = cluster.start("a", &["--config", config.to_str().expect("UTF-8")]);
+
+    write("retain-left = '1h'\ntag.zone = 'b'");
+    let (code, text, warning) = cli_output(&socket, "reload");
+    assert!(code == 0 && text.contains("tags zone=b\n"), "{text}");
+    assert_eq!(warning, "warning: only a restart changes retain-left\n");
+    for (invalid, problem) in [
+        ("zone = 2", "unknown key zone"),
+        ("announce = ['127.0.0.1:0']", "port 0"),
+        ("tags = '/nonexistent/tags'", "keeping the current tags"),
+    ] {
+        write(&format!("{invalid}\ntag.zone = 'c'"));
+        let (code, error) = cli(&socket, "reload");
+        assert!(code == 1 && error.contains(problem), "{error}");
+        assert_eq!(names(&socket, "members zone=b"), "a");
+    }
+}
+
+#[test]
+fn failed_query_shows_stderr() {
+    let cluster = TestCluster::new("stderr");
+    let handler = "query=echo out; echo no disk >&2; test $SERF_QUERY_NAME = ok";
+    let (_agent, socket) = cluster.start("a", &["--plaintext", "send", "--handler", handler]);
+    assert_eq!(cli(&socket, "query ok"), (0, "a: out\n".to_owned()));
+    let (code, text, error) = cli_output(&socket, "query bad");
+    assert_eq!((code, &*text), (1, "a: out\na: failed with exit code 1\n"));
+    assert!(error.starts_with("a: no disk\nerror: "), "{error}");
+    let line: Value =
+        serde_json::from_str(&cli_output(&socket, "query bad --json").1).expect("JSON");
+    assert_eq!([&line["answer"], &line["stderr"]], ["out\n", "no disk"]);
+}
+
+#[test]
+fn keys_follows_a_rotation_over_tcp() {
+    let cluster = TestCluster::new("keys");
+    let directory = directory("keys-secrets");
+    let [old, new] = ["1", "2"].map(|digit| digit.repeat(64) + "\n");
+    let start = |name: &str| {
+        let file = directory.join(name);
+        fs::write(&file, &old).expect("a file");
+        let path = file.to_str().expect("UTF-8");
+        let (agent, socket) = cluster.start(name, &["--transport", "tcp", "--secret-file", path]);
+        (agent, socket, file)
+    };
+    let (_a, a_socket, a_file) = start("a");
+    let (mut b, b_socket, b_file) = start("b");
+    assert_eq!(cli(&a_socket, &format!("join {}", b.addr)).0, 0);
+    assert_eq!(cli(&a_socket, "wait b --timeout 20s").0, 0);
+    let check = |expected: i32, summary: &str| {
+        let (code, text, error) = cli_output(&a_socket, "keys");
+        assert!(
+            code == expected && text.contains(summary),
+            "{summary}: {text}{error}"
+        );
+        assert_eq!(text.contains("\nsafe to continue"), expected == 0);
+    };
+    check(0, "2 of 2 members reported: one key");
+    for (step, secrets, complete) in [
+        (1, format!("{old}{new}"), "reported: step 1 is complete"),
+        (2, format!("{new}{old}"), "reported: step 2 is complete"),
+        (3, new, "reported: one key"),
+    ] {
+        fs::write(&a_file, &secrets).expect("a file");
+        assert_eq!(cli(&a_socket, "reload").0, 0);
+        check(1, &format!("reported: step {step} is in progress"));
+        fs::write(&b_file, &secrets).expect("a file");
+        assert_eq!(cli(&b_socket, "reload").0, 0);
+        check(0, complete);
+    }
+    fs::write(&a_file, "short").expect("a file");
+    let (code, error) = cli(&a_socket, "reload");
+    assert!(
+        code == 1 && error.contains("keeping the current secret"),
+        "{error}"
+    );
+    b.kill();
+    check(1, "1 of 2 members reported");
+}
