@@ -678,6 +678,7 @@ mod tests {
                 tags.iter()
                     .map(|(key, value)| format!("--tag={key}={value}")),
             );
+            expected.push("--transport=udp".to_owned());
             expected.push("auto".to_owned());
             let saved = text_file::decode(&random.save(&text)).unwrap();
             let mut arguments = read(&saved, &[]).expect(&saved);
