@@ -8,11 +8,11 @@ const SPARE_MAX: usize = 32;
 /// Length from which a `Vec` grows by a sixteenth instead of an eighth.
 const LARGE: usize = 1_024;
 
-/// Reserves room for one more element, growing a full `Vec` by an eighth, or by a sixteenth if it
-/// is large.
+/// Reserves room for one more element. A full `Vec` grows by an eighth, or by a sixteenth if it is
+/// large.
 ///
-/// Doubling would leave up to half of a large table unused. With these steps each element is moved
-/// sixteen times on average, so a push is still amortized O(1).
+/// Doubling the capacity would leave up to half of a large `Vec` unused. With these smaller steps
+/// each element is moved sixteen times on average, so a push is still amortized O(1).
 pub fn make_room<T>(elements: &mut Vec<T>) {
     make_room_for(elements, 1);
 }
