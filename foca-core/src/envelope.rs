@@ -5,8 +5,8 @@ use crate::{Instant, Reject};
 /// The first two bytes of every `Wire::Native` datagram.
 pub const MAGIC: [u8; 2] = [0xF0, 0xCA];
 
-/// The version of `Wire::Native` that this crate implements: the third byte of a datagram that is
-/// not encrypted.
+/// The version of `Wire::Native` that `foca-core` implements. It is the third byte of an
+/// unencrypted datagram.
 pub const VERSION: u8 = 1;
 
 /// A wrapper around each datagram, such as a checksum or encryption. It seals outgoing datagrams
@@ -75,7 +75,7 @@ pub trait Envelope: Send {
     }
 }
 
-/// A datagram that passed the checks of an [`Envelope`].
+/// A datagram whose checksum or authentication an [`Envelope`] has verified.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Opened<'a> {
     /// The verified payload.

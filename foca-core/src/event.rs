@@ -34,8 +34,8 @@ pub enum Event<I> {
         /// The later generation.
         to: I,
     },
-    /// A peer reported this identity, a later generation of the local address, and the node could
-    /// not switch to a still later one. `Defunct` follows.
+    /// A peer reported this identity, which has this node's address but a later generation. The
+    /// node could not switch to an even later generation, so `Defunct` follows.
     Conflict(I),
     /// The first peer became active, so this node has joined a cluster.
     Joined,
@@ -51,8 +51,8 @@ pub enum Event<I> {
     Defunct,
     /// The graceful leave has completed: all leave notices were sent.
     Left,
-    /// This many events were dropped because `events_max` was reached. Resynchronize from
-    /// [`Foca::members`](crate::Foca::members).
+    /// This many events were dropped because `events_max` was reached. The application should read
+    /// the current membership from [`Foca::members`](crate::Foca::members).
     Lost(u64),
 }
 

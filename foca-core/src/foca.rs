@@ -17,7 +17,7 @@ use crate::{
     Status, Timer, Wire,
 };
 
-/// Checks the address that a datagram claims, if the transport has authenticated its sender.
+/// Tells whether an address belongs to a datagram's authenticated sender, if there is one.
 type IsSender<'a, A> = Option<&'a dyn Fn(&A) -> bool>;
 
 /// Parameters of [`Foca::new`].

@@ -53,7 +53,8 @@ pub trait Identity: Clone + Eq + fmt::Debug {
 
 /// Maximum number of renewals that the default [`Identity::outrank`] attempts.
 ///
-/// This is enough for a counter that restarts at 0 to pass any 16-bit value.
+/// This is enough for a generation counter that restarts at 0 to exceed any 16-bit generation that
+/// peers remember.
 pub const RENEWALS_MAX: usize = 65_536;
 
 /// Implements [`Identity`] for plain socket addresses.

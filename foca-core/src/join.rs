@@ -8,9 +8,9 @@ use crate::{Broadcasts, Codec, Foca, Identity, Instant, JoinSignal};
 /// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide
 /// when a node is ready.
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
-    /// Enables [`take_join_signal`](Self::take_join_signal). The node then also responds to an
-    /// `Announce` for another address with a redirect, so that peers can join through any address
-    /// that reaches it.
+    /// Enables [`take_join_signal`](Self::take_join_signal), which reports the steps of the join
+    /// handshake. The node then also redirects a join request (`Announce`) that was sent to an
+    /// address it does not advertise, so that peers can join through any address that reaches it.
     pub fn enable_join_signals(&mut self) {
         self.machine.join.get_or_insert_with(|| {
             Box::new(JoinSignals {
@@ -20,8 +20,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         });
     }
 
-    /// Takes the most recent join signal. Call it after each
-    /// [`handle_datagram`](Self::handle_datagram).
+    /// Takes the most recent step of the join handshake, if there is one to report. Call this after
+    /// each [`handle_datagram`](Self::handle_datagram).
     #[must_use]
     pub fn take_join_signal(&mut self) -> Option<JoinSignal<I>> {
         self.machine.join.as_mut()?.pending.take()

@@ -149,10 +149,10 @@ crate::counters! {
         /// Always zero.
         #[deprecated(note = "always zero")]
         pub suspects_asked: u64,
-        /// Down updates from peers that were treated as suspicions, to give the member time to
-        /// refute.
+        /// Reports that a member is down that were treated as suspicions, to give that member time
+        /// to refute.
         pub verdicts_early: u64,
-        /// Times a suspicion timeout was shortened by another member's confirmation.
+        /// Number of times that another member's confirmation shortened a suspicion timeout.
         pub suspicions_confirmed: u64,
         /// Always zero.
         #[deprecated(note = "always zero")]
@@ -169,14 +169,14 @@ crate::counters! {
         /// Reports of a later generation of this node that were skipped, because only one is
         /// handled per datagram.
         pub outranks_deferred: u64,
-        /// Members that returned from Down without getting suspicion backoff (`patience`), because
-        /// more than 64 returned.
+        /// Number of times that a member came back from Down and was denied longer timeouts
+        /// (`patience`), because more than 64 members came back.
         pub returns_forgotten: u64,
-        /// Times this node raised its incarnation above one that peers remembered from before a
-        /// restart.
+        /// Number of times that this node raised its incarnation above one that peers remembered
+        /// from before a restart.
         pub incarnations_resumed: u64,
-        /// Times this node sent a peer its own record because the peer used an outdated
-        /// incarnation.
+        /// Number of times that a peer used an outdated incarnation and was sent this node's record
+        /// of it.
         pub members_reminded: u64,
         /// Always zero.
         #[deprecated(note = "always zero")]
@@ -195,7 +195,8 @@ crate::counters! {
         pub unsendable: u64,
         /// Replies dropped by the per-peer rate limit `replies_max`.
         pub replies_limited: u64,
-        /// Relay requests rejected because the third party is not an active member.
+        /// Indirect probes and acks that this node did not relay because their destination is not
+        /// an active member.
         pub relays_refused: u64,
         /// Relayed probes that were not tracked for a `Nack` because `relays_max` was reached.
         pub relays_forgotten: u64,
@@ -220,7 +221,7 @@ crate::counters! {
         /// Anti-entropy rounds started by this node that were aborted because the peer timed out or
         /// was busy.
         pub comparisons_unanswered: u64,
-        /// Times anti-entropy was delayed, rejected or truncated by
+        /// Number of times that anti-entropy was delayed, rejected or truncated by
         /// `reconciliation_bytes_per_second` or another limit.
         pub comparisons_limited: u64,
         /// Anti-entropy rounds started by this node that hit the limit of 2,048 datagrams or 60
@@ -247,10 +248,10 @@ crate::counters! {
         /// Members suppressed by flap damping.
         #[doc(alias = "flap damping")]
         pub members_damped: u64,
-        /// Datagrams from, and alive updates about, members suppressed by flap damping.
+        /// Datagrams and alive updates ignored because flap damping was suppressing the member.
         pub damped_ignored: u64,
-        /// Times flap damping skipped a suppression because more than `percent_max` of members were
-        /// flapping or no other member was active.
+        /// Number of times that flap damping spared a member because more than `percent_max` of
+        /// members were flapping or no other member was active.
         pub dampings_refused: u64,
         /// Refutations not tracked by flap damping because `watched_max` was reached.
         pub watches_refused: u64,
@@ -260,7 +261,7 @@ crate::counters! {
         pub broadcasts_dropped: u64,
         /// Received custom broadcasts that the application rejected as malformed.
         pub broadcasts_malformed: u64,
-        /// Times a custom broadcast did not fit into an otherwise empty datagram.
+        /// Number of times that a custom broadcast did not fit into an otherwise empty datagram.
         pub broadcasts_unfit: u64,
         /// Redirects sent in response to an `Announce` for an address that this node does not
         /// advertise.

@@ -20,20 +20,20 @@ pub struct Check {
     /// Each such round sends a `Ping` to the target and a `PingReq` to `observers` relays. Rounds
     /// take longer while the local health counter is above 1.
     pub rounds_per_period: u8,
-    /// Rounds of repeated probing from a failed probe until its target is declared down, provided
-    /// that `quorum` relays time out too. 3 to 100; 5 by default.
+    /// Number of times that a failed probe is retried before its target is declared down, provided
+    /// that `quorum` relays fail to reach the target too. 3 to 100; 5 by default.
     ///
-    /// The suspicion is gossiped two rounds before the end, so that the target can refute it.
-    /// Without a quorum, the target is suspected after `2 * rounds` rounds. If no relay is
-    /// available, it is suspected after `rounds - 2` rounds. In these two cases the normal
+    /// The suspicion is gossiped two retries before the end, so that the target can refute it.
+    /// Without a quorum, the target is suspected after `2 * rounds` retries. If no relay is
+    /// available, it is suspected after `rounds - 2` retries. In these two cases the normal
     /// suspicion timeout follows.
     pub rounds: u8,
     /// Number of relays asked to probe the target in each retry of a failed probe. Relays that have
     /// not been asked yet are preferred. 1 to 16; 3 by default.
     #[doc(alias = "relays")]
     pub observers: u8,
-    /// Relays that must send a `Nack` to confirm a failed probe. 1 to 16; 2 by default. If fewer
-    /// relays are available, all of them must.
+    /// Number of relays that must report a timeout (`Nack`) to confirm a failed probe. 1 to 16; 2
+    /// by default. If fewer relays are available, all of them must report one.
     pub quorum: u8,
 }
 

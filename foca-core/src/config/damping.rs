@@ -21,10 +21,11 @@ use core::time::Duration;
 )]
 #[non_exhaustive]
 pub struct Damping {
-    /// Refutations tolerated before the next one suppresses the member. 1 to 100; 3 by default.
+    /// Number of recent refutations that flap damping tolerates from a member. The next one gets
+    /// the member suppressed. 1 to 100; 3 by default.
     pub refutations_max: u8,
-    /// Interval at which a member's refutation count decreases by one. At least a microsecond; five
-    /// minutes by default.
+    /// Interval at which flap damping lowers a member's count of refuted suspicions by one. At
+    /// least a microsecond; five minutes by default.
     pub forgiven_every: Duration,
     /// How long a flapping member is kept down. At least a microsecond; half an hour by default. A
     /// member that restarts with a later generation is accepted at once.

@@ -36,14 +36,14 @@ pub struct LocalHealth {
     /// Upper limit of the local health counter. At least 1; 8 in the Lifeguard paper, 7 in
     /// memberlist.
     pub max: u8,
-    /// Whether poor local health also scales `probe_rtt`. True in the Lifeguard paper, false in
-    /// memberlist.
+    /// Whether poor local health also lengthens the probe timeout `probe_rtt`. True in the
+    /// Lifeguard paper, false in memberlist.
     pub scales_rtt: bool,
-    /// Whether poor local health also scales the interval after a successful probe, as in the
+    /// Whether poor local health also lengthens the interval after a successful probe, as in the
     /// Lifeguard paper.
     ///
-    /// Otherwise the next probe starts `probe_period` after the `Ping`, or immediately if the ack
-    /// took longer, as in memberlist.
+    /// If not, the next probe starts `probe_period` after the previous `Ping`, as in memberlist, or
+    /// as soon as the ack arrives if that takes longer.
     pub scales_pause: bool,
     /// How much a failed probe raises the local health counter.
     pub missed_nacks: MissedNacks,

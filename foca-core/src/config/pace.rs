@@ -56,13 +56,12 @@ impl Pace {
     }
 }
 
-/// Returns the gossip interval for a cluster size:
-/// `every · log10(base) / max(log10(base), decades)`, at least a microsecond. `base` is the largest
-/// size that gossips at the interval `every`, and `decades` is log10 of the actual size, in
-/// millionths.
+/// Returns the gossip interval, which shrinks as the cluster grows, but not below a microsecond.
 ///
-/// An update needs O(log n) gossip rounds to reach all members. Shortening the interval in
-/// proportion keeps dissemination time roughly constant.
+/// An update needs O(log n) gossip rounds to reach all members, so shortening the interval in
+/// proportion keeps dissemination time roughly constant. The result is
+/// `every · log10(base) / max(log10(base), decades)`, where `base` is the largest cluster size that
+/// gossips at the interval `every`, and `decades` is log10 of the actual size, in millionths.
 fn scale_interval(every: Duration, base: usize, decades: u32) -> Duration {
     let base_decades = log10_millionths(base);
     let decades = decades.max(base_decades).max(1);

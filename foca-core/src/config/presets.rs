@@ -13,8 +13,8 @@ const TRANSMISSIONS: Scaled<u8> = Scaled {
     per_decade: 4,
 };
 
-/// Probe periods between anti-entropy rounds: both the minimum and the increase per tenfold cluster
-/// size.
+/// Number of probe periods between anti-entropy rounds in a small cluster. Each tenfold increase in
+/// cluster size adds this number again.
 ///
 /// The interval grows with the cluster so that the cost of repair stays flat when many members
 /// discover the same missing update.
@@ -29,7 +29,8 @@ const RECONCILIATION_BYTES_PER_SECOND: NonZeroU32 = NonZeroU32::new(128 * 1_024)
 /// anti-entropy repairs larger backlogs more cheaply.
 const GOSSIP_BURST: Option<NonZeroU32> = NonZeroU32::new(32 * 1_024);
 
-/// Returns a duration of at least `value` that grows by `value` per tenfold cluster size.
+/// Returns a duration setting that is `value` in a small cluster and grows by `value` with each
+/// tenfold increase in cluster size.
 fn scaled(value: Duration) -> Scaled<Duration> {
     Scaled {
         least: value,

@@ -23,7 +23,8 @@ use crate::config::log10::{MILLION, log10_millionths};
 pub struct Scaled<T> {
     /// Minimum value, at any cluster size.
     pub least: T,
-    /// Increase per tenfold cluster size. Zero for a fixed value.
+    /// Amount by which the setting grows with each tenfold increase in cluster size. Zero for a
+    /// fixed value.
     pub per_decade: T,
 }
 

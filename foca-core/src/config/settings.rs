@@ -33,7 +33,7 @@ pub enum Accept {
     Both,
 }
 
-/// Precedence rules for conflicting updates about a member.
+/// Precedence rules, which decide between conflicting updates about a member.
 #[doc(alias = "precedence")]
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -104,8 +104,8 @@ pub struct Settings {
     /// How long to keep the tombstone of a member that is down or has left. One day by default;
     /// `None` keeps it forever.
     ///
-    /// This is also how long a forged record with the maximum generation blocks an address: any
-    /// member that starts at that address meanwhile is permanently declared down.
+    /// A forged record with the maximum generation blocks its address for this long too: any member
+    /// that starts at that address meanwhile is permanently declared down.
     pub forget_after: Option<Duration>,
     /// Outbound rate limit in bytes per second, excluding UDP and IP headers. At least 1,400 and at
     /// least `datagram_bytes_max`. `None` disables it.
@@ -210,8 +210,8 @@ pub struct Settings {
     /// Maximum backoff between rejoin attempts while no peer is active.
     #[doc(alias = "rejoin")]
     pub lonely_retry_max: Duration,
-    /// Maximum number of failed probes being confirmed concurrently (`detector.check`). 64 by
-    /// default.
+    /// Maximum number of failed probes that relays confirm at the same time (`detector.check`). 64
+    /// by default.
     ///
     /// Beyond that, the target of a failed probe is suspected immediately (counted in
     /// `checks_refused`).
@@ -333,8 +333,8 @@ impl From<Config> for Settings {
 /// The resolution of [`Instant`](crate::Instant): anything shorter counts as zero.
 const MICROSECOND: Duration = Duration::from_micros(1);
 
-/// The lowest valid `bytes_per_second_max`: the longest datagram of any preset, also after
-/// [`Config::foca2`].
+/// The lowest valid `bytes_per_second_max`. It allows one datagram per second of the largest size
+/// that any preset or [`Config::foca2`] uses.
 const BYTES_PER_SECOND_MIN: usize = 1_400;
 
 impl Settings {
@@ -385,8 +385,8 @@ impl Settings {
         })
     }
 
-    /// Returns whether `pause_tolerance` could keep a member suspected after peers have forgotten
-    /// that it is down. Anti-entropy would then revive it.
+    /// Returns whether `pause_tolerance` could keep a failed member suspected here after peers have
+    /// dropped its tombstone. Anti-entropy would then revive that member.
     fn outlasts_tombstones(&self) -> bool {
         self.forget_after
             .is_some_and(|after| after <= self.pause_tolerance)

@@ -62,9 +62,11 @@ impl<I: Clone + PartialEq> Confirmations<I> {
         known.map(Confirmation::on_port_unreachable).is_some()
     }
 
-    /// Limits the local health penalties that failed probes can still get refunded to a total of
-    /// `left`, so that a refund does not repeat a decrease that successful probes have already
-    /// made.
+    /// Caps the total refundable local health penalty of the failed probes at `left`.
+    ///
+    /// A failed probe raises the local health counter, and the increase is refunded if relays
+    /// confirm the failure. Successful probes lower the counter too, so without the cap the same
+    /// increase could be undone twice.
     pub(super) fn limit_health_cost(&mut self, left: u8) {
         let costs = self
             .0

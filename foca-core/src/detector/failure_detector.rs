@@ -18,9 +18,10 @@ use crate::{Config, Identity, Instant, Unsent};
 #[repr(C)]
 pub(crate) struct FailureDetector<I> {
     pub(crate) relayed: RelayedProbes<I>,
-    /// When a datagram was last accepted.
+    /// When this node most recently accepted a datagram.
     last_received: Instant,
-    /// End of the grace period after isolation, during which no member is declared down.
+    /// End of the grace period that follows this node's isolation from its peers. Until then it
+    /// declares no member down.
     no_down_before: Instant,
     /// The `Ping` or `PingReq` in the most recently transmitted datagram, if any.
     pub(crate) last_request: Option<ProbeRequest<I>>,
@@ -29,7 +30,7 @@ pub(crate) struct FailureDetector<I> {
     /// Target and number of the previous probe, whose `Ack` may still arrive.
     previous: Option<(I, u32)>,
     pub(crate) health: Health,
-    /// Wrapping count of probes started.
+    /// Number of probes started, modulo 256.
     turns: u8,
     pub(crate) confirmations: Confirmations<I>,
     /// Recently sent datagrams. `None` unless the caller reports ICMP errors.
@@ -43,8 +44,9 @@ pub(crate) struct ProbeRequest<I> {
     pub(crate) to: I,
     pub(crate) target: I,
     pub(crate) number: u32,
-    /// Whether this request is included in the count of requests sent to confirm a failed probe.
-    /// The flag prevents a double decrement when a datagram is first blocked and then fails.
+    /// Whether this `Ping` or `PingReq` has been counted as sent for the retry of a failed probe. A
+    /// datagram that is first blocked and then fails is reported as unsent twice, and the flag
+    /// ensures that it is subtracted only once.
     pub(crate) is_counted: bool,
 }
 
@@ -65,8 +67,8 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Returns whether to probe the first (0) or second (1) member after this node on the ring of
-    /// address hashes, or `None` to probe a random member.
+    /// Chooses the kind of target for the next probe. `Some(0)` and `Some(1)` select the first and
+    /// second member after this node on the ring of address hashes, and `None` a random member.
     pub(crate) const fn take_turn(&mut self) -> Option<usize> {
         self.turns = self.turns.wrapping_add(1);
         match self.turns % 4 {
@@ -111,7 +113,8 @@ impl<I: Identity> FailureDetector<I> {
 
 /// Outgoing datagrams.
 impl<I: Identity> FailureDetector<I> {
-    /// Records a sealed datagram so that a later ICMP error can be matched to it.
+    /// Records an outgoing datagram as it appears on the wire, so that a later ICMP error can be
+    /// matched to it.
     pub(crate) fn on_sealed(&mut self, to: &I, datagram: &[u8]) {
         if let Some(sent) = &mut self.sent {
             let ping = self
@@ -168,7 +171,8 @@ impl<I: Identity> FailureDetector<I> {
 
 /// Incoming datagrams.
 impl<I: Identity> FailureDetector<I> {
-    /// Records that a datagram was accepted, which ends isolation.
+    /// Records that a datagram was accepted, which shows that this node is not isolated from its
+    /// peers.
     pub(crate) fn on_received(&mut self, now: Instant, config: &Config, members: &Members<I>) {
         if self.is_isolated(now, config, members) && now > self.no_down_before {
             // Give peers time to refute suspicions raised during isolation. Further gaps do not
@@ -193,8 +197,8 @@ impl<I: Identity> FailureDetector<I> {
         }
     }
 
-    /// Returns whether nothing has been received for a suspicion timeout although some peers are
-    /// listed as alive.
+    /// Returns whether this node seems isolated: it lists some peers as alive, but has received
+    /// nothing for a whole suspicion timeout.
     pub(crate) fn is_isolated(&self, now: Instant, config: &Config, members: &Members<I>) -> bool {
         config.detector.deafness
             && now.duration_since(self.last_received) >= members.pace().suspicion
@@ -239,7 +243,7 @@ impl<I: Identity> FailureDetector<I> {
         };
     }
 
-    /// Notes an ICMP port unreachable error in all outstanding probes of `target`.
+    /// Marks all outstanding probes of `target` as having caused an ICMP port unreachable error.
     pub(crate) fn on_port_unreachable(&mut self, target: &I) {
         let probe = self.probe.as_mut().map(|probe| &mut probe.ping);
         let confirmation = self.confirmations.find(target);

@@ -3,7 +3,7 @@
 
 use crate::config::detector::MissedNacks;
 
-/// The local health multiplier: 0 is healthy.
+/// The local health counter. It is 0 for a healthy node, and higher values lengthen probe timeouts.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Health(pub(crate) u8);
 

@@ -26,16 +26,16 @@ use crate::{Config, Instant, Unsent};
 /// check a member through relays.
 pub(crate) const NO_PROBE: u32 = u32::MAX;
 
-/// Rounds of repeated probing that a suspect has to refute, between the gossip of its suspicion and
-/// being declared down.
+/// Number of retries of a failed probe between gossiping the suspicion and declaring the suspect
+/// down. They give the suspect time to refute.
 const ROUNDS_TO_REFUTE: u8 = 2;
 
 /// Factor by which a suspect is pinged more often while its port is unreachable, so that it can
 /// refute as soon as it is back.
 const FAST_PINGS_PER_ROUND: u32 = 5;
 
-/// `Ping`s sent to a suspect in each retry of its failed probe. Several are sent because only the
-/// suspect can refute, and its link may be lossy.
+/// Number of `Ping`s sent to a suspect in each retry of the failed probe. Several are sent because
+/// only the suspect can refute, and its link may be lossy.
 const PINGS_TO_SUSPECT: u8 = 4;
 
 /// A ping that awaits a direct or indirect ack.
@@ -53,8 +53,8 @@ pub(crate) struct Outstanding<I> {
     pub(crate) relays: Vec<I>,
     /// Relays that sent a `Nack`.
     pub(crate) nacks: Vec<I>,
-    /// Whether any datagram to the target has caused an ICMP port unreachable error meanwhile,
-    /// which shows that the target is not merely paused.
+    /// Whether a datagram to the probe target has caused an ICMP port unreachable error during the
+    /// probe. If so, the target's process has exited rather than paused.
     pub(crate) is_port_closed: bool,
 }
 
@@ -70,8 +70,8 @@ impl<I: Clone + PartialEq> Outstanding<I> {
         }
     }
 
-    /// Returns whether a message belongs to this ping. The target is compared too, because numbers
-    /// have only eight bits on `Wire::Foca2`.
+    /// Returns whether a message with this target and probe number belongs to this ping. The number
+    /// alone is not enough, because it has only eight bits on `Wire::Foca2`.
     pub(crate) fn is(&self, target: &I, number: u32) -> bool {
         self.number == number && self.target == *target
     }
@@ -134,17 +134,17 @@ pub(crate) struct Probe<I> {
     pub(crate) stage: Stage,
     /// The stage that the probe timer is set for. `Unsent` if the timer needs to be set.
     pub(crate) scheduled: Stage,
-    /// Whether the probe depends on relays to reach its target. If it does and no `PingReq` was
-    /// sent, its timeout says nothing about the target.
+    /// Whether the probe depends on relays to reach its target. Such a probe is inconclusive if it
+    /// times out before any `PingReq` to a relay was sent.
     pub(crate) needs_relay: bool,
     pub(crate) ping: Outstanding<I>,
     pub(crate) times: Times,
 }
 
 impl<I: Clone + PartialEq> Probe<I> {
-    /// Returns the deadline of the probe's current stage, or `None` if it was already returned.
-    /// Setting the timer only once per stage preserves an earlier deadline set by a configuration
-    /// change.
+    /// Returns the deadline of the probe's current stage on the first call in that stage, and
+    /// `None` afterwards. The caller thus sets the timer once per stage, and does not overwrite an
+    /// earlier deadline from a configuration change.
     pub(crate) fn take_due(&mut self) -> Option<Instant> {
         let scheduled = core::mem::replace(&mut self.scheduled, self.stage);
         (scheduled != self.stage).then(|| self.due())
@@ -245,8 +245,8 @@ pub(crate) struct Confirmation<I> {
     /// How much the target's failed probes raised the local health counter. This is refunded if
     /// peers confirm that the target is at fault.
     pub(crate) health_cost: u8,
-    /// When to declare the target down. Set once a quorum of relays agrees and the suspicion is
-    /// gossiped.
+    /// When to declare the probe target down. Set once a quorum of relays has failed to reach the
+    /// target too, at which point the suspicion is gossiped.
     down_at: Option<Instant>,
     /// Whether a `Ping` caused an ICMP port unreachable error.
     is_unreachable: bool,
@@ -257,9 +257,11 @@ pub(crate) struct Confirmation<I> {
 pub(crate) enum Next {
     /// Probe the target again, directly and through relays.
     Retry,
-    /// A quorum of relays agrees: suspect the target, with this deadline to refute.
+    /// A quorum of relays failed to reach the target too. Suspect it, and give it until this
+    /// deadline to refute.
     SuspectUntil(Instant),
-    /// No quorum was reached: suspect the target with the normal timeout and stop probing.
+    /// Too few relays confirmed the failure. Suspect the target with the normal suspicion timeout,
+    /// and stop probing it.
     Suspect,
     /// Stop probing.
     End,

@@ -8,8 +8,8 @@ use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::{Identity, Member, State};
 use foca_base::random::Random;
 
-/// Picks up to `wanted` random eligible relays for a probe. Alive members that have not relayed
-/// this probe yet come first, then those that have, then suspects.
+/// Picks up to `wanted` random eligible members as relays for a probe. Alive members that have not
+/// relayed this probe yet are preferred, then the other alive members, then suspects.
 pub(crate) fn choose_relays<I: Identity>(
     members: &Members<I>,
     random: &mut Random,

@@ -1,4 +1,5 @@
-//! Smoothed round-trip time of probes. It is only reported and does not affect the protocol.
+//! Smoothed round-trip time of probes. It is exported as a statistic and does not affect the
+//! protocol.
 
 use core::time::Duration;
 

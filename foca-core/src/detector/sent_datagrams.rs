@@ -9,8 +9,8 @@ use siphasher::sip::SipHasher24;
 /// trip.
 const HISTORY_LEN: usize = 64;
 
-/// Length of the datagram prefix that an ICMP error must quote. In an unencrypted `Ping`, it covers
-/// the probe number.
+/// Number of leading bytes of a sent datagram that an ICMP error must quote to be matched to it. In
+/// an unencrypted `Ping`, these bytes include the probe number.
 const QUOTED_BYTES: usize = 128;
 
 pub(crate) struct Sent<I> {

@@ -15,9 +15,9 @@ use crate::{Identity, Instant, Member, Rules, State};
 const REFUTATIONS_PER_PERIOD: u32 = 3;
 
 impl<T: Types> Machine<T> {
-    /// Applies the membership updates of the received datagram. With `already_known`, peers are
-    /// assumed to know its alive members, so those records are gossiped only as often as records
-    /// learned through anti-entropy.
+    /// Applies the membership updates of the received datagram. `already_known` means that peers
+    /// probably know the alive members in it, so their records are gossiped only a few times, like
+    /// records learned through anti-entropy.
     pub(crate) fn apply_updates(&mut self, now: Instant, already_known: bool) {
         if self.inbox.members.is_empty() {
             return;
@@ -72,8 +72,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether the member in `slot` was recently suppressed by flap damping. Peers may then
-    /// still suppress it, so their `Down` is not evidence of a failure.
+    /// Returns whether flap damping recently suppressed the member in `slot`. Peers may still be
+    /// suppressing that member, so a report that it is down is no evidence of a failure.
     pub(crate) fn may_be_suppressed_elsewhere(&self, now: Instant, slot: Slot) -> bool {
         let damping = self.config.damping();
         damping.is_some_and(|damping| self.members.was_suppressed(now, slot, damping.out))

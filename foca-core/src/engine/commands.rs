@@ -109,8 +109,8 @@ impl<T: Types> Machine<T> {
         Ok(())
     }
 
-    /// Changes the number of bytes that the checksum or encryption adds to each datagram, unless
-    /// messages would then no longer fit.
+    /// Changes the number of bytes that the checksum or encryption adds to each datagram. Fails if
+    /// that leaves too little room for a message.
     pub(crate) fn set_envelope_bytes(&mut self, bytes: EnvelopeBytes) -> Result<(), ConfigError> {
         let present = self.addressing.replace_envelope_bytes(bytes);
         if !self.addressing.fits(&self.config, self.local.id()) {

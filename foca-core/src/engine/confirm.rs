@@ -20,8 +20,9 @@ use crate::membership::update_source::Source;
 use crate::{Identity, Instant, Member, Message, State};
 
 impl<T: Types> Machine<T> {
-    /// Returns whether a failed probe of `target` can be confirmed through relays: that is already
-    /// under way, or it is enabled and `checks_max` has not been reached.
+    /// Returns whether a failed probe of `target` can be confirmed through relays. That requires
+    /// the feature to be enabled, and either room under `checks_max` or a confirmation for `target`
+    /// that is already under way.
     pub(crate) fn can_confirm(&self, target: &T::I) -> bool {
         let confirmations = &self.detector.confirmations;
         let has_room = confirmations.0.len() < self.config.checks_max;
@@ -137,7 +138,8 @@ impl<T: Types> Machine<T> {
             .then_some(slot)
     }
 
-    /// Counts the potential relays: alive members that have no failed probe being confirmed.
+    /// Counts the members that could relay a probe: those that are alive, except the targets of
+    /// failed probes that this node is still retrying.
     fn count_relays(&self, ping: &Outstanding<T::I>) -> usize {
         let table = self.members.table();
         let is_alive = |ping: &&Outstanding<T::I>| {

@@ -51,7 +51,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns the periodic announce task, or `None` if anti-entropy makes it redundant.
+    /// Returns the settings for periodically asking peers for more members, or `None` if that is
+    /// disabled or anti-entropy makes it redundant.
     pub(crate) fn announce_task(&self) -> Option<Periodic> {
         self.config
             .periodic_announce

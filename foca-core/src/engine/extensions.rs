@@ -1,7 +1,7 @@
-//! Transport for extension protocols, and the mark that advertises support for them.
+//! Transport for extension protocols such as `foca-meta`, and advertisement of support for them.
 //!
-//! Members without extension support never receive extension datagrams. They only see two extra
-//! bytes in some `Ping`s and `Ack`s.
+//! Members without extension support never receive extension datagrams. They only see the two extra
+//! bytes that advertise support in some `Ping`s and `Ack`s.
 
 use alloc::boxed::Box;
 
@@ -14,9 +14,9 @@ use crate::membership::table::Slot;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};
 
-/// One in this many `Ping`s, selected by probe number, carries no updates, and neither does its
-/// `Ack`. Extension support can only be advertised in a datagram without updates, so under constant
-/// churn it would otherwise never be advertised.
+/// One in this many `Ping`s, selected by probe number, is sent without membership updates, and so
+/// is its `Ack`. Only such empty datagrams can advertise extension support, and under constant
+/// churn there would otherwise be none.
 const BARE_PINGS: u32 = 8;
 
 impl<T: Types> Machine<T> {
@@ -58,7 +58,7 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Re-checks extension support of an active member that has not advertised it.
+    /// Asks an active member again whether it supports extensions, unless it is known to.
     pub(crate) fn greet(&mut self, now: Instant, id: &T::I) {
         if let Some(slot) = self.members.find_active(id)
             && self.members[slot].is_extended != Some(true)

@@ -42,8 +42,8 @@ impl<T: Types> Machine<T> {
         self.gossip_to(now, wanted);
     }
 
-    /// Restarts the gossip timer if there is something to send. The timer keeps its earlier phase,
-    /// so that members do not all gossip at the same moment.
+    /// Restarts the gossip timer if there is something to send. The timer keeps its previous offset
+    /// within the gossip interval, so that members do not all gossip at the same moment.
     pub(crate) fn resume_gossip(&mut self, now: Instant) {
         if self.local.status() != Status::Joined
             || self.schedule.is_set(Timer::Gossip)
@@ -123,8 +123,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Makes the next gossip round start as early as the burst rate allows. Called when pending
-    /// updates exceed one datagram.
+    /// Moves the next gossip round to the earliest time that `gossip_burst_bytes_per_second`
+    /// allows. Called when the pending updates exceed one datagram.
     pub(crate) fn advance_gossip(&mut self) {
         let can_burst = self.config.gossip_burst_bytes_per_second.is_some();
         if can_burst && self.schedule.is_set(Timer::Gossip) && !self.notices.are_pending() {

@@ -47,8 +47,8 @@ pub struct Extension<I> {
 /// The decoded body of the current datagram. Reused to avoid allocations.
 #[repr(C)]
 pub(crate) struct Inbox<I> {
-    /// Member records in wire order. A suspicion comes with a tag that identifies the member that
-    /// raised it.
+    /// The datagram's member records, in wire order. The record of a suspect comes with a tag that
+    /// identifies the member that raised the suspicion.
     pub(crate) members: Vec<(Member<I>, Accuser)>,
     /// The body of an anti-entropy request or response.
     pub(crate) sync_body: SyncBody,
@@ -162,8 +162,8 @@ fn extension_support<I>(wire: Wire, message: &Message<I>, rest: &[u8]) -> Extend
 
 /// Returns whether a datagram is addressed to `id`.
 ///
-/// For an `Announce`, only the address must match. The same holds for a `Ping` to an earlier
-/// generation of `id`, because its sender needs to learn the current generation.
+/// For a join request (`Announce`), only the address must match. A `Ping` to an earlier generation
+/// of `id` is accepted too, because its sender needs to learn the current generation.
 fn is_for<I: Identity>(id: &I, header: &Header<I>) -> bool {
     let dst = &header.dst;
     let is_for_address = matches!(header.message, Message::Announce { .. })

@@ -37,8 +37,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Handles a rejected datagram if it is an `Announce` that reached this node through an address
-    /// that the node does not advertise. Otherwise returns `reject`.
+    /// Handles a rejected datagram that may be a join request (`Announce`) sent to an address that
+    /// this node does not advertise. For any other datagram, returns the original error `reject`.
     #[cold]
     pub(crate) fn receive_misaddressed(
         &mut self,
@@ -93,9 +93,9 @@ impl<T: Types> Machine<T> {
         self.signal(JoinSignal::Feed { from, is_newcomer });
     }
 
-    /// Starts a member list (`Feed`) with the local record if this node is still looking for the
-    /// cluster. The header already implies that record, so it has no effect on receivers that do
-    /// not know this convention.
+    /// Tells a joining peer that this node is still looking for the cluster itself, if so, by
+    /// writing the local record at the start of the member list (`Feed`). Older receivers are
+    /// unaffected, because the header already implies that record.
     pub(crate) fn write_newcomer_mark(&self, out: &mut [u8]) -> Written {
         let is_marked = self.has_join_signals()
             && self.config.wire() == Wire::Native

@@ -1,7 +1,7 @@
 //! Graceful leave.
 //!
-//! Gossip alone is not enough: members that leave at the same time relay nothing, and we cannot
-//! know which ones stay. So every active member also gets a leave notice of its own.
+//! Every active member is sent a leave notice directly. Gossip alone is not enough, because members
+//! that leave at the same time relay nothing, and we cannot know which members stay.
 
 use core::time::Duration;
 
@@ -12,13 +12,13 @@ use crate::engine::timers::Timer;
 use crate::gossip::leave_notices::LeaveNotices;
 use crate::{Event, Identity, Instant, Message, Opened, Reject, Rules, Status};
 
-/// Leave notices sent at a time. They are paced, so that a large cluster does not overflow the send
-/// buffer.
+/// Maximum number of leave notices sent at once. They are sent in batches, so that notifying a
+/// large cluster does not overflow the send buffer.
 const NOTICES_PER_BATCH: usize = 128;
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Number of probes after which a node's join is assumed to be known to all members. A node that
-/// leaves sooner repeats its leave notices.
+/// Number of probes that a node starts before it assumes that all members know of its join. A node
+/// that leaves sooner sends its leave notices twice.
 const NEWCOMER_PROBES: u64 = 3;
 
 impl<T: Types> Machine<T> {
@@ -110,8 +110,8 @@ impl<T: Types> Machine<T> {
     }
 
     /// Handles a datagram that arrives after this node has left. Only the seed's member list
-    /// (`Feed`) is accepted, and the members in it get leave notices too. They need one because the
-    /// seed has already gossiped our join to them, and may be leaving as well.
+    /// (`Feed`) is accepted, so that the members in it get leave notices too. They need one because
+    /// the seed has already told them that we joined, and may not stay to tell them that we left.
     pub(crate) fn receive_feed(
         &mut self,
         now: Instant,

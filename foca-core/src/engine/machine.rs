@@ -21,7 +21,8 @@ use crate::{Broadcasts, Codec, Config, Event, Identity, Instant, Message, Stats,
 use alloc::boxed::Box;
 use foca_base::random::Random;
 
-/// Maximum number of timers run per call. The rest stay due for the next call.
+/// Maximum number of expired timers that one `handle_timeout` call runs. The rest are left for the
+/// next call.
 const DEADLINES_MAX: usize = 4_096;
 
 /// Bundles a node's identity, codec and broadcast policy types into one type parameter.
@@ -128,8 +129,8 @@ impl<T: Types> Machine<T> {
         self.outbox.push(outgoing, self.config.outbox_max)
     }
 
-    /// Queues a message with a specific payload. If the payload turns out empty,
-    /// [`Message::needs_payload`] decides whether the message is dropped.
+    /// Queues a message with a specific payload. If the payload is empty at send time, the message
+    /// may be dropped; see [`Message::needs_payload`].
     pub(crate) fn send_with(&mut self, to: T::I, message: Message<T::I>, payload: Payload) -> bool {
         let outgoing = Outgoing {
             payload,

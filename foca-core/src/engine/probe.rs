@@ -175,7 +175,7 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Abandons the current probe and stops confirming failed ones after an identity change,
+    /// Abandons the current probe and the retries of failed ones. Called after an identity change,
     /// because their acks would be addressed to the old identity.
     pub(crate) fn restart_probes(&mut self, now: Instant) {
         self.detector.abandon();

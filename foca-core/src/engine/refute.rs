@@ -60,7 +60,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Refutes a `Down` notification that names no incarnation.
+    /// Refutes a peer's notice that this node is down, when the notice does not say at which
+    /// incarnation.
     fn refute_blindly(&mut self, now: Instant) -> bool {
         // The published `foca` crate repeats this notice until its tombstone for us expires,
         // whatever our incarnation. Refuting every time would exhaust the incarnations.
@@ -106,9 +107,9 @@ impl<T: Types> Machine<T> {
 
     /// Raises the local incarnation above one that peers remember from before a restart.
     ///
-    /// Peers ignore lower incarnations, and an equal one would inherit accusations from before the
-    /// restart. Unlike a refutation, this never switches to a new generation at the maximum
-    /// incarnation, because the node has not been accused.
+    /// It must be higher, because peers ignore a lower incarnation, and an equal one would inherit
+    /// accusations from before the restart. If the incarnation is already at its maximum, the node
+    /// keeps its generation: unlike in a refutation, it has not been accused.
     fn catch_up(&mut self, now: Instant, known: u32) -> bool {
         let own = self.local.incarnation();
         if known <= own || own >= incarnation_max(self.config.rules()) {
@@ -121,7 +122,8 @@ impl<T: Types> Machine<T> {
         true
     }
 
-    /// Queues the local record and gossips it immediately, subject to a limit per probe period.
+    /// Queues this node's own record for gossip, and sends it immediately unless the limit on such
+    /// sends per probe period has been reached.
     pub(crate) fn gossip_local_record(&mut self, now: Instant) {
         self.refresh_local_record();
         self.members.queue_local_record();
@@ -133,14 +135,15 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Switches to the next generation of the local identity, or becomes defunct.
+    /// Switches to the next generation of the local identity. If there is none, the node stops as
+    /// `Defunct`.
     fn renew(&mut self, now: Instant) -> bool {
         let own = self.local.id();
         self.continue_as(now, own.renew(), own.generation(), None)
     }
 
-    /// Switches to a generation above the one that a peer reported for our address, or becomes
-    /// defunct.
+    /// Switches to a generation above the one that a peer reported for our address. If there is
+    /// none, the node stops as `Defunct`.
     fn outrank(&mut self, now: Instant, theirs: &T::I) -> bool {
         if !self.local.may_outrank() {
             // A peer that really knows this generation reports it again.
@@ -161,8 +164,8 @@ impl<T: Types> Machine<T> {
         self.continue_as(now, next, theirs.generation(), Some(conflict))
     }
 
-    /// Switches to `next` if it has our address and a generation greater than `above`. Otherwise
-    /// becomes defunct.
+    /// Switches to the identity `next` if it has our address and a generation greater than `above`.
+    /// Otherwise the node stops as `Defunct`.
     fn continue_as(
         &mut self,
         now: Instant,

@@ -9,7 +9,8 @@ use crate::membership::reply_limit::{COST_HIGH, COST_LOW};
 use crate::membership::table::Slot;
 use crate::{Header, Identity, Instant, JoinSignal, Message, State};
 
-/// Maximum number of bytes by which an empty `Ping` exceeds the `Announce` that triggered it.
+/// Maximum size difference, in bytes, between a join request (`Announce`) and the empty `Ping` that
+/// is sent in reply to validate the sender's address.
 const PING_BYTES_MORE: usize = 4;
 
 struct JoinRequest {
@@ -149,12 +150,13 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether the sender uses a lower incarnation than our record of it, as happens after
-    /// a restart. It must then be sent that record, or peers would ignore its graceful leave.
+    /// Returns whether a datagram's sender uses a lower incarnation than our record of it, as
+    /// happens after a restart. The sender must then be sent that record, or peers would ignore its
+    /// graceful leave.
     ///
-    /// Suspects are excluded because they learn their record anyway, and senders of `Announce`
-    /// because they may not know us yet. Unverified senders are excluded because the regular reply
-    /// may use all the bytes that the anti-amplification limit allows.
+    /// Returns `false` in three cases: for a suspect, which learns its record anyway; for a join
+    /// request (`Announce`), whose sender may not know us yet; and for an unverified sender,
+    /// because the regular reply may use all the bytes that the anti-amplification limit allows.
     fn is_behind(&self, slot: Slot, header: &Header<T::I>) -> bool {
         let record = &self.members[slot];
         let known = &record.member;
@@ -166,8 +168,8 @@ impl<T: Types> Machine<T> {
             && Order::for_identity(&self.config, &known.id) == Order::Greater
     }
 
-    /// Sends a member our record of it, so that it raises its incarnation. The datagram carries
-    /// nothing else, so it stays cheap even if the member never does.
+    /// Sends a member our record of it, so that the member raises its outdated incarnation. The
+    /// datagram carries nothing else, so it is cheap to repeat if the member never reacts.
     fn send_current_record(&mut self, now: Instant, slot: Slot, to: T::I) {
         if self.may_reply(now, slot, COST_HIGH)
             && self.send_with(to, Message::Gossip, Payload::ReceiverRecord)

@@ -15,7 +15,8 @@ use crate::{Identity, Instant, Message, Status};
 use foca_base::range_sums::Range;
 
 impl<T: Types> Machine<T> {
-    /// Schedules an early anti-entropy round, because views are likely to differ.
+    /// Schedules an early anti-entropy round. Called when this node's member list is likely to
+    /// differ from those of its peers.
     pub(crate) fn schedule_sync(&mut self, now: Instant) {
         if !self.has_anti_entropy() || self.local.status() != Status::Joined {
             return;

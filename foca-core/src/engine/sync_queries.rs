@@ -8,8 +8,8 @@ use crate::wire::anti_entropy::{Entry, write_all, write_split};
 use foca_base::bytes::Writer;
 use foca_base::range_sums::Range;
 
-/// Anti-entropy exchanges the records of a hash range directly if it has at most this many members.
-/// Larger ranges are split and compared by digest first.
+/// Maximum number of members in a hash range for anti-entropy to exchange their records directly. A
+/// range with more is first split into subranges, which are compared by digest.
 const LIST_MEMBERS_MAX: u32 = 12;
 
 impl<T: Types> Machine<T> {
@@ -77,7 +77,8 @@ impl<T: Types> Machine<T> {
         (responses, is_equal)
     }
 
-    /// Queues a query for each subrange whose digest differs from ours.
+    /// Queues an anti-entropy query for each subrange of `range` in which the peer's digest differs
+    /// from ours.
     fn compare_parts(&mut self, range: Range, theirs: &[u32]) {
         let ours = self.members.view().ranges.sums(range, theirs.len());
         let parts = || {

@@ -22,8 +22,8 @@ use foca_base::sort::sort;
 /// Number of subranges into which anti-entropy splits a hash range to locate differences.
 const PARTS: usize = 16;
 
-/// Maximum number of range queries served per datagram, equal to the most that an initiator sends
-/// in one.
+/// Maximum number of anti-entropy range queries served per datagram. It equals the maximum that a
+/// peer sends in one.
 const QUERIES_SERVED_MAX: usize = WINDOW_MAX;
 
 /// Minimum encoded size of a member record.
@@ -120,8 +120,8 @@ impl<T: Types> Machine<T> {
         requests.collect()
     }
 
-    /// Returns the digest of the inbox record at index `number`, reusing the stored digest if our
-    /// record is the same.
+    /// Returns the anti-entropy digest of the received member record at index `number`. If our
+    /// record of that member is the same, its stored digest is reused.
     fn digest_of(&self, number: usize) -> u64 {
         let (member, _) = &self.inbox.members[number];
         let slot = self.members.table().find_once(member.id.addr());
@@ -223,8 +223,8 @@ impl<T: Types> Machine<T> {
         write_members(writer, &self.addressing.codec, range, records)
     }
 
-    /// Returns the record for `key` with its remaining lifetime, or `None` if it is about to
-    /// expire.
+    /// Returns the member record under `key` for sending in anti-entropy, with its remaining
+    /// lifetime. Returns `None` for a tombstone that is about to expire.
     fn record(&self, now: Instant, position: u32, key: u32) -> Option<SyncRecord<'_, T::I>> {
         let (member, end) = match slot_of(key) {
             None => (self.local.record(self.config.rules()), None),

@@ -36,8 +36,8 @@ impl<T: Types> Machine<T> {
         self.send(to, challenge, SizeLimit::HeaderOnly(bytes_max));
     }
 
-    /// Replies to a datagram whose timestamp is old enough for it to be a replay. The sender may be
-    /// a real member whose timestamps lag, and the reply lets it catch up.
+    /// Replies to a datagram whose timestamp is so old that it may be a replay. The sender may
+    /// instead be a real member with a lagging timestamp, which it can correct from the reply.
     pub(crate) fn handle_stale(&mut self, now: Instant, packet: Packet<'_, T::I>) {
         if matches!(packet.header.message, Message::Announce { .. }) {
             return self.challenge(now, packet);
@@ -49,9 +49,9 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Returns whether there is room to reply to an unverified sender, which requires the outbox to
-    /// be less than half full. The other half is reserved, so that a flood from such senders cannot
-    /// starve members.
+    /// Returns whether the send queue is less than half full, which is required for replying to an
+    /// unverified sender. The other half is reserved for members, so that a flood from unverified
+    /// senders cannot starve them.
     pub(crate) fn may_reply_to_unverified(&mut self) -> bool {
         let may_reply = self.outbox.len() < self.config.outbox_max / 2;
         self.stats.challenges_dropped += u64::from(!may_reply);
@@ -88,8 +88,8 @@ impl<T: Types> Machine<T> {
         }
     }
 
-    /// Notifies a sender that it is listed as down or superseded by a later generation. Its
-    /// datagram is ignored, except for a claim that the local node is down.
+    /// Notifies a sender that we list it as down, or know a later generation of it. Its datagram is
+    /// ignored, unless it reports that the local node is down.
     pub(crate) fn handle_outdated(&mut self, now: Instant, slot: Slot, packet: Packet<'_, T::I>) {
         let wire = packet.wire;
         let datagram_bytes = packet.datagram_bytes;

@@ -23,9 +23,9 @@ pub(crate) struct BroadcastQueue<K> {
     queue: TransmitQueue,
     broadcasts: Vec<Option<Broadcast<K>>>,
     vacant: Vec<u32>,
-    /// Broadcasts dropped because `broadcasts_max` was reached.
+    /// Number of broadcasts dropped because `broadcasts_max` was reached.
     pub(crate) dropped: u64,
-    /// Times a broadcast did not fit an otherwise empty datagram.
+    /// Number of times that a broadcast did not fit into an otherwise empty datagram.
     pub(crate) unfit: u64,
 }
 
@@ -78,11 +78,11 @@ impl<K: PartialOrd> BroadcastQueue<K> {
         true
     }
 
-    /// Writes as many length-prefixed broadcasts as fit. Returns the bytes written and whether any
-    /// were left out.
+    /// Writes as many length-prefixed broadcasts as fit. Returns the number of bytes written, and
+    /// whether any broadcast was left out.
     ///
-    /// If `is_empty_datagram` is set, a broadcast that does not fit still loses one transmission,
-    /// so that it eventually leaves the queue.
+    /// If `is_empty_datagram` is set, a broadcast that does not fit is counted as sent once anyway,
+    /// so that an oversized one eventually leaves the queue.
     pub(crate) fn write(&mut self, out: &mut [u8], is_empty_datagram: bool) -> (usize, bool) {
         let mut used = 0;
         let mut has_more = false;

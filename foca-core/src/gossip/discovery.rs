@@ -7,7 +7,8 @@ use crate::config::settings::Periodic;
 
 /// Current intervals of peer discovery and rejoin attempts.
 pub(crate) struct Discovery {
-    /// Interval between periodic announces. `None` means the configured interval.
+    /// Current interval between requests for more members (`Announce`). `None` means the configured
+    /// interval.
     pause: Option<Duration>,
     /// Whether this node is still waiting for its first member list (`Feed`) since joining.
     is_new: bool,
@@ -24,7 +25,7 @@ impl Discovery {
         }
     }
 
-    /// Resets the rejoin backoff after the last peer has departed.
+    /// Resets the rejoin backoff once no peer is active any more.
     pub(crate) fn on_alone(&mut self, config: &Config) {
         self.is_new = true;
         self.rejoin_backoff = config.lonely_retry_min;
@@ -42,15 +43,15 @@ impl Discovery {
         pause
     }
 
-    /// Returns the delay before announcing to another member if no `Feed` arrives.
+    /// Returns how long to wait for a member list (`Feed`) before asking another member for one.
     pub(crate) fn retry_interval(&self, task: Periodic) -> Duration {
         let pause = self.pause.unwrap_or(task.every).saturating_mul(2);
         pause.min(task.every)
     }
 
-    /// Adapts the interval between requests for more members, after a peer has sent a list (`Feed`)
-    /// of `listed` members, of which `learned` were new. `known` is the number of active members.
-    /// Returns the new interval if it is shorter than the configured one.
+    /// Adapts the interval between requests for more members to how useful the latest response
+    /// (`Feed`) was. It had `listed` members, of which `learned` were new, and `known` members are
+    /// active. Returns the new interval if it is shorter than the configured one.
     pub(crate) fn on_feed(
         &mut self,
         config: &Config,

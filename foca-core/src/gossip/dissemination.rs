@@ -45,9 +45,10 @@ impl<K: PartialOrd> Dissemination<K> {
         self.rate_limit.available(now.as_micros()) >= config.datagram_bytes_max
     }
 
-    /// Returns when the rate limit next allows sending updates.
+    /// Returns when the outbound rate limit next allows sending membership updates.
     ///
-    /// Up to half of the token bucket is reserved for probes and acks.
+    /// Updates wait longer than other traffic, because up to half of the token bucket is reserved
+    /// for probes and acks.
     pub(crate) fn updates_allowed_at(&self, now: Instant, config: &Config) -> Instant {
         let reserve = self.rate_limit.capacity_bytes() / 2;
         let bytes = config.datagram_bytes_max + reserve;

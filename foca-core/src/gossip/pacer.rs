@@ -4,14 +4,15 @@ use core::time::Duration;
 
 use crate::{Config, Instant};
 
-/// Burst allowance: updates are piggybacked only while the bytes sent exceed
-/// `gossip_burst_bytes_per_second` by at most this much time's worth.
+/// How far gossip may run ahead of the rate `gossip_burst_bytes_per_second`. Updates are not
+/// piggybacked while the excess bytes would take longer than this to send at that rate.
 const AHEAD: Duration = Duration::from_millis(500);
 
 /// Schedules the next gossip round and enforces the rate limit on gossip bursts.
 #[derive(Default)]
 pub(crate) struct Pacer {
-    /// The next regular round. Kept while gossip is idle, so that later rounds stay in phase.
+    /// Time of the next regular gossip round. It is kept while gossip is idle, so that later rounds
+    /// follow the same schedule.
     pub(crate) next_round: Instant,
     /// When the updates sent so far would have finished sending at the rate
     /// `gossip_burst_bytes_per_second`.

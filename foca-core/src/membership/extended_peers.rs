@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 use crate::membership::table::Slot;
 use foca_base::random::Random;
 
-/// Member table slots of the members that supported extensions when they were inserted.
+/// The member table slots of members that are, or once were, known to support extensions.
 ///
-/// A stale entry is removed when a random selection picks it, so the table need not report
-/// removals. Each slot is listed at most once, which bounds the index by the size of the table.
+/// An outdated entry is removed when a random selection picks it, so the member table need not
+/// report removals. Each slot is listed at most once, so the list cannot outgrow the table.
 #[derive(Default)]
 pub(crate) struct ExtendedPeers {
     slots: Vec<Slot>,

@@ -19,9 +19,10 @@ use crate::{Instant, Stats};
 #[derive(Clone, Copy, Debug)]
 struct Flapping {
     slot: Slot,
-    /// When the member's penalty has fully decayed. Refutations expire one at a time.
+    /// When the member's flap damping penalty will have decayed to zero. Its refutations expire one
+    /// after another.
     forgiven_at: Instant,
-    /// When the latest refutation was counted.
+    /// When flap damping most recently counted a refutation by this member.
     counted: Instant,
     /// Until this time, datagrams from the member and alive updates about it are ignored.
     suppressed_until: Option<Instant>,
@@ -43,13 +44,14 @@ impl Flapping {
 #[derive(Debug, Default)]
 pub(crate) struct FlapDamping {
     list: Vec<Flapping>,
-    /// Number of suppressions.
+    /// Number of times that a flapping member was suppressed.
     suppressed: u64,
-    /// Flapping members that were not suppressed, because too many members were flapping at once.
+    /// Number of times that a flapping member was spared suppression, because too many members were
+    /// flapping at once.
     skipped: u64,
-    /// Refutations not tracked because `watched_max` was reached.
+    /// Number of refutations that were not tracked because `watched_max` was reached.
     unwatched: u64,
-    /// Datagrams and alive updates ignored because of a suppression.
+    /// Number of datagrams and alive updates ignored because flap damping suppressed the member.
     pub(super) ignored: u64,
 }
 
@@ -61,11 +63,11 @@ impl FlapDamping {
     }
 
     /// Counts a refutation by the member in `slot`, in a cluster with `active` peers. Returns
-    /// whether that member becomes suppressed.
+    /// whether flap damping now suppresses that member.
     ///
-    /// Any jump in incarnation counts once, because the skipped refutations may be hours old.
-    /// Refutations less than `burst` apart count once too, because many peers suspect the same
-    /// member after a partition.
+    /// An incarnation that jumps by several steps counts as one refutation, because the skipped
+    /// ones may be hours old. Refutations less than `burst` apart also count as one, because many
+    /// peers suspect the same member after a partition.
     pub(super) fn on_refutation(
         &mut self,
         now: Instant,

@@ -15,8 +15,8 @@ impl<I: Identity> Members<I> {
         self.was_suppressed(now, slot, Duration::ZERO)
     }
 
-    /// Returns whether the member is suppressed, or was less than `within` ago, in which case peers
-    /// may still suppress it.
+    /// Returns whether flap damping suppresses the member in `slot`, or did so less than `within`
+    /// ago. In the second case peers may still be suppressing it.
     pub(crate) fn was_suppressed(&self, now: Instant, slot: Slot, within: Duration) -> bool {
         let damping = self.damping.as_ref().filter(|_| !cfg!(foca_small));
         damping.is_some_and(|damping| damping.was_suppressed(now, slot, within))
@@ -52,8 +52,8 @@ impl<I: Identity> Members<I> {
         true
     }
 
-    /// Counts a refutation if the changed record contains one. A member over the threshold is
-    /// declared down and suppressed.
+    /// Counts a refutation for flap damping if a record change raised the member's incarnation. A
+    /// member that has refuted too often is declared down and suppressed.
     pub(super) fn damp<C: Codec<I>>(
         &mut self,
         context: &Context<'_, C>,

@@ -5,12 +5,11 @@ use crate::membership::table::{Slot, Unshared};
 use crate::{Codec, Config, Event, Identity, Member, State};
 
 impl<I: Identity> Members<I> {
-    /// Cancels the suspicions that this node raised, and stops sending them and its own `Down`
-    /// declarations to peers.
+    /// Cancels the suspicions that this node raised, and stops telling peers about them and about
+    /// the members that it declared down.
     ///
-    /// Called when the last remaining peer departs, and when this node learns that it was declared
-    /// down. In both cases it is more likely that this node was isolated than that the peers
-    /// failed.
+    /// Called when no peer is active any more, and when this node learns that it was declared down.
+    /// In both cases it is more likely that this node was isolated than that the peers failed.
     pub(crate) fn withdraw<C: Codec<I>>(&mut self, config: &Config, codec: &C) {
         self.lift_suppressions();
         for index in 0..self.table.inactive_len() {

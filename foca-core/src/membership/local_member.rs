@@ -6,11 +6,12 @@ use core::time::Duration;
 use crate::wire::own_identity::encoded_identity;
 use crate::{Codec, Identity, Instant, Member, Rules, State, Status};
 
-/// Maximum immediate gossip rounds about the local node per probe period. Further updates are only
-/// piggybacked.
+/// Maximum number of times per probe period that the node gossips an update about itself
+/// immediately. Further updates are only piggybacked on other datagrams.
 const ROUNDS_MAX: u8 = 4;
 
-/// Maximum calls of `Identity::outrank` per datagram. Each can cost `RENEWALS_MAX` renewals.
+/// Maximum number of `Identity::outrank` calls per received datagram. The calls are limited because
+/// each may run `Identity::renew` up to `RENEWALS_MAX` times.
 const OUTRANKS_PER_DATAGRAM_MAX: u8 = 1;
 
 /// The local node's own membership state.
@@ -34,9 +35,9 @@ struct RefutationLimits {
     /// local node.
     epoch: u16,
     rounds: u8,
-    /// When we last refuted a `Down` that named no incarnation.
+    /// When this node most recently refuted a down notice that named no incarnation.
     refuted_blindly: Option<Instant>,
-    /// When we last withdrew our own suspicions and `Down` declarations.
+    /// When this node most recently withdrew its own suspicions and `Down` declarations.
     withdrew: Option<Instant>,
 }
 
@@ -111,8 +112,9 @@ impl<I: Identity> LocalMember<I> {
         self.incarnation = incarnation.saturating_add(1).min(incarnation_max(rules));
     }
 
-    /// Increments the incarnation so that a node that rejoins overrides the record of its own
-    /// leave. This may exceed the maximum incarnation of `Rules::Foca2`.
+    /// Increments the incarnation when the node rejoins after a leave, so that its alive record
+    /// overrides the `Left` record at its peers. The result may exceed the maximum incarnation of
+    /// `Rules::Foca2`.
     pub(crate) const fn override_leave(&mut self) {
         self.incarnation = self.incarnation.saturating_add(1);
     }
@@ -127,8 +129,8 @@ impl<I: Identity> LocalMember<I> {
         self.outranks_left = None;
     }
 
-    /// Consumes one `Identity::outrank` call from the per-datagram limit. Returns `false` if none
-    /// is left. Records from the application are not limited.
+    /// Counts one `Identity::outrank` call against the limit per received datagram. Returns `false`
+    /// if the limit is reached. There is no limit for records that the application merges.
     pub(crate) const fn may_outrank(&mut self) -> bool {
         match &mut self.outranks_left {
             Some(0) => return false,

@@ -13,7 +13,8 @@ use crate::{Codec, Config, Identity, Instant, Member, State};
 const KEPT_SUSPICIONS: u32 = 10;
 
 impl<I: Identity> Members<I> {
-    /// Returns when a new record in this state expires, or `None` if it never does.
+    /// Returns when a new member record in `state` expires, or `None` if it never does. Only
+    /// tombstones expire.
     pub(crate) fn retention_deadline(
         now: Instant,
         config: &Config,
@@ -32,8 +33,8 @@ impl<I: Identity> Members<I> {
         after.map(|after| now + after)
     }
 
-    /// Shortens a tombstone's lifetime to that of the peer's copy. Otherwise a tombstone restored
-    /// after a restart would live for the full period again.
+    /// Shortens a tombstone's lifetime to that of the copy received through anti-entropy. Otherwise
+    /// a tombstone restored after a restart would be kept for all of `forget_after` again.
     pub(crate) fn forget_with(&mut self, now: Instant, slot: Slot, source: Source) {
         if let Source::AntiEntropy { forget_after } = source
             && let Some(end) = forget_after.map(|after| now + after)

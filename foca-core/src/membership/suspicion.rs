@@ -1,7 +1,8 @@
 //! Suspicions and their dynamic timeouts (Lifeguard, section IV-B).
 //!
-//! A suspicion starts with a long timeout, which each independent confirmation shortens. A slow
-//! node that suspects healthy peers gets no confirmations.
+//! A suspicion starts with a long timeout, which shrinks with each further member that suspects the
+//! same peer. If a slow node suspects a healthy peer, no other member agrees, so the peer keeps the
+//! full time to refute.
 
 use core::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
 use crate::{Config, Instant};
 
-/// How much of `pause_tolerance` a suspect has used.
+/// How much a suspect has used of the extra time that `pause_tolerance` grants it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Tolerance {
     /// The normal suspicion timeout has not expired yet. `is_local` tells whether this node raised
@@ -30,7 +31,8 @@ pub(crate) enum Tolerance {
 struct Suspicion {
     slot: Slot,
     since: Instant,
-    /// The members known to have raised this suspicion, as a set with one bit per accuser tag.
+    /// The members known to have raised this suspicion. Each sets one bit, chosen by a hash of its
+    /// address.
     accusers: u64,
     /// The tag of the member that most recently raised this suspicion. It is gossiped with the
     /// suspicion.
@@ -56,7 +58,8 @@ pub(crate) struct Suspicions {
     pub(crate) confirmed: u64,
 }
 
-/// Inputs to the suspicion timeout: its minimum, and the number of members that could confirm.
+/// Inputs to the suspicion timeout: its minimum, and the number of other members that could confirm
+/// the suspicion.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) shortest: Duration,
@@ -89,8 +92,8 @@ impl Suspicions {
         now + time(config, suspicion, limits)
     }
 
-    /// Records another accuser of the member in `slot`. Returns the new deadline if this shortens
-    /// the suspicion.
+    /// Records that another member suspects the one in `slot`. Returns the new deadline if this
+    /// shortens the suspicion timeout.
     pub(crate) fn add_accuser(
         &mut self,
         config: &Config,
@@ -156,7 +159,8 @@ impl Suspicions {
             .map_or(Tolerance::Waived, |suspicion| suspicion.tolerance)
     }
 
-    /// Returns whether the member in `slot` is only still suspected because of `pause_tolerance`.
+    /// Returns whether the member in `slot` has outlived its normal suspicion timeout, and would be
+    /// down if not for `pause_tolerance`.
     pub(crate) fn is_extended(&self, slot: Slot) -> bool {
         !cfg!(foca_small) && matches!(self.tolerance(slot), Tolerance::Running { .. })
     }
@@ -209,7 +213,7 @@ impl Suspicions {
     }
 }
 
-/// Hashes a slot. No key is needed, because attackers cannot choose slots.
+/// Hashes a member table slot. The hash is unkeyed, because attackers cannot choose slots.
 const fn hash(slot: Slot) -> u64 {
     (slot as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }

@@ -21,7 +21,7 @@ const DECAY_PERIODS: u32 = 600;
 #[derive(Clone, Copy)]
 struct Returned {
     slot: Slot,
-    /// When the member's backoff has fully expired.
+    /// When the member's failure timeouts return to normal.
     until: Instant,
 }
 
@@ -29,11 +29,11 @@ struct Returned {
 #[derive(Default)]
 pub(crate) struct SuspicionBackoff {
     returned: Vec<Returned>,
-    /// Until this time, members that return from `Down` get no longer timeouts, because a network
-    /// outage was the likely cause.
+    /// Until this time, members that come back after being declared down keep their normal
+    /// timeouts, because a network outage was the likely cause.
     suspended_until: Instant,
-    /// Returns from `Down` that were not tracked, or were forgotten early, because too many members
-    /// returned.
+    /// Number of times that a member came back after being declared down and was denied longer
+    /// timeouts, or lost them early, because too many members came back.
     pub(crate) forgotten: u64,
 }
 

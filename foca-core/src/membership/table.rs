@@ -19,7 +19,8 @@ use hashbrown::HashTable;
 /// Index of a record in the member table, stable until the record is removed.
 pub(crate) type Slot = u32;
 
-/// Extra candidates that a filtered random selection examines before giving up.
+/// Maximum number of extra members that a random selection examines when its filter rejects some
+/// candidates.
 pub(crate) const DRAWS_EXTRA_MAX: usize = 64;
 
 /// The local node's key in the update queue and the digest tree. A peer's key is its slot plus one.
@@ -40,7 +41,7 @@ pub(crate) enum Unshared {
     /// This node declared the member down while it was probably isolated itself, and has withdrawn
     /// the declaration.
     Withdrawn,
-    /// The tombstone was restored after a restart, and no peer has confirmed it.
+    /// The tombstone was restored after a restart, and no peer has reported the same record since.
     Restored,
 }
 
@@ -57,8 +58,8 @@ pub(crate) struct Record<I> {
     pub(crate) is_verified: bool,
     /// Whether the member supports extensions, if known.
     pub(crate) is_extended: Option<bool>,
-    /// Whether the state was detected locally: we raised the suspicion and no peer confirmed it, or
-    /// it timed out here.
+    /// Whether this node alone is the source of the member's state: it raised a suspicion that no
+    /// peer has confirmed, or it declared the member down itself.
     pub(crate) is_ours: bool,
     pub(crate) unshared: Option<Unshared>,
 }
@@ -85,14 +86,15 @@ enum Entry<I> {
 
 const NONE: Slot = Slot::MAX;
 
-/// Table size from which prefetching pays off, because the table exceeds the CPU cache.
+/// Number of members from which prefetching records pays off, because the member table no longer
+/// fits into the CPU cache.
 const UNCACHED_MIN: usize = 8_192;
 
-/// Member records by address, partitioned into active and inactive.
+/// Member records by address, with separate lists of the active and inactive members.
 ///
-/// The active partition doubles as the probe order. Members before the index `probed` have been
-/// probed in the current pass over all members, and the next target is drawn from the rest. Each
-/// pass is thus a new permutation, and no member waits more than two passes.
+/// The list of active members doubles as the probe order. Members before the index `probed` have
+/// been probed in the current pass over all members, and the next target is drawn from the rest.
+/// Each pass is thus a new permutation, and no member waits more than two passes.
 ///
 /// Fields that every datagram touches come first, for cache locality.
 #[repr(C)]
@@ -103,8 +105,8 @@ pub(crate) struct Table<I: Identity> {
     /// records, so that reordering a list does not load them.
     positions: Vec<u32>,
     probed: u32,
-    /// Probes in the current pass over all members, including probes of members that have since
-    /// departed.
+    /// Number of probes in the current pass over all members, including probes of members that have
+    /// since departed.
     turns: u32,
     /// One-entry lookup cache, because each datagram looks up its sender several times.
     found: Cell<Slot>,

@@ -11,11 +11,13 @@ pub(crate) enum Source {
     /// The update was received from a peer or merged by the application, and is gossiped. For a
     /// suspicion, the tag identifies the member that raised it.
     Reported(Accuser),
-    /// Detected by the local failure detector. Gossiped.
+    /// This node's failure detector produced the update, which is gossiped.
     Detected,
-    /// Restored after a restart. Not gossiped, and never revives a member.
+    /// The record was saved before a restart. It is not gossiped, and never revives a departed
+    /// member.
     Restored,
-    /// The local node moved away from this address. Gossiped.
+    /// The update marks this node's former address as left, after a change of address. It is
+    /// gossiped.
     Moved,
     /// The update was learned through anti-entropy or from a seed's member list (`Feed`), so peers
     /// already know it. If it is a tombstone, it expires after `forget_after`.

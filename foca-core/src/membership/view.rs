@@ -8,8 +8,8 @@ use crate::wire::encoded_address::with_encoded_addr;
 use crate::{Codec, Identity, Member};
 use foca_base::range_sums::{Item, RangeSums};
 
-/// Digests of all shared member records, including the local node's. Empty if anti-entropy is
-/// disabled.
+/// Digests of the member records that anti-entropy compares, including the local node's. Empty if
+/// anti-entropy is disabled.
 ///
 /// Hashes are keyed and platform-independent: addresses are hashed in their codec encoding, and
 /// integers with a fixed width. `docs/PROTOCOL.md` specifies the bytes.
@@ -22,7 +22,8 @@ pub(crate) struct DigestView {
 }
 
 impl DigestView {
-    /// Creates an empty view with this hash key. With `None`, it stays empty.
+    /// Creates an empty set of anti-entropy digests with this hash key. `None` disables
+    /// anti-entropy, and the set then stays empty.
     pub(crate) fn new(key: Option<u64>) -> Self {
         let hasher = |number| SipHasher24::new_with_keys(key.unwrap_or(0), number);
         Self {

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use foca_base::range_sums::Range;
 
-/// Maximum pending range queries per anti-entropy round. Further queries are dropped, and the next
-/// round finds the differences that they would have found.
+/// Maximum number of pending range queries per anti-entropy round. Further queries are dropped, and
+/// their ranges are left to the next round.
 const QUERIES_MAX: usize = 1_024;
 
 /// An anti-entropy query about the members that a peer knows in one range of address hashes.
@@ -17,9 +17,10 @@ pub(crate) struct Query {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum QueryKind {
-    /// Request the digests of the subranges. For the full range, compare the root digest first.
+    /// Asks the peer for the digests of the subranges. For the full hash range, the two digests of
+    /// the whole member list are compared first.
     Sums,
-    /// Send our records in the range and request those that we lack.
+    /// Sends the peer our member records in the hash range, and asks for those that we lack.
     Members,
 }
 
@@ -60,7 +61,8 @@ impl Queries {
         self.pending.last().copied()
     }
 
-    /// Marks the next query as sent for the subrange `covered`, and queues the remainder.
+    /// Marks the next range query as sent. Only the subrange `covered` fit into the datagram, so
+    /// any rest is queued as a new query.
     pub(crate) fn on_sent(&mut self, covered: Range) {
         if let Some(query) = self.pending.pop() {
             self.push_remainder(query, covered);

@@ -19,13 +19,13 @@ pub(crate) enum Request {
 #[derive(Clone, Debug)]
 pub(crate) struct Response {
     pub(crate) flags: u8,
-    /// Number of the peer's records that changed local state.
+    /// Number of member records in the peer's request that changed this node's member list.
     pub(crate) applied: u16,
     pub(crate) requests: Vec<Request>,
 }
 
-/// Returns whether the requests ask for no more than a comparison of root digests, which is exempt
-/// from the anti-entropy rate limit.
+/// Returns whether the anti-entropy requests at most compare the digest of the whole member list.
+/// Such requests are cheap, and exempt from the anti-entropy rate limit.
 pub(crate) const fn is_quick(requests: &[Request]) -> bool {
     matches!(requests, [] | [Request::All(_)])
 }

@@ -30,8 +30,8 @@ impl Accuser {
         Self(1 + (hash % u32::from(Self::MAX)) as u8)
     }
 
-    /// Returns this suspecting member's bit in a set of suspecting members, or zero if it is
-    /// unknown.
+    /// Returns the bit that stands for this member in a bitmask of the members that suspect a peer,
+    /// or zero if the member is unknown.
     pub(crate) const fn mask(self) -> u64 {
         (1 << self.0) & !1
     }

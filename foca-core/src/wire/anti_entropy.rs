@@ -15,7 +15,7 @@ pub(crate) const FULL: u8 = 1;
 /// Flag: the sender is too busy to serve the request.
 pub(crate) const BUSY: u8 = 2;
 
-/// Remaining lifetime of a record that never expires.
+/// The remaining lifetime, in seconds, that marks a record as never expiring.
 pub(crate) const FOREVER_SECONDS: u32 = u32::MAX;
 
 /// First byte of an entry.
@@ -30,14 +30,14 @@ mod tag {
 /// One entry of an anti-entropy request or response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Entry {
-    /// In `Compare`: the sender's root digest.
+    /// In an anti-entropy request: the digest of the sender's whole member list.
     All(u64),
     /// In `Compare`: a request for the digests of this range's subranges.
     Split(Range),
-    /// `count` member records. In `Compare`: all of the sender's records in the range. In
-    /// `Differences`: those that the receiver lacks.
+    /// A list of `count` member records. A request (`Compare`) lists all of the sender's records in
+    /// the hash range, and a response (`Differences`) those that the requester lacks.
     Members { range: Range, count: usize },
-    /// In `Differences`: the root digests match.
+    /// In an anti-entropy response: the digests of the two whole member lists match.
     Equal,
     /// In an anti-entropy response: the digests of `count` equally sized subranges of `range`, in
     /// order.

@@ -19,11 +19,11 @@ pub enum JoinSignal<I: Identity> {
         /// The joining member.
         from: I,
     },
-    /// An unverified sender claims that our `Announce` reached it through an address that it does
-    /// not advertise.
+    /// An unverified sender claims that our join request (`Announce`) reached it through an address
+    /// that it does not advertise.
     ///
-    /// Find that address with [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If it is a seed,
-    /// announce to `from`.
+    /// To find that address, test the nonce against each seed with
+    /// [`Foca::is_nonce_for`](crate::Foca::is_nonce_for). If a seed matches, announce to `from`.
     Redirect {
         /// The identity that the sender advertises.
         from: I,
@@ -37,8 +37,8 @@ pub enum JoinSignal<I: Identity> {
         /// The address that the sender used.
         to: I::Addr,
     },
-    /// This node received its own `Announce`, so the address that it was sent to leads back to this
-    /// node.
+    /// This node received its own join request (`Announce`), so the destination address is an alias
+    /// of its own.
     Looped {
         /// The address that the `Announce` was sent to.
         to: I::Addr,

@@ -125,9 +125,11 @@ pub enum Message<T> {
     /// A join request. The response is a `Feed`, or a `Challenge` if the sender's address is
     /// unverified.
     Announce {
-        /// A token that the receiver echoes to validate its own address.
+        /// A token for the receiver to echo in its response, which proves that the receiver really
+        /// is at its address.
         nonce: u32,
-        /// The cookie of a `Challenge`, which validates the sender's address, or 0.
+        /// The cookie from the receiver's `Challenge`, which proves that the sender really is at
+        /// its address; 0 if there was no challenge.
         proof: u32,
     },
     /// The response to an `Announce`, with a sample of active members.
@@ -164,7 +166,7 @@ pub enum Message<T> {
     Differences {
         /// The nonce of the `Compare`.
         echo: u32,
-        /// The validation token for the receiver's address.
+        /// An address validation token, which the receiver echoes in its next anti-entropy request.
         nonce: u32,
     },
 }
@@ -302,8 +304,8 @@ pub(crate) struct Kind {
     pub(crate) byte: u8,
     /// The kind of body that follows the header.
     pub(crate) body: Body,
-    /// Whether the message is dropped when `bytes_per_second_max` is exhausted. Failure detector
-    /// messages never are.
+    /// Whether the message is dropped when the rate limit `bytes_per_second_max` is exhausted.
+    /// Messages of the failure detector are never dropped.
     pub(crate) is_droppable: bool,
 }
 

@@ -40,9 +40,9 @@ pub(crate) fn encode_header<I: Identity, C: Codec<I>>(
     Some(writer.len())
 }
 
-/// Decodes a header. `own` is the local identity and its encoding (empty if unavailable). A
-/// destination with that encoding, which is the usual case, is recognized without calling the
-/// codec.
+/// Decodes a datagram header. `own` is the local identity and its encoding (empty if unavailable).
+/// Most datagrams are addressed to that identity, so comparing with its encoding saves a call to
+/// the codec.
 pub(crate) fn decode_header<I: Identity, C: Codec<I>>(
     codec: &C,
     own: (&I, &[u8]),
