@@ -35,7 +35,8 @@ pub enum Entry<I> {
     Sums(Span, Vec<u32>),
 }
 
-/// The body of a `Compare` or `Differences` message. Only `Differences` has `applied`.
+/// The body of an anti-entropy request (`Compare`) or response (`Differences`). Only a response has
+/// `applied`, the number of the request's records that changed the responder's member list.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Body<I> {
     pub flags: u8,

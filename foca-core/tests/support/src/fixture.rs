@@ -20,7 +20,8 @@ impl Fixture {
         Self::with_broadcasts(config, Policy::default(), others)
     }
 
-    /// Verifies every peer's address by acking a probe, which lifts the anti-amplification limit.
+    /// Makes every peer ack a probe. That verifies the peer's address, so the node no longer limits
+    /// the size of its replies to the peer.
     #[must_use]
     pub fn with_verified_peers(mut self) -> Self {
         // Two rounds, because every second probe goes to a ring neighbour.
@@ -152,7 +153,8 @@ impl Fixture {
     }
 }
 
-/// Returns the `n` of `id(n)`, for `n` below 256.
+/// Returns the number `n` from which the test identity `id(n)` was created. Works only for `n`
+/// below 256.
 pub fn index_of(id: &Id) -> u16 {
     match id.addr {
         std::net::SocketAddr::V4(addr) => addr.ip().octets()[3].into(),
@@ -160,7 +162,8 @@ pub fn index_of(id: &Id) -> u16 {
     }
 }
 
-/// Returns the destination index of each packet whose message matches the predicate.
+/// Returns the number `n` of the receiver `id(n)` of each packet whose message matches the
+/// predicate.
 pub fn receivers(packets: &[Packet<Id>], is: impl Fn(&Message<Id>) -> bool) -> Vec<u16> {
     packets
         .iter()

@@ -58,8 +58,8 @@ impl Identity for Id {
     }
 }
 
-/// The node type of all tests. They share one policy type because each additional type instantiates
-/// the whole protocol again.
+/// The node type of all tests. They share one broadcast policy type, because each additional type
+/// would compile the whole protocol again.
 pub type Node<I = Id> = Foca<I, PostcardCodec, Policy<I>>;
 pub type Cluster<I = Id> = Network<Node<I>>;
 
@@ -261,7 +261,8 @@ where
     std::iter::from_fn(|| node.poll_event()).collect()
 }
 
-/// An identity whose encoded size depends on its name. `renew` never returns a valid successor.
+/// A test identity whose encoded size depends on its name. Its `renew` returns either nothing or an
+/// invalid identity.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct VarLenId {
     pub addr: SocketAddr,

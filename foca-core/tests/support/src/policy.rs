@@ -1,7 +1,7 @@
 //! The custom broadcast policy of all tests.
 //!
-//! The behaviour is selected at run time because each additional policy type instantiates the whole
-//! protocol again.
+//! Its behaviour is selected at run time, because each additional policy type would compile the
+//! whole protocol again.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

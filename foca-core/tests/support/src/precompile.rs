@@ -17,7 +17,7 @@ static CLUSTERS: (Form<Id>, Form<VarLenId>, Form<SocketAddr>) =
 type Create<I> = fn(I, Config, u64) -> Node<I>;
 type Exchange<I> = fn(&mut Node<I>, Instant, &Packet<I>) -> Vec<(String, Packet<I>)>;
 
-/// Forces code generation for a standalone `NamedId` node, since the simulated network has no
-/// string addresses.
+/// Forces code generation for a standalone node with `NamedId` identities. It cannot be part of a
+/// cluster, because the simulated network does not support string addresses.
 #[used]
 static NODE: (Create<NamedId>, Exchange<NamedId>) = (node, exchange);

@@ -69,7 +69,7 @@ where
         self
     }
 
-    /// Encodes the packet without an envelope.
+    /// Encodes the packet without the framing and checksum that wrap a datagram.
     pub fn payload(&self, wire: Wire) -> Vec<u8> {
         let mut out = header_bytes(wire, &self.header);
         if !self.members.is_empty() {
@@ -145,7 +145,7 @@ where
     }
 }
 
-/// Wraps `payload` in the default checksummed envelope.
+/// Wraps `payload` in the default framing and checksum of a datagram.
 pub fn sealed(payload: &[u8]) -> Vec<u8> {
     let mut datagram = vec![0; 7];
     datagram.extend(payload);
