@@ -40,8 +40,9 @@ pub const INCOMING_QUERIES_MAX: usize = 4_096;
 /// Maximum number of incoming queries from one member that can be waiting for a response.
 pub const QUERIES_PER_MEMBER_MAX: usize = 32;
 
-/// Size limit, in bytes, that replaces `datagram_bytes_max` for metadata and anti-entropy while the
-/// path to a peer drops larger datagrams. Each such path found is counted in `mtu_black_holes`.
+/// Reduced datagram size, in bytes, for networks that drop larger datagrams. It replaces
+/// `datagram_bytes_max` for metadata and anti-entropy once the path to a peer is found to drop
+/// them, which is counted in `mtu_black_holes`.
 ///
 /// Events, queries and responses cannot be split and may still exceed this size.
 pub const FALLBACK_DATAGRAM_BYTES: usize = 1_024;
@@ -57,14 +58,15 @@ pub struct MetaSettings {
     /// wait are counted in `changes_coalesced`. After an idle period a change is published
     /// immediately.
     pub spread_bytes_per_second: NonZeroU32,
-    /// Rate limit on responses to pulls, anti-entropy and queries, in bytes per second. Defaults to
-    /// 262,144.
+    /// Rate limit on responses to queries, to anti-entropy and to requests for metadata or events,
+    /// in bytes per second. Defaults to 262,144.
     ///
     /// Bursts of up to one second's worth are allowed. Dropped responses are counted in
     /// `answers_limited`, and peers request them again.
     #[doc(alias = "responses_bytes_per_second")]
     pub answers_bytes_per_second: NonZeroU32,
-    /// Maximum total size of the stored metadata and events, in bytes. Defaults to 67,108,864.
+    /// Maximum total size of the stored metadata and events, in bytes. Defaults to 67,108,864 (64
+    /// MiB).
     ///
     /// Beyond that, new metadata is rejected and counted in `values_refused`.
     pub values_bytes_max: usize,

@@ -48,7 +48,7 @@ pub enum QueryError {
     TooMany,
     /// The peer is not active, or it failed, left or restarted before it responded.
     Down,
-    /// The peer does not support queries, because it uses no metadata, events or queries.
+    /// The peer does not support queries: it runs without metadata, events and queries.
     #[doc(alias = "Unsupported")]
     TakesNoPart,
     /// The query timed out. The peer may or may not have received it.

@@ -50,7 +50,8 @@ use foca_base::token_bucket::TokenBucket;
 pub struct Meta<I: Identity> {
     pub(crate) settings: MetaSettings,
     pub(crate) started: Instant,
-    /// Total time that the machine was suspended, which `now` omits but event ages include.
+    /// Total time that the host was suspended. The caller's clock skips this time, but it counts
+    /// towards the age of events.
     pub(crate) suspended: Duration,
     pub(crate) random: Random,
     pub(crate) hashes: Hashes,
@@ -71,17 +72,19 @@ pub struct Meta<I: Identity> {
     pub(crate) anti_entropy_interval_max: Duration,
     /// When a peer most recently reported a digest of its whole store that equalled ours.
     pub(crate) last_in_sync: Option<Instant>,
-    /// The number of active members without a value when the latest anti-entropy round started.
+    /// The number of active members whose metadata was unknown when the latest anti-entropy round
+    /// started.
     pub(crate) missing_values: usize,
     /// Number of anti-entropy rounds since `missing_values` changed. The delay between rounds
     /// doubles with each.
     pub(crate) idle_rounds: u32,
-    /// The earliest time at which to drop the values of unknown members again.
+    /// The earliest time for the next cleanup of metadata whose owner is not a known member.
     pub(crate) prune_at: Instant,
-    /// Consecutive anti-entropy attempts that found no peer that supports metadata.
+    /// Number of consecutive anti-entropy rounds skipped because no peer with metadata support was
+    /// known.
     pub(crate) peerless_attempts: u32,
     pub(crate) pulls: Pulls<I>,
-    /// The store's size in bytes when a value was last rejected for lack of space.
+    /// The store's size in bytes when it most recently rejected a metadata value for lack of space.
     pub(crate) full_at: usize,
     pub(crate) outbox: Outbox<I>,
     pub(crate) mtu: PathMtu<I>,
@@ -255,8 +258,8 @@ impl<I: Identity> Meta<I> {
         }
     }
 
-    /// Records time that the machine spent suspended and that `now` does not count, so that event
-    /// ages stay correct.
+    /// Records that the host was suspended for a time that the caller's clock skipped, so that the
+    /// ages of events stay correct.
     pub fn handle_suspension(&mut self, suspended: Duration) {
         self.suspended = self.suspended.saturating_add(suspended);
     }
@@ -430,7 +433,8 @@ impl<I: Identity> Meta<I> {
         stats
     }
 
-    /// Cancels gossip, pulls and queries after the node has left or become defunct.
+    /// Cancels gossip, requests for metadata and queries after the node has left or was permanently
+    /// declared down.
     fn stop(&mut self) {
         self.gossip_at = Instant::MAX;
         self.anti_entropy_at = Instant::MAX;

@@ -45,8 +45,8 @@ pub(crate) enum Message {
     Response(u32),
 }
 
-/// Datagrams sent in response to each request for a fragmented metadata value, except the first
-/// request.
+/// Maximum number of datagrams sent per request for a metadata value that spans several datagrams.
+/// The first request for a value gets only one.
 pub(crate) const DATAGRAMS_PER_WANT: u8 = 8;
 
 /// Returns how many datagrams may be sent in response to a request for a metadata value from
@@ -68,7 +68,7 @@ impl Message {
         }
     }
 
-    /// Returns whether the message responds to a peer's request, and is therefore rate limited.
+    /// Returns whether the message responds to a peer's request. Such messages are rate limited.
     pub(crate) const fn is_response(self) -> bool {
         matches!(
             self,
@@ -76,15 +76,15 @@ impl Message {
         )
     }
 
-    /// Returns whether the message is a query or a query response. Early 0.1.0 builds reject any
-    /// datagram that contains one.
+    /// Returns whether the message is a query or a query response. These are sent in separate
+    /// datagrams, because early 0.1.0 builds reject any datagram that contains one.
     const fn is_query_traffic(self) -> bool {
         matches!(self, Self::Query { .. } | Self::Response(_))
     }
 }
 
-/// The destination of a message, with the state that limits how much may be sent to it while its
-/// address is unverified.
+/// The destination of a message, and the limit on the bytes sent to it while its address is
+/// unverified.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Peer<I> {
     pub(crate) id: I,
@@ -187,7 +187,7 @@ impl<I: Clone + PartialEq> Outbox<I> {
         Some(batch)
     }
 
-    /// Returns the unsent rest of a batch to the front of the queue.
+    /// Puts the unsent rest of a batch back at the front of the queue.
     pub(crate) fn push_front(&mut self, batch: Batch<I>) {
         self.messages += batch.messages.len();
         self.queue.push_front(batch);

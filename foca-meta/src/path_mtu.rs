@@ -1,8 +1,9 @@
 //! Detection of a path that silently drops large datagrams (an MTU black hole).
 //!
-//! A request cannot specify a size, so the responder adapts. When a peer repeats a request that got
-//! a large response, we fall back to small datagrams and probe that peer with both sizes. The
-//! probes distinguish a black hole from random loss, in which case the fallback ends immediately.
+//! A request cannot specify the size of its response, so the responder adapts. When a peer repeats
+//! a request that got a large response, we fall back to small datagrams and send that peer both
+//! small and large probes. If a large probe arrives, the loss was random, and we return to
+//! full-size datagrams immediately.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -18,19 +19,22 @@ use crate::store::key::{Key, position};
 /// of an older one goes unnoticed.
 const RESPONSES_MAX: usize = 256;
 
-/// Number of MTU probe pairs, one small and one large, to send. The path is considered to drop
-/// large datagrams if no large probe gets a response and at least half of the small ones do.
+/// Number of pairs of MTU probes, one small and one large, that test the path to a peer. The path
+/// is considered to drop large datagrams if all large probes are lost while at least half of the
+/// small ones get a response.
 const PROBES: u8 = 12;
 
 /// How long datagrams are kept small once a path is confirmed to drop large ones.
 const FALLBACK_TIME: Duration = Duration::from_secs(600);
 
-/// The keys that small and large MTU probes ask about. A probe is a [`Message::Check`], whose
-/// response repeats the key's position in the hash space and so shows which size arrived.
+/// The keys that distinguish small from large MTU probes. A probe is a [`Message::Check`] for one
+/// of these keys. The response repeats the key's position in the hash space, which shows the size
+/// of the probe that arrived.
 const SMALL_PROBE: Key = 0xFFFF_FFFC << 32;
 const LARGE_PROBE: Key = 0xFFFF_FFFE << 32;
 
-/// The content of a response, used to recognize a repeated request for it.
+/// An identifier for the content of a response, used to recognize that a peer requests the same
+/// content again.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) struct ResponseId {
     digest: u32,
@@ -83,8 +87,8 @@ impl<I: Identity> PathMtu<I> {
         }
     }
 
-    /// Returns how many bytes to cut from a datagram of `room` bytes to stay within the fallback
-    /// size.
+    /// Returns by how many bytes to shorten a datagram of `room` bytes. This is zero unless a path
+    /// is suspected or known to drop large datagrams.
     pub(crate) const fn excess(&self, room: usize) -> usize {
         match self.state {
             State::Normal => 0,

@@ -29,7 +29,7 @@ foca_core::counters! {
         pub answers_limited: u64,
         /// User events received or sent by this node.
         pub events_learnt: u64,
-        /// User events lost because 512 later ones had arrived before them, or before the
+        /// User events lost because 512 later events arrived first, or arrived before the
         /// application read them.
         pub events_missed: u64,
         /// User events delivered out of order because they were delayed for longer than
@@ -43,11 +43,11 @@ foca_core::counters! {
         /// Queries dropped as late duplicates, or because they were overtaken by too many later
         /// ones of their sender.
         pub queries_stale: u64,
-        /// Replay-protection records evicted because more than 16,384 addresses, or more than 8
-        /// processes at one address, sent queries.
+        /// Records of past query numbers, kept to detect duplicates, that were evicted because more
+        /// than 16,384 addresses, or more than 8 processes at one address, sent queries.
         pub query_windows_evicted: u64,
-        /// Times that the path to a peer was found to drop full-size datagrams. Each limits
-        /// metadata to datagrams of 1,024 bytes for ten minutes.
+        /// Number of times that the path to a peer was found to drop full-size datagrams. Each
+        /// time, metadata is limited to datagrams of 1,024 bytes for ten minutes.
         pub mtu_black_holes: u64,
     }
 }

@@ -21,20 +21,22 @@ use crate::outbox::{Message, Peer};
 use crate::store::key::{Key, is_event};
 use crate::wire::entry::Version;
 
-/// Maximum datagrams that a flush sends at once. Its requests are paced so that the responses fit
-/// into the socket's receive buffer.
+/// Maximum number of datagrams that a leaving node sends at once to request acknowledgements. The
+/// requests are paced so that the responses fit into the socket's receive buffer.
 const DATAGRAMS_PER_BATCH: usize = 64;
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A conservative estimate of how many acknowledgement requests fit into one datagram.
 const ITEMS_PER_DATAGRAM: usize = 32;
 
-/// How many times per `probe_rtt` a flush repeats its requests to peers that have not acknowledged.
+/// Number of times per `probe_rtt` that a leaving node asks peers again to acknowledge its events
+/// and metadata.
 const RETRIES_PER_RTT: u32 = 10;
 
-/// Probe periods from a peer's first acknowledgement of an event until a leave no longer waits for
-/// that event, because gossip and anti-entropy will spread it. The limit for metadata is lower,
-/// because peers hide a member's metadata after it leaves anyway.
+/// Number of probe periods for which a leaving node still waits for all peers to acknowledge an
+/// event, counted from the first acknowledgement. An older event is left to gossip and
+/// anti-entropy. The period for metadata is shorter, because peers hide a member's metadata after
+/// it leaves anyway.
 const EVENT_SETTLE_PERIODS: u32 = 30;
 const VALUE_SETTLE_PERIODS: u32 = 2;
 
@@ -84,13 +86,14 @@ impl<I: Identity> Meta<I> {
         self.continue_flush(now, foca);
     }
 
-    /// Declares that this node is meant to join a cluster, so that flushing its events before a
-    /// leave fails if the node has never met a peer.
+    /// Declares that this node is meant to join a cluster. If it then leaves without ever having
+    /// met a peer, flushing its events fails instead of succeeding trivially.
     pub const fn expect_peers(&mut self) {
         self.expects_peers = true;
     }
 
-    /// Returns whether a flush has started and has neither succeeded nor timed out.
+    /// Returns whether the node is still delivering its events and metadata before a leave, that
+    /// is, `start_flush` was called and the delivery has neither succeeded nor timed out.
     #[must_use]
     pub fn is_flushing(&self) -> bool {
         self.flush
@@ -98,7 +101,8 @@ impl<I: Identity> Meta<I> {
             .is_some_and(|flush| flush.due != Instant::MAX)
     }
 
-    /// Ends the flush, complete or not, and accepts events and metadata again.
+    /// Ends the delivery that `start_flush` began, whether or not it is complete. The node then
+    /// accepts new events and metadata again.
     ///
     /// # Errors
     ///
@@ -124,7 +128,8 @@ impl<I: Identity> Meta<I> {
         })
     }
 
-    /// Contacts the next batch of peers, or ends the flush.
+    /// Asks the next batch of peers to acknowledge this node's events and metadata, or ends the
+    /// flush if it is complete or has timed out.
     pub(crate) fn continue_flush<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

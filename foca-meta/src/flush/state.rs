@@ -20,16 +20,16 @@ pub(crate) struct Flush<I: Identity> {
     /// The digests of the events and metadata that each peer has acknowledged, by the peer's
     /// address and generation.
     pub(super) acks: BTreeMap<(I::Addr, u64), BTreeSet<u32>>,
-    /// Peers that have yet to acknowledge an event or the metadata, among those selected for the
-    /// current pass of requests.
+    /// Peers that the current pass of acknowledgement requests is still waiting for.
     pub(super) waiting: BTreeSet<I::Addr>,
-    /// Peers that have yet to be sent a request in the current pass over the lagging peers.
+    /// Peers that are missing an event or the metadata, and have not been asked for an
+    /// acknowledgement in the current pass yet.
     pub(super) queue: Vec<I>,
 }
 
 impl<I: Identity> Flush<I> {
-    /// Stops waiting for a peer that has acknowledged everything or departed. If no other peer is
-    /// awaited, schedules the next step of the flush immediately.
+    /// Stops waiting for a peer that has departed, or has acknowledged all events and metadata. If
+    /// it was the only peer left, the flush takes its next step immediately.
     pub(crate) fn release(&mut self, now: Instant, addr: &I::Addr) {
         if self.waiting.remove(addr) && self.waiting.is_empty() && self.due != Instant::MAX {
             self.queue.clear();

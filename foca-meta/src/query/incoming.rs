@@ -17,10 +17,11 @@ use crate::wire::query::{Query, Response};
 /// How long a response stays cached after its query has timed out.
 const CACHE_GRACE: Duration = Duration::from_secs(10);
 
-/// The name of a query that a peer declines immediately, without passing it to its application.
+/// The name of a built-in query for checking that a peer is reachable. The peer declines it
+/// immediately, without involving its application.
 ///
-/// For an active peer, any outcome other than [`QueryError::NoAnswer`](crate::QueryError::NoAnswer)
-/// proves a round trip.
+/// For an active peer, every outcome except a timeout
+/// ([`QueryError::NoAnswer`](crate::QueryError::NoAnswer)) shows that the peer responded.
 pub const PING_QUERY: &str = "\0ping";
 
 /// Minimum interval between scans for expired responses.
@@ -43,7 +44,7 @@ pub struct UserQuery<I> {
 }
 
 struct CacheEntry<I> {
-    /// The sender, with the address validation token that it last sent.
+    /// The query's sender, with the address validation token that it sent most recently.
     from: Peer<I>,
     /// When the cache entry expires.
     expires_at: Instant,
@@ -150,7 +151,8 @@ impl<I: Identity> IncomingQueries<I> {
         Some(entry.from.clone())
     }
 
-    /// Returns the cached response to a query, or `Retry` if the query is unknown.
+    /// Returns the cached response to a query. For an unknown query it returns `Retry`, which tells
+    /// the sender to transmit the query again.
     pub(crate) fn get(&self, from: &I::Addr, number: u32) -> &Response<Box<[u8]>> {
         let entry = self.cache.get(&(from.clone(), number));
         entry.map_or(&Response::Retry, |entry| &entry.response)

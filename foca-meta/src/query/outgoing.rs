@@ -14,8 +14,8 @@ use crate::error::QueryError;
 use crate::outbox::Peer;
 use crate::wire::query::Query;
 
-/// Queries sent per [`PACING_INTERVAL`]. The rest are delayed, so that the responses fit into the
-/// socket's receive buffer.
+/// Maximum number of queries sent per [`PACING_INTERVAL`]. The rest are delayed, so that the
+/// responses fit into the socket's receive buffer.
 const QUERIES_PER_INTERVAL: u32 = 64;
 const PACING_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -25,7 +25,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
 /// An outgoing query that is waiting for its response.
 pub(crate) struct PendingQuery<I> {
-    /// The destination, with the address validation token that it last sent.
+    /// The query's destination, with the address validation token that it sent most recently.
     pub(crate) to: Peer<I>,
     name: Box<str>,
     payload: Box<[u8]>,
@@ -33,8 +33,8 @@ pub(crate) struct PendingQuery<I> {
     /// Time of the next transmission.
     due: Instant,
     backoff: Duration,
-    /// Whether the peer's most recent response rejected the query even though our address was
-    /// validated, which means that the peer is busy.
+    /// Whether the peer is busy with other queries. This is inferred when its most recent response
+    /// rejects the query although our address has been validated.
     pub(crate) is_rejected: bool,
 }
 
@@ -136,8 +136,8 @@ impl<I: Identity> OutgoingQueries<I> {
         Ok(number)
     }
 
-    /// Returns when a new query may be sent: the start of the first pacing interval with room for
-    /// it, against which the query is counted.
+    /// Reserves a place for a new query in the first pacing interval that has room, and returns the
+    /// start of that interval as the time to send the query.
     fn reserve_interval(&mut self, now: Instant) -> Instant {
         if self.interval_start + PACING_INTERVAL <= now {
             self.interval_start = now;
@@ -187,7 +187,8 @@ impl<I: Identity> OutgoingQueries<I> {
         due
     }
 
-    /// Makes all queries to `addr` due now, so that they notice a change in the peer's state.
+    /// Makes all pending queries to `addr` due now, so that they fail promptly if that peer has
+    /// departed or restarted.
     pub(crate) fn wake(&mut self, now: Instant, addr: &I::Addr) {
         for pending in self.pending.values_mut() {
             if pending.to.id.addr() == addr {

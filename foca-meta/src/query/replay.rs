@@ -1,7 +1,7 @@
 //! Replay protection for queries whose response is no longer cached.
 //!
-//! A sender numbers its queries sequentially from a random start, so the numbers that we have seen
-//! from one run of it form a few ranges, together called a window. Nothing here expires, because a
+//! A sending process numbers its queries sequentially from a random start, so the numbers that we
+//! have seen from it form a few ranges, together called a window. Windows never expire, because a
 //! duplicate can be delayed for any length of time.
 //!
 //! A query is matched to a window by its number, not by the sender's generation: a process keeps
@@ -15,25 +15,27 @@ use alloc::vec::Vec;
 /// evicted.
 const SENDERS_MAX: usize = 16_384;
 
-/// Maximum number of replay windows per sender address. Each restart of the sender starts a new
-/// window. The least recently used one is evicted.
+/// Maximum number of query number sequences (replay windows) remembered per sender address. Each
+/// restart of the sender starts a new one, and the least recently used one is evicted.
 const WINDOWS_MAX: usize = 8;
 
-/// Maximum number of ranges of seen query numbers per replay window. Beyond that the two oldest
-/// ranges are merged, so a delayed query numbered between them is dropped as a duplicate.
+/// Maximum number of ranges in which the query numbers seen from one sending process are stored.
+/// Beyond that the two oldest ranges are merged, so a delayed query numbered between them is
+/// dropped as a duplicate.
 const RANGES_MAX: usize = 1_024;
 
-/// Maximum number of ranges of seen query numbers in all replay windows. Beyond that, a window that
-/// grows is trimmed to [`RANGES_MIN`] ranges.
+/// Maximum number of ranges in which the query numbers seen from all senders are stored. Beyond
+/// that, a sender's list is trimmed to [`RANGES_MIN`] ranges when it gains a number.
 const TOTAL_RANGES_MAX: usize = 65_536;
 const RANGES_MIN: usize = 8;
 
-/// A query number further than this from the numbers in a replay window is taken to come from
-/// another run of the sender.
+/// Maximum distance between query numbers of the same sending process. A number further than this
+/// from those already seen is taken to mean that the sender has restarted.
 const GAP_MAX: u64 = 1 << 16;
 
-/// Maximum span of query numbers in one replay window. Numbers wrap around, so without this limit a
-/// window would eventually reject every number.
+/// Maximum difference between the lowest and highest query number remembered for one sending
+/// process. Numbers wrap around, so without this limit every number would eventually be rejected as
+/// a duplicate.
 const SPAN_MAX: u64 = 1 << 24;
 
 /// The numbers of past queries, by sender address.
@@ -50,7 +52,8 @@ pub(crate) struct ReplayFilter<A> {
 #[derive(Default)]
 struct Sender {
     used: u64,
-    /// One replay window per run of the sender, from least to most recently used.
+    /// The query numbers seen, in one window for each start of the sending process, from least to
+    /// most recently used.
     windows: Vec<Window>,
 }
 
@@ -114,7 +117,7 @@ impl<A: Clone + Ord> ReplayFilter<A> {
     }
 }
 
-/// The query numbers seen from one run of a sender, extended to 64 bits so that they do not wrap.
+/// The query numbers seen from one sending process, extended to 64 bits so that they do not wrap.
 struct Window {
     highest: u64,
     /// The query numbers seen, as sorted, disjoint, half-open ranges.

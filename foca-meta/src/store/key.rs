@@ -7,8 +7,8 @@ use siphasher::sip::SipHasher24;
 
 /// Maximum encoded length of a member's address.
 const ADDR_BYTES_MAX: usize = 512;
-/// Maximum encoded length of an identity that is hashed into an event's key. A longer one is left
-/// out of the hash.
+/// Maximum encoded length, in bytes, of a sender identity that is hashed into an event's key. A
+/// longer identity is left out of the hash.
 const ID_BYTES_MAX: usize = 1_024;
 
 /// The 64-bit key of a stored metadata value or event. Its high 32 bits are its position in the

@@ -18,13 +18,14 @@ const fn cost(len: usize) -> u64 {
 }
 
 pub(crate) struct LocalValue {
-    /// The last published version number.
+    /// The version number of the most recently published metadata.
     pub(crate) version: u32,
     /// The value that will be published as the next version.
     pub(crate) draft: Option<Arc<[u8]>>,
-    /// Whether the unpublished value is held back, because a flush before a leave is in progress.
+    /// Whether new metadata is held back, because the node is delivering its current metadata to
+    /// all peers before it leaves.
     pub(crate) is_frozen: bool,
-    /// When the last version was published.
+    /// When this node most recently published its metadata.
     changed_at: Instant,
     /// The estimated traffic, in bytes, of all peers' metadata changes since this node last
     /// published.
@@ -46,7 +47,8 @@ impl LocalValue {
         }
     }
 
-    /// Charges a peer's metadata change against the cluster-wide rate limit.
+    /// Adds a peer's metadata change of `len` bytes to the traffic that delays this node's next
+    /// change under the rate limit.
     pub(crate) const fn on_change(&mut self, len: usize) {
         self.spent += cost(len);
     }
@@ -58,8 +60,10 @@ impl LocalValue {
         self.is_frozen = false;
     }
 
-    /// Returns when the pending value may be published: once enough time has passed since our
-    /// previous version for the rate limit to cover this value and all peers' changes in between.
+    /// Returns when the pending metadata value may be published.
+    ///
+    /// The delay after our previous version is the time that the rate limit needs to cover both
+    /// this value and all changes that peers have made since.
     pub(crate) fn due(&self, bytes_per_second: NonZeroU32) -> Instant {
         let Some(draft) = self.draft.as_ref().filter(|_| !self.is_frozen) else {
             return Instant::MAX;

@@ -36,7 +36,7 @@ pub(crate) struct Item<I> {
 /// The index entry of a stored value or event.
 #[derive(Clone, Copy)]
 struct Slot {
-    /// The position of the value or event in the slab.
+    /// The index of the value or event in the store's `items`.
     index: u32,
     /// Whether the value or event is offered to peers. Metadata is hidden while its owner is not
     /// active.

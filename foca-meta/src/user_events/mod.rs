@@ -11,18 +11,18 @@ use foca_core::Instant;
 use crate::config::EVENTS_MAX;
 use crate::store::key::Key;
 
-/// The most that one datagram can advance the Lamport clock once it is synchronized with the
-/// cluster, which limits the damage from a faulty peer.
+/// Maximum amount by which one datagram can advance the Lamport clock, once that clock is
+/// synchronized with the cluster. This limits the damage from a faulty peer.
 const JUMP_MAX: i64 = 1 << 20;
 
 /// A Lamport time, extended to 64 bits.
 ///
-/// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. There is therefore
-/// no maximum time at which a faulty peer could pin all clocks.
+/// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. Wrapping means
+/// that there is no maximum time, so a faulty peer cannot stop all clocks by sending one.
 type Time = u64;
 
-/// The initial Lamport clock of a node. Its low 32 bits, which peers see, are 0, and the high bits
-/// leave room for earlier times.
+/// The initial Lamport clock of a node. Its low 32 bits, which peers see, are 0. It starts high in
+/// the 64-bit range so that earlier times from peers do not underflow.
 const FIRST: Time = 1 << 62;
 
 /// An application-defined event that a member broadcast to the cluster.
@@ -53,9 +53,11 @@ pub(crate) struct Remembered {
 pub(crate) struct EventLog<I> {
     /// The latest Lamport time seen.
     clock: Time,
-    /// Whether a peer has reported a Lamport clock within [`JUMP_MAX`] of ours.
+    /// Whether the Lamport clock is synchronized with the cluster: a peer has reported a clock
+    /// within [`JUMP_MAX`] of ours.
     pub(crate) is_synced: bool,
-    /// The most that the next datagram can move the Lamport clock until it is synchronized.
+    /// Maximum step by which the next datagram can move the Lamport clock while that clock is not
+    /// yet synchronized with the cluster.
     jump: i64,
     known: BTreeSet<OrderKey>,
     /// The newest event evicted from the deduplication set. Events up to this one in Lamport order
@@ -63,8 +65,9 @@ pub(crate) struct EventLog<I> {
     last_evicted: OrderKey,
     /// Local events that cannot be sent until the Lamport clock is synchronized with the cluster.
     pub(crate) drafts: VecDeque<Arc<[u8]>>,
-    /// Local events sent before any peer was known, with their send times. They have been delivered
-    /// locally, and get a new Lamport time for peers once the clock is synchronized.
+    /// Events that the application sent before any peer was known, with their send times. They have
+    /// been delivered locally. Peers receive them with a new Lamport time once the clock is
+    /// synchronized with the cluster.
     pub(crate) backlog: VecDeque<(Instant, Arc<[u8]>)>,
     /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
     held_back: BTreeMap<OrderKey, (Instant, UserEvent<I>)>,

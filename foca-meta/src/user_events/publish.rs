@@ -1,7 +1,7 @@
 //! Publication of local events, which assigns their Lamport times.
 //!
-//! Peers drop an event that is older than the 512 they remember, so none is published until the
-//! local clock is synchronized with theirs.
+//! A peer remembers the 512 latest events by Lamport time and drops any that is older. No event is
+//! therefore published until the local clock is synchronized with the cluster.
 
 use alloc::sync::Arc;
 
@@ -12,8 +12,9 @@ use crate::meta::Meta;
 use crate::outbox::{Message, Peer};
 use crate::user_events::{Age, UserEvent};
 
-/// Of the events sent before any peer was known, only this many, the newest, are gossiped, to leave
-/// room for new events. Anti-entropy spreads the rest.
+/// Maximum number of events that are gossiped after joining, out of those sent before any peer was
+/// known. The newest are chosen, and anti-entropy spreads the rest. The limit leaves room for new
+/// events.
 const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
 
 impl<I: Identity> Meta<I> {
@@ -75,8 +76,9 @@ impl<I: Identity> Meta<I> {
         self.show_and_gossip(now, key, foca);
     }
 
-    /// Forces a response from a peer if local events are waiting to learn the cluster's Lamport
-    /// clock. A peer with the same metadata and events as ours would not respond otherwise.
+    /// Asks a peer for its Lamport clock if local events are waiting for it. The request is one
+    /// that always gets a response, because a peer with the same metadata and events as ours would
+    /// otherwise stay silent.
     pub(crate) fn request_clock(&mut self, peer: &Peer<I>) {
         if self.events.unpublished() > 0 {
             self.outbox.push(peer, Message::Check(self.local_key));

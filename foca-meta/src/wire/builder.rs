@@ -39,7 +39,7 @@ pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
 /// How much of a message fit into the datagram.
 enum Written {
     Yes,
-    /// A fragment was written. The given message sends the rest.
+    /// Only a fragment of the value fit. The contained message sends the rest.
     Partial(Message),
     No,
 }
@@ -76,8 +76,9 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         }
     }
 
-    /// Like [`write`](Self::write), but leaves `excess` bytes of `out` unused. A message that
-    /// cannot be split gets a datagram of its own and may use them.
+    /// Like [`write`](Self::write), but leaves the last `excess` bytes of `out` unused, for paths
+    /// that drop large datagrams. A message that cannot be split gets a datagram of its own, which
+    /// may use all of `out`.
     pub(crate) fn write_short(
         &self,
         messages: &mut VecDeque<Message>,

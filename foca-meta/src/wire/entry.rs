@@ -254,7 +254,7 @@ pub(crate) fn write_value<I: Identity, C: Codec<I>>(
     item: &Item<I>,
     offset: usize,
 ) -> Option<usize> {
-    /// Maximum size of the varint that precedes the fragment.
+    /// Maximum size, in bytes, of the varint that holds the fragment's length.
     const LENGTH_BYTES: usize = 3;
     let rest = item.bytes.get(offset..)?;
     writer.u8(tag::VALUE)?;
