@@ -59,7 +59,8 @@ impl Body {
     }
 
     /// Creates a body that is produced frame by frame but ends soon. It does not count toward the
-    /// limit on [streams](Self::stream), so open streams cannot lock it out.
+    /// server's limit on concurrent [streams](Self::stream), so it is served even when that limit
+    /// is reached.
     pub fn finite(
         frames: impl http_body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
     ) -> Self {

@@ -39,8 +39,8 @@ impl Params {
         self.others.remove(key)
     }
 
-    /// Returns the tag filters, or an error if a parameter was not consumed. Ignoring a misspelled
-    /// filter would select every member.
+    /// Returns the tag filters. Fails if the query string has an unknown parameter, because
+    /// ignoring a misspelled filter would select every member.
     pub(crate) fn finish(self) -> Result<Vec<Filter>, Problem> {
         match self.others.keys().next() {
             Some(key) => Err(Problem::bad_filter(format!("unknown parameter {key:?}"))),

@@ -256,8 +256,8 @@ struct NodeRoutes<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> NodeRoutes<I, C, B> {
-    /// Returns the handle once its methods will not block, or 503 if a stalled driver holds the
-    /// node lock.
+    /// Waits until the node's lock is free, and returns the node's handle. Fails with status 503 if
+    /// a stalled driver holds the lock.
     fn unlocked(&self) -> Result<&Handle<I, C, B>, Problem> {
         wait_for_lock(&self.handle)
             .map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "stalled", reason))?;

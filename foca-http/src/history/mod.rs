@@ -23,8 +23,8 @@ const TAGS_BYTES_MAX: usize = 1_024;
 
 /// The most recent cluster events seen by this node, with sequence numbers that start at 1.
 pub(crate) struct History {
-    /// Creation time in milliseconds since the Unix epoch. It prefixes event IDs, to tell processes
-    /// apart.
+    /// Creation time of the history, in milliseconds since the Unix epoch. It prefixes event IDs,
+    /// so that an ID from before a restart is recognised as such.
     start: u64,
     log: Mutex<Log>,
 }
@@ -40,8 +40,8 @@ pub(crate) struct Log {
     pub(crate) is_closed: bool,
     /// Number of readers ever registered, used to assign their keys.
     readers: u64,
-    /// Readers to wake on the next change. Wakers run arbitrary code, so they are woken and dropped
-    /// outside the lock.
+    /// Wakers of the event streams that wait for the history to change. Wakers run arbitrary code,
+    /// so they are woken and dropped outside the lock.
     pub(crate) waiting: BTreeMap<u64, Waker>,
 }
 
@@ -64,7 +64,7 @@ pub(crate) enum EventKind {
     Down,
     Left,
     Restarted,
-    /// The process has departed, and a member at another address now has its name.
+    /// The member has departed, and a member at another address now has its name.
     Replaced,
     Tags {
         tags: Tags,
@@ -85,8 +85,8 @@ pub(crate) enum EventKind {
 
 /// A member's address, name and tags at the time of an event. The tags are used only for filtering.
 ///
-/// The address and the name are packed as one more pair before the tags, which saves two
-/// allocations per entry.
+/// All are packed into one string of key-value pairs, in which the address and the name form the
+/// first pair. That saves two allocations per history entry.
 pub(crate) struct MemberSnapshot(Box<str>);
 
 impl MemberSnapshot {

@@ -19,17 +19,18 @@ use crate::history::{Entry, EventKind, History, MemberSnapshot, Tags, unix_secon
 /// counters. It is long because each poll wakes the process.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Failed probes of one member are recorded as a single event unless they are at least this far
-/// apart.
+/// A failed probe is recorded as a new event only if the previous failed probe of the same member
+/// is at least this long ago.
 const PROBE_FAILURE_WINDOW: Duration = Duration::from_secs(60);
 
-/// Member names are untrusted, so the history truncates them to this length.
+/// Maximum number of characters of a member name in the history. Longer names are truncated,
+/// because they are untrusted.
 const NAME_CHARS_MAX: usize = 64;
 
 const STACK_BYTES: usize = 262_144;
 
-/// Creates a history and spawns a thread that records into it until it is dropped. No async runtime
-/// is needed.
+/// Creates an event history, and spawns a thread that records the node's events until the history
+/// is dropped. No async runtime is needed.
 pub(crate) fn record<I, C, B>(node: &Handle<I, C, B>) -> Arc<History>
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
@@ -53,7 +54,8 @@ where
     history
 }
 
-/// Creates a history and returns it with a future that records into it until it is dropped.
+/// Creates an event history, and a future that records the node's events until the history is
+/// dropped.
 #[cfg(feature = "server")]
 pub(crate) fn record_in_task<I, C, B>(
     node: &Handle<I, C, B>,
@@ -83,7 +85,7 @@ struct Recorder<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     updates: Updates<I>,
     user_events: UserEvents<I, AnyEvent>,
     history: Weak<History>,
-    /// The node's refutation count at the previous poll.
+    /// Number of suspicions that the node had refuted as of the recorder's previous poll.
     refutations: u64,
     driver: DriverStats,
     /// The node's probe failures at the previous poll.

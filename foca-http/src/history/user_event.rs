@@ -11,8 +11,8 @@ pub(crate) struct UserEventRecord {
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     payload: Option<String>,
-    /// Replaces `payload` if that is not UTF-8, or has control characters that the JSON output
-    /// would replace.
+    /// The payload in Base64. Set instead of `payload` if the bytes are not UTF-8, or contain
+    /// control characters that the JSON output would replace.
     #[serde(skip_serializing_if = "Option::is_none")]
     payload_base64: Option<String>,
     lamport: u32,

@@ -21,11 +21,13 @@ use crate::{Filter, Problem};
 /// The media type of server-sent events.
 pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
-/// Maximum bytes serialized per acquisition of the history lock. One entry may exceed it.
+/// Maximum number of bytes that an event stream serializes each time it locks the history. The
+/// final entry may exceed the limit.
 const CHUNK_BYTES: usize = 8_192;
 
-/// Responds with the events after the client's `Last-Event-ID`. Without that header it starts
-/// `since` seconds ago, or else with the next event.
+/// Responds with a stream of the events that follow the client's `Last-Event-ID`. Without that
+/// header, the stream starts `since` seconds in the past if that parameter is given, and otherwise
+/// with the next event.
 pub(crate) fn events(
     history: &Arc<History>,
     mut params: Params,

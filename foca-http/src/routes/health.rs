@@ -9,7 +9,7 @@ use http::{Response, StatusCode, Uri};
 use crate::Problem;
 use crate::body::{Body, build_response};
 
-/// Interval at which a request polls the node lock while another thread holds it.
+/// Interval at which a request handler checks whether another thread has released the node's lock.
 const LOCK_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 pub(crate) fn livez<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
@@ -37,7 +37,7 @@ pub(crate) fn readyz<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
     Ok(respond(failure))
 }
 
-/// Waits until the node lock is free, or returns the reason if the driver stalls first.
+/// Waits until the node's lock is free. Returns an error message if the node's driver stalls first.
 ///
 /// Blocking on the lock of a stalled driver would hang the server's thread, and `/livez` with it.
 pub(crate) fn wait_for_lock<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(

@@ -19,7 +19,7 @@ pub(crate) struct Info {
     /// The reason why the node is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     not_ready: Option<String>,
-    /// The seeds that the node has tried, as long as no peer has responded.
+    /// The seeds that the node is trying to join through. Omitted once any peer has responded.
     #[serde(skip_serializing_if = "Option::is_none")]
     unanswered: Option<String>,
     agreed: Option<f64>,

@@ -21,9 +21,9 @@ struct Group {
 
 /// The source of a member's scrape address.
 enum TargetSource {
-    /// The member's IP address with this port. Members without one are skipped.
+    /// Scrapes this port at the member's IP address. Members without an IP address are skipped.
     Port(u16),
-    /// The value of the tag with this key.
+    /// Scrapes the address in the member's tag with this key.
     Tag(String),
 }
 

@@ -53,8 +53,8 @@ pub(super) struct Connection {
     start: Instant,
     has_request: AtomicBool,
     is_stream: AtomicBool,
-    /// The permit that counts a streaming response toward the limit, held until the client
-    /// half-closes.
+    /// The permit that counts a streaming response toward the limit on concurrent streams. It is
+    /// released when the client closes its sending side.
     slot: Mutex<Option<OwnedSemaphorePermit>>,
     streams: StreamSlots,
 }

@@ -17,8 +17,9 @@ pub struct Limits {
     /// Maximum number of concurrent [streams](crate::Body::stream). Defaults to 16. Further
     /// requests for a stream get 503 `busy`.
     ///
-    /// Server-sent events and other streams are counted separately, so neither can lock the other
-    /// out. A stream whose client has half-closed is not counted, and may be evicted.
+    /// The limit applies separately to server-sent events and to all other streams, so neither kind
+    /// can lock the other out. A stream whose client has closed its sending side is not counted,
+    /// and may be evicted.
     pub streams_max: usize,
     /// Maximum size of a request body. Larger requests get 413 `too_long`. Defaults to 0, which
     /// means that bodies are ignored.

@@ -15,8 +15,9 @@ use crate::RejectReason;
 
 const READ_BYTES: usize = 4_096;
 
-/// Time to wait for the client to close after the response. Closing while it is still sending would
-/// reset the connection and discard the unread response.
+/// How long to wait, after the response, for the client to close the connection. If the server
+/// closed while the client was still sending, the connection would be reset and the unread response
+/// discarded.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Adapts a tokio stream to hyper, and times out clients that send the request or read the response
@@ -24,7 +25,8 @@ const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct TimeoutIo<T> {
     inner: T,
     connection: Arc<Connection>,
-    /// Times the request headers at first, and later the phase in `waiting_for`.
+    /// The timer for the current timeout: first the one for receiving the request headers, then the
+    /// one for the phase in `waiting_for`.
     sleep: Pin<Box<Sleep>>,
     waiting_for: Option<Wait>,
 }
@@ -46,7 +48,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> TimeoutIo<T> {
         }
     }
 
-    /// Polls the timeout of a phase. The timer starts at the first call for that phase.
+    /// Polls the timeout for a blocked write or for the client's close, as `wait` selects. The
+    /// timer restarts whenever `wait` differs from what the connection was waiting for.
     fn poll_timeout(&mut self, cx: &mut Context<'_>, wait: Wait, limit: Duration) -> Poll<()> {
         if self.waiting_for.replace(wait) != Some(wait) {
             self.sleep.set(sleep(limit));
@@ -54,10 +57,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin> TimeoutIo<T> {
         self.sleep.as_mut().poll(cx)
     }
 
-    /// Releases a stream's permit once the client stops sending. Fails if the client has
-    /// disconnected.
+    /// Stops counting a streaming response toward the stream limit once the client closes its
+    /// sending side. Fails if the client has disconnected.
     ///
-    /// TCP cannot distinguish a close from a half-close until data is written, so the stream
+    /// TCP cannot distinguish a close from a half-close until data is written, so the response
     /// continues, but must not lock out other clients in the meantime.
     fn watch_for_close(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         while self.connection.has_slot() {
