@@ -1,4 +1,4 @@
-//! The unit of storage that the clones of a ring share.
+//! Chunks: groups of nodes that the clones of a ring share until one of them changes a node.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ impl<T> Member<T> {
     }
 }
 
-/// The inputs of a node's rendezvous cost.
+/// The values from which a node's cost for a key is computed in rendezvous hashing.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CostInput {
     pub(crate) hash: u64,
@@ -36,7 +36,8 @@ pub(crate) struct CostInput {
 #[derive(Clone, Debug)]
 pub(crate) struct Chunk<T> {
     members: Vec<Member<T>>,
-    /// A dense copy of what a lookup reads from each of `members`, which saves most cache misses.
+    /// The name hash and weight of each node in `members`, copied into a dense array so that key
+    /// lookups avoid most cache misses.
     cost_inputs: Vec<CostInput>,
     /// The index in `members` of one node from each zone.
     zone_samples: Vec<usize>,

@@ -1,7 +1,8 @@
 //! Copy-on-write storage with the auto traits and the variance of a `Box`.
 //!
-//! A type that contains an `Arc<T>` is `Send` or `Sync` only if `T` is both. To avoid that, a shared
-//! value is stored with its type erased, and only [`Cow::into_shared`] requires those bounds.
+//! A type that contains an `Arc<T>` is `Send` or `Sync` only if `T` is both. To avoid that, a
+//! shared value is stored with its type erased, and only [`Cow::into_shared`] requires those
+//! bounds.
 
 use alloc::boxed::Box;
 #[cfg(target_has_atomic = "ptr")]
@@ -17,7 +18,9 @@ pub(crate) enum Cow<T> {
     Owned(Box<T>),
     #[cfg(target_has_atomic = "ptr")]
     Shared {
-        /// Always a `T`. `Owned` makes the enum's unwind safety depend on that of `T`.
+        /// The shared value, which is always a `T` with its type erased. Asserting unwind safety
+        /// for it is correct, because the `Owned` variant makes the enum unwind safe only if `T`
+        /// is.
         value: Erased,
         downcast: fn(&dyn Any) -> Option<&T>,
     },

@@ -8,7 +8,8 @@ use crate::chunk::{Chunk, CostInput, Member};
 use crate::cow::Cow;
 use crate::rendezvous::{cost, draw, hash};
 
-/// Number of nodes in a new chunk. A chunk that grows to twice this size is split.
+/// Number of nodes per chunk (the unit of copy-on-write storage) in a new ring. A chunk that grows
+/// to twice this size is split.
 const CHUNK_NODES: usize = 64;
 
 /// An assignment of keys to nodes by weighted rendezvous hashing. Rings with the same nodes give a
@@ -53,8 +54,8 @@ impl<T> Ring<T> {
         Self { chunks }
     }
 
-    /// Adds a node, as if it had been the last one passed to [`new`](Self::new): it replaces a node
-    /// with the same name unless that one takes precedence.
+    /// Adds a node. It replaces a node with the same name, unless the existing node takes
+    /// precedence under the rules of [`new`](Self::new).
     pub fn insert(&mut self, node: RingNode, value: T)
     where
         T: Clone,
@@ -102,8 +103,8 @@ impl<T> Ring<T> {
 
     /// Makes cloning cheap, by letting future clones share the ring's current nodes.
     ///
-    /// A later change copies about a hundred nodes at most, which stay unshared until the next
-    /// call. Not available on targets without atomics.
+    /// A later insertion or removal copies about a hundred nodes at most. Clones do not share those
+    /// copies until this method is called again. Not available on targets without atomics.
     #[cfg(target_has_atomic = "ptr")]
     pub fn share(&mut self)
     where
