@@ -16,7 +16,7 @@ use tracing::dispatcher::with_default;
 
 use crate::log::Log;
 
-/// How often signal handlers run while waiting for a route.
+/// Interval at which Python's signal handlers run while `join` waits for a network route to a seed.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) fn parse(addr: &str, advertise: Option<&str>, seeds: &[String]) -> PyResult<Addresses> {
@@ -36,8 +36,8 @@ pub(crate) fn parse(addr: &str, advertise: Option<&str>, seeds: &[String]) -> Py
     }
 }
 
-/// Returns the address to advertise. While it waits for a route, other threads and signal handlers
-/// run, and warnings are logged.
+/// Returns the address to advertise. This may wait for a network route to a seed; meanwhile other
+/// Python threads and signal handlers run, and warnings are logged.
 pub(crate) fn advertised(
     py: Python<'_>,
     addresses: &Addresses,

@@ -21,7 +21,8 @@ pub(crate) struct Options {
     pub(crate) seeds: Vec<String>,
     pub(crate) folder: Option<PathBuf>,
     pub(crate) cluster: Option<String>,
-    /// Borrowed, so that no copy remains in freed memory.
+    /// The cluster secret. It is borrowed from the Python string, so that no copy remains in freed
+    /// memory.
     pub(crate) secret: Option<PyBackedStr>,
     pub(crate) plaintext: Option<String>,
     pub(crate) advertise: Option<String>,

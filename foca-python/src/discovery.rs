@@ -14,7 +14,8 @@ use nix::unistd::geteuid;
 
 type Config = NodeConfig<NodeId, PostcardCodec>;
 
-/// Maximum attempts to lock the node's file. A peer that scans the directory locks it briefly.
+/// Maximum number of attempts to lock this node's file in the discovery directory. An attempt can
+/// fail because a peer that scans the directory locks each file briefly.
 const ATTEMPTS_MAX: u32 = 100;
 const ATTEMPTS_PAUSE: Duration = Duration::from_millis(5);
 

@@ -15,7 +15,7 @@ use crate::pollable::Pollable;
 
 #[pyclass(frozen, module = "foca_cluster._native")]
 pub(crate) struct Election {
-    /// `None` only during `drop`.
+    /// The runtime's election. It is `None` only during `drop`.
     election: Option<foca_runtime_tokio::Election>,
     lifecycle: Arc<Lifecycle>,
 }
@@ -94,7 +94,8 @@ pub(crate) struct ElectionListener {
 
 #[pymethods]
 impl ElectionListener {
-    /// Rearms the descriptor. Returns whether the node has left, and raises if it has failed.
+    /// Clears the file descriptor, so that the next change makes it readable again. Returns whether
+    /// the node has left the cluster, and raises `EndedError` if the node has failed.
     fn rearm(&mut self) -> PyResult<bool> {
         if self.ended.poll()?.is_none() {
             return Ok(false);

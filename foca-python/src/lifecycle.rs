@@ -9,7 +9,8 @@ use crate::EndedError;
 
 pub(crate) struct Lifecycle {
     process: u32,
-    /// Set when the node's thread exits, to `None` after a normal shutdown.
+    /// The error that stopped the node, or `None` after a normal shutdown. Set when the node's
+    /// thread exits.
     pub(crate) failure: OnceLock<Option<String>>,
 }
 

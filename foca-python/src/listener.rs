@@ -35,7 +35,9 @@ impl Listener {
 
 #[pymethods]
 impl Listener {
-    /// Returns the changes since the last call. After `None`, wait until `fileno` is readable.
+    /// Returns the membership changes since the previous call, or an empty list once the node has
+    /// left. `None` means that nothing has changed: wait until `fileno` is readable, then call
+    /// again.
     fn poll(&mut self) -> PyResult<Option<Vec<RawChange>>> {
         self.0.next()
     }
@@ -45,8 +47,8 @@ impl Listener {
     }
 }
 
-/// Converts a change to up to two Python changes, because state and metadata can change together.
-/// Unknown kinds are skipped.
+/// Converts a membership change to the changes that Python reports. There can be two, because a
+/// member's state and metadata can change together. An unknown kind of change yields none.
 fn raw_changes(change: &Change<NodeId>) -> impl Iterator<Item = RawChange> {
     let (kinds, member) = match change {
         Change::Up(member) => ([Some("up"), None], member),

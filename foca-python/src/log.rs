@@ -18,7 +18,7 @@ type Lines = Arc<Mutex<Waiting>>;
 #[derive(Default)]
 struct Waiting {
     lines: Vec<String>,
-    /// Lines dropped since the last one was queued.
+    /// Number of log lines dropped since a line was most recently queued.
     lost: u64,
 }
 
@@ -62,8 +62,8 @@ impl Log {
 
 #[pymethods]
 impl Log {
-    /// Drains the queue. An empty list means that the node has stopped. After `None`, wait until
-    /// `fileno` is readable.
+    /// Removes and returns the queued log lines, or an empty list once the node has stopped. `None`
+    /// means that no line is queued: wait until `fileno` is readable, then call again.
     fn poll(&self) -> Option<Vec<String>> {
         self.wakeup.rearm();
         let has_ended = Arc::strong_count(&self.lines) == 1;

@@ -7,7 +7,8 @@ use foca_runtime_tokio::{MemberView, NodeId, State};
 /// A member's metadata, in the format of an agent's tags.
 pub(crate) type Meta = BTreeMap<String, String>;
 
-/// Address, generation, state, whether it is the node itself, and metadata.
+/// A member as passed to Python: its address, generation, state, whether it is the local node, and
+/// its metadata.
 pub(crate) type RawMember = (String, u64, &'static str, bool, Meta);
 
 pub(crate) fn raw_member(member: &MemberView<NodeId>) -> RawMember {

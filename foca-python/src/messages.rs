@@ -15,7 +15,8 @@ use crate::lifecycle::Lifecycle;
 use crate::pollable::Pollable;
 use crate::{EndedError, UnansweredError};
 
-/// The sender's address, name, payload and time.
+/// A user event as passed to Python: the sender's address, the event name, the payload and the
+/// Lamport timestamp.
 type RawEvent = (String, String, Vec<u8>, u32);
 
 /// A subscription to user events.
@@ -115,7 +116,7 @@ pub(crate) struct Query {
     /// Seconds that remained until the sender's deadline when the query was read.
     #[pyo3(get)]
     timeout: f64,
-    /// `None` once a response has been sent.
+    /// The query to respond to. It is `None` once a response has been sent.
     open: Mutex<Option<runtime::Query>>,
     lifecycle: Arc<Lifecycle>,
 }
@@ -211,7 +212,8 @@ impl PendingQuery {
 
 #[pymethods]
 impl PendingQuery {
-    /// Returns the response once it has arrived. Must not be called again after that.
+    /// Returns the response to the query, or `None` if it has not arrived yet. Must not be called
+    /// again after it has returned the response.
     fn poll(&mut self) -> PyResult<Option<Vec<u8>>> {
         self.0.poll()?.transpose().map_err(raised)
     }

@@ -58,7 +58,8 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Returns the current view, or raises if the node has failed, because the view is then stale.
+    /// Returns the current membership view. Raises `EndedError` if the node has failed, because the
+    /// view is then stale.
     fn view(&self) -> PyResult<View> {
         self.lifecycle.check_process()?;
         match self.lifecycle.failure.get() {
@@ -135,8 +136,8 @@ impl Node {
         })
     }
 
-    /// Returns whether `file` is a connection that this node has accepted. If a forked child kept
-    /// it open, peers would keep writing to it after the parent was killed.
+    /// Returns whether `file` is a TCP connection that this node has accepted. A forked child must
+    /// close such connections, or peers would keep writing to them after the parent was killed.
     fn has_accepted(&self, file: RawFd) -> bool {
         let (Some(listener), Some(local)) = (self.listener, connection_addr(file)) else {
             return false;
@@ -190,7 +191,7 @@ impl Node {
         Ok(Election::new(&self.handle, &self.lifecycle, tags, quorum))
     }
 
-    /// Returns the fencing token while this node leads the members with these tags.
+    /// Returns the fencing token if this node is the leader among the members with these tags.
     fn leading(&self, tags: Meta) -> PyResult<Option<u64>> {
         self.lifecycle.check_process()?;
         Ok(self.handle.leading(|member| has(member, &tags)))

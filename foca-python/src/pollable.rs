@@ -14,7 +14,7 @@ type Source<T> = Box<dyn FnMut(&mut Context<'_>) -> Poll<T> + Send + Sync>;
 
 /// A future or stream paired with a file descriptor that becomes readable when it is woken.
 pub(crate) struct Pollable<T> {
-    /// `None` only during `drop`.
+    /// The function that polls the future or stream. It is `None` only during `drop`.
     source: Option<Source<T>>,
     lifecycle: Arc<Lifecycle>,
     wakeup: WakeupFd,
@@ -33,8 +33,8 @@ impl<T> Pollable<T> {
         })
     }
 
-    /// Returns the value if it is ready. After `None`, wait until `fileno` is readable and poll
-    /// again.
+    /// Polls the future or stream, and returns its value. `None` means that the value is not ready:
+    /// wait until `fileno` is readable, then call again.
     pub(crate) fn poll(&mut self) -> PyResult<Option<T>> {
         self.lifecycle.check_process()?;
         let waker = self.wakeup.rearm();
@@ -52,7 +52,8 @@ impl<T> Pollable<T> {
 }
 
 impl<T> Pollable<Option<Vec<T>>> {
-    /// Returns the next batch of items, or an empty one once the node has left.
+    /// Returns the stream's next batch of values, or `None` if none is ready. An empty batch means
+    /// that the node has left the cluster.
     pub(crate) fn next(&mut self) -> PyResult<Option<Vec<T>>> {
         match self.poll()? {
             None => Ok(None),

@@ -1,4 +1,4 @@
-//! Waiting for readiness.
+//! A pollable object with which Python waits until the node has synchronized with the cluster.
 
 use std::sync::Arc;
 
@@ -20,8 +20,9 @@ impl Ready {
 
 #[pymethods]
 impl Ready {
-    /// Returns `true` once the node is ready, or `false` if it stopped first; must not be called
-    /// again after that. After `None`, wait until `fileno` is readable.
+    /// Returns `true` once the node is ready, or `false` if it stopped first, and must not be
+    /// called again after either result. `None` means that the node is still joining: wait until
+    /// `fileno` is readable, then call again.
     fn poll(&mut self) -> PyResult<Option<bool>> {
         self.0.poll()
     }

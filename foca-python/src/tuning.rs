@@ -10,8 +10,9 @@ use pyo3::prelude::*;
 
 use crate::arguments::{self, Options};
 
-/// Returns the configuration of `profile` with the other arguments applied. Their ranges are those
-/// of the agent's options.
+/// Returns the protocol configuration of the chosen profile, adjusted by the `pause_tolerance`,
+/// `probe_interval` and `datagram_size` arguments. These have the same valid ranges as the agent's
+/// options.
 pub(crate) fn config(options: &Options) -> PyResult<Config> {
     let profile = arguments::profile(&options.profile)?;
     let tolerance = within(

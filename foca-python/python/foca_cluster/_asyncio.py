@@ -62,8 +62,8 @@ def join(
 
     Args:
         addr: the address to bind, as ``"IP"`` or ``"IP:PORT"``. The port defaults to 7946, and with
-            port 0 the OS assigns one. ``"auto"`` is ``"127.0.0.1"``, or with ``advertise`` the
-            wildcard address of the same IP family.
+            port 0 the OS assigns one. ``"auto"`` means ``"127.0.0.1"``, or, if ``advertise`` is
+            set, the wildcard address of the advertised IP family.
         seeds: members to join through, as ``"HOST"`` or ``"HOST:PORT"``. One reachable seed is
             enough. Seeds are retried until they are members, and host names are resolved on each
             attempt, so nodes can start in any order. The list may include this node.
@@ -82,9 +82,10 @@ def join(
             has a route, for about ``join_timeout`` at most.
         transport: ``"udp"``, or ``"tcp"`` where UDP is blocked. To switch a running cluster,
             restart all members with ``"udp,tcp"``, then ``"tcp,udp"``, then ``"tcp"``: a node sends
-            on the first and receives on all.
+            on the first transport in its list and receives on all of them.
         profile: the timing preset: ``"lan"``, ``"wan"``, or ``"local"`` for tests on one machine.
-            Use the same profile on all members, and likewise the next three arguments.
+            Use the same ``profile``, ``pause_tolerance``, ``probe_interval`` and ``datagram_size``
+            on all members.
         pause_tolerance: extra seconds for which a silent member stays suspect before it is
             declared down, so that it survives a pause such as VM migration. At most 3600. It
             delays the detection of a failed host, but not that of a crashed process if ICMP
@@ -152,8 +153,8 @@ class Node(RunningNode):
     async def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
         """Flush events and metadata, leave and stop, within ``timeout`` seconds.
 
-        Return whether the peers have acknowledged everything and the leave was sent. A failed flush
-        is also logged as a warning. The port is released on return.
+        Return whether the peers acknowledged the flushed data and the leave notice was sent. A
+        failed flush is also logged as a warning. The port is released on return.
         """
         self._native.begin_leave(timeout)
         with suppress(_native.EndedError):
@@ -215,15 +216,15 @@ class Node(RunningNode):
     def election(self, /, *, quorum: int = 1, **tags: str) -> Election:
         """Join the election among the members that have all these tags in ``meta``.
 
-        The most senior candidate leads. A member that joins, steps down, or returns after it was
-        declared down goes to the back of the line. This member need not be a candidate. During a
-        partition or after a pause two members can believe that they lead, so the store must fence
-        writes by ``Leadership``.
+        The longest-running candidate leads. A member that joins, steps down, or returns after it
+        was declared down goes to the back of the line of succession. This node need not be a
+        candidate. During a partition or after a pause two members can believe that they lead, so
+        any external store that the leader writes to must check the token in ``Leadership``.
 
         Args:
-            quorum: how many candidates must be active, the leader included. With more than half of
-                all candidates, the minority side of a partition has no leader once it has detected
-                the partition.
+            quorum: how many candidates must be active, the leader included. If the quorum is more
+                than half of all candidates, the minority side of a partition has no leader once it
+                has detected the partition.
             tags: selects the candidates, such as ``role="worker"``. Must match on all members.
 
         """
@@ -294,7 +295,7 @@ class Election(BaseElection):
         await self._wait(self._until_changed(), timeout, "no change of leader")
 
     async def elected(self, timeout: float | None = None) -> Leadership:
-        """Wait until this node is the leader, and return its credentials.
+        """Wait until this node is the leader, and return its fencing token and identity.
 
         Raises:
             TimeoutError: after ``timeout`` seconds.
@@ -314,7 +315,7 @@ class Election(BaseElection):
 
 
 class _SourceIterator(AsyncIterator[Item], Generic[Raw, Item]):
-    """An async iterator over a source. Unlike a generator, it survives cancellation."""
+    """An async iterator over a pollable source. Unlike a generator, it survives cancellation."""
 
     def __init__(
         self, node: Node, source: Source[list[Raw]], convert: Callable[[list[Raw]], list[Item]]

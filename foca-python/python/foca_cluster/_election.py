@@ -19,7 +19,7 @@ TOKEN_MAX = 2**64 - 1
 
 @dataclass(frozen=True)
 class Leadership:
-    """The credentials of a leader, to pass to a store with every write."""
+    """A leader's fencing token and identity, to pass with every write to an external store."""
 
     token: int
     """The fencing token. It exceeds that of every earlier leader that this member knows of."""
@@ -57,14 +57,17 @@ class BaseElection:
 
     @property
     def leadership(self) -> Leadership | None:
-        """The credentials of this member while it leads. Read it before every write."""
+        """This node's fencing token and identity if it is the leader, else ``None``.
+
+        Read it before every write to the store that the token protects.
+        """
         raw = self._native.leadership()
         return None if raw is None else Leadership(*raw)
 
     def rejected(self, stored_token: int) -> None:
-        """Report that the store rejected a write because it holds ``stored_token``.
+        """Report that the external store rejected a write because it has seen ``stored_token``.
 
-        This member stops leading for two seconds, in which it learns whether another one has taken
+        This node stops leading for two seconds to learn whether another member has taken
         over. If none has, it leads again with a greater token.
         """
         if isinstance(stored_token, bool) or not isinstance(stored_token, int):
@@ -76,7 +79,7 @@ class BaseElection:
         self._native.rejected(stored_token)
 
     def step_down(self) -> None:
-        """Go to the back of the line in all elections, so that the next candidate leads."""
+        """Move this node behind all other candidates in every election, so that another leads."""
         self._native.step_down()
 
     def _timeout_error(self, what: str, timeout: float | None) -> TimeoutError:
@@ -105,7 +108,7 @@ class BaseElection:
 
 
 class Condition(Generic[Result]):
-    """A source that becomes ready once ``check`` returns a value."""
+    """A pollable source that becomes ready once ``check`` returns a value."""
 
     def __init__(
         self, listener: _native.ElectionListener, check: Callable[[], Result | None]
@@ -114,7 +117,7 @@ class Condition(Generic[Result]):
         self._check = check
 
     def poll(self) -> Result | None:
-        """Return the result of the check."""
+        """Return the result of ``check``, or ``None`` if the condition is not met yet."""
         # Rearms first, so that a change during the check makes the descriptor readable.
         has_left = self._listener.rearm()
         result = self._check()

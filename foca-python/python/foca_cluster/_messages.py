@@ -23,7 +23,7 @@ class Event:
     """The event payload."""
 
     time: int
-    """A Lamport time: if the sender had received another event, that one has an earlier time."""
+    """The Lamport timestamp: greater than that of every event that the sender had received."""
 
 
 def addr_of(member: Member | str) -> str:

@@ -162,10 +162,11 @@ class RunningNode:
 
     @property
     def unreachable_seeds(self) -> list[str]:
-        """The seeds, until any peer responds. Empty afterwards, and without seeds.
+        """The configured seeds as long as no peer has responded, and an empty list after that.
 
-        A node that is ready despite this is the first member, or is isolated. A readiness check for
-        rolling updates should fail while ``node.not_ready or node.unreachable_seeds``.
+        If the node is ready and still lists seeds here, it is the first member or is cut off from
+        the cluster. A readiness check for rolling updates should therefore fail while
+        ``node.not_ready or node.unreachable_seeds`` is true.
         """
         return self._native.unreachable_seeds
 
@@ -186,16 +187,17 @@ class RunningNode:
     def leading(self, /, **tags: str) -> int | None:
         """Return the fencing token if this node leads the members with these tags, else ``None``.
 
-        A shorthand for an ``election`` without a quorum. Call it before every job, such as
-        ``node.leading(role="worker")``, and ``step_down`` if the store rejects the token.
+        A shorthand for an ``election`` without a quorum. Call it before every job, as in
+        ``node.leading(role="worker")``, and call ``step_down`` if the external store that the job
+        writes to rejects the token.
         """
         return self._native.leading(checked_meta(tags))
 
     def step_down(self) -> None:
         """Report that the store rejected the token of ``leading``, and let the next candidate lead.
 
-        The stored token is unknown here, so the next token is an estimate. Prefer
-        ``Election.rejected`` and ``Election.step_down``.
+        This node does not know which token the external store holds, so its next fencing token is a
+        guess. Prefer ``Election.rejected``, or ``Election.step_down`` for a planned handover.
         """
         self._native.step_down()
 

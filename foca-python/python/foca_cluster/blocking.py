@@ -110,8 +110,8 @@ class Node(RunningNode):
     def leave(self, timeout: float = LEAVE_TIMEOUT) -> bool:
         """Flush events and metadata, leave and stop, within ``timeout`` seconds.
 
-        Return whether the peers have acknowledged everything and the leave was sent. A failed flush
-        is also logged as a warning. The port is released on return.
+        Return whether the peers acknowledged the flushed data and the leave notice was sent. A
+        failed flush is also logged as a warning. The port is released on return.
         """
         self._native.begin_leave(timeout)
         wait_until_stopped(self._native)
@@ -234,7 +234,7 @@ class Election(BaseElection):
         self._wait(self._until_changed(), timeout, "no change of leader")
 
     def elected(self, timeout: float | None = None) -> Leadership:
-        """Wait until this node is the leader, and return its credentials.
+        """Wait until this node is the leader, and return its fencing token and identity.
 
         ``foca_cluster.Election.elected`` describes the errors.
         """
