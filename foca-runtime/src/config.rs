@@ -39,7 +39,7 @@ pub struct NodeConfig<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts>
 pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) identity: I,
     pub(crate) config: Config,
-    /// Overrides the value in `config`.
+    /// If set, overrides the `pause_tolerance` in `config`.
     pause_tolerance: Option<Duration>,
     pub(crate) codec: C,
     pub(crate) envelope_config: EnvelopeConfig,
@@ -95,12 +95,12 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
         self
     }
 
-    /// Keeps a silent member suspect for this much longer before declaring it down, so that it
-    /// survives a pause such as garbage collection or VM migration. The default is zero.
+    /// Keeps an unresponsive member suspect for this much longer before declaring it down, so that
+    /// it survives a pause such as garbage collection or VM migration. The default is zero.
     ///
-    /// A failed host is detected, and a failed leader replaced, that much later. A crashed process
-    /// is detected as quickly as before wherever ICMP errors arrive. Set it on all members, because
-    /// the lowest tolerance decides.
+    /// A failed host is detected, and a failed leader replaced, that much later. The tolerance does
+    /// not delay the detection of a crashed process if its host returns ICMP errors. Set it on all
+    /// members, because the member with the lowest tolerance declares a peer down first.
     ///
     /// This overrides `pause_tolerance` in the [`config`](Self::config), in either call order.
     pub fn pause_tolerance(mut self, tolerance: Duration) -> Self {

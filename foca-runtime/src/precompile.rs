@@ -12,7 +12,8 @@ use crate::io::Instant;
 use crate::io::socket::Io;
 use crate::{NodeConfig, NodeId, PostcardCodec, start};
 
-/// Forces the instantiation: the function is never called, but a `#[used]` static keeps it alive.
+/// A pointer to a function that starts a default node. The function is never called, but this
+/// `#[used]` static forces the compiler to instantiate it.
 #[used]
 static MEMBER: fn(NodeConfig<NodeId, PostcardCodec>, NeverIo) = member;
 

@@ -62,8 +62,8 @@ impl EnvelopeConfig {
         }
     }
 
-    /// Returns whether traffic is unencrypted although the application did not explicitly choose
-    /// that. Always `false` for `Wire::Foca2`, which cannot be encrypted.
+    /// Returns whether traffic is unencrypted by default rather than by the application's explicit
+    /// choice. Always `false` for `Wire::Foca2`, which cannot be encrypted.
     pub(crate) fn is_open(&self, config: &Config) -> bool {
         let is_chosen =
             self.secret.is_some() || self.envelope.is_some() || self.plaintext.is_some();

@@ -58,8 +58,9 @@ impl Encryption {
     }
 }
 
-/// An [`Envelope`] that lets the protocol core encrypt and decrypt datagrams with a
-/// `SealedEnvelope` to which the node keeps access, for key rotation and usage reports.
+/// An [`Envelope`] (datagram wrapper) that shares one `SealedEnvelope` between the protocol core,
+/// which encrypts and decrypts datagrams with it, and the node, which needs it for key rotation and
+/// usage reports.
 pub(crate) struct SharedEnvelope {
     sealed: Arc<Mutex<SealedEnvelope>>,
     /// A copy of the most recently decrypted payload, which must outlive the lock guard.

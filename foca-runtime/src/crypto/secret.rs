@@ -17,7 +17,8 @@ use crate::crypto::validate::{detect_mistake, has_wrapped_key};
 /// Maximum size of a secret file, in bytes.
 pub const SECRET_FILE_BYTES_MAX: u64 = 65_536;
 
-/// Argon2id memory and pass count for passphrases: the OWASP minimum.
+/// Argon2id memory size and pass count for deriving a key from a passphrase. They are the minimum
+/// that OWASP recommends.
 const ARGON2_KIB: u32 = 19 * 1_024;
 const ARGON2_PASSES: u32 = 2;
 
@@ -174,8 +175,8 @@ impl Secret {
     }
 
     /// Returns a warning for each passphrase in a secret that also has a key, because the
-    /// passphrase may be a title that lacks its `#`. This is not an error, because a rotation from
-    /// a passphrase to a key looks the same.
+    /// passphrase may be a comment line that lacks its `#`. The combination is still accepted,
+    /// because it also occurs during a rotation from a passphrase to a key.
     fn title_warnings(&self) -> Vec<String> {
         let is_key = |line| parse_hex_key(line).is_some();
         if !self.entries().any(|(_, line)| is_key(line)) {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use foca_core::{Identity, Instant};
 
-/// Failures at most this far apart belong to one outage, because an isolated node declares its
-/// peers down one by one.
+/// Maximum time between two peer failures that count as one outage. Failures are grouped because an
+/// isolated node declares its peers down one by one.
 const OUTAGE_GAP: Duration = Duration::from_secs(60);
 
 /// The election's record of a peer that was declared down.
@@ -85,7 +85,8 @@ impl<I: Identity> DownPeers<I> {
         }
     }
 
-    /// Removes the entry at the address of `peer`, and returns it unless the peer has restarted.
+    /// Handles a peer that is active again: removes the record of its failure, and returns that
+    /// record if the peer still has the same generation.
     pub(crate) fn on_up(&mut self, peer: &I) -> Option<DownPeer> {
         let down_peer = self.absent.remove(peer.addr())?;
         (down_peer.generation == peer.generation()).then_some(down_peer)

@@ -12,8 +12,8 @@ use crate::{Address as _, Addressable};
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) enum MemberKey {
     Socket(SocketAddr),
-    /// A hash of the text of any other address, which could itself be too long for a record or
-    /// contain its separators.
+    /// A hash of an address that is not a socket address. The address text is not used directly,
+    /// because it could be too long for an election record or contain the record's separators.
     Digest([u8; 16]),
 }
 

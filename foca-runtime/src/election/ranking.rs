@@ -66,9 +66,9 @@ impl<I: Addressable> Records<I> {
     /// Returns whether some peer has demoted the member at `position`, that is, asked it to go to
     /// the back of the line of succession.
     ///
-    /// After an even split of the cluster, members of the two halves demote each other. In that
-    /// case only the one that is further ahead in the line yields, because the other led more
-    /// recently.
+    /// After an even split of the cluster, members of the two halves demote each other. Of two such
+    /// members, only the one that is further ahead in the line counts as demoted, because the other
+    /// led more recently.
     pub(crate) fn is_demoted(&self, position: Position) -> bool {
         let (rank, addr) = position;
         let record = match addr == self.own_position.1 {
@@ -93,7 +93,8 @@ pub(crate) struct Standings<I: Addressable> {
     /// View entries that were replaced or removed so recently that their members may still consider
     /// themselves leader, with their places in the line of succession.
     pub(crate) recent: Vec<(Position, MemberView<I>)>,
-    /// [`Tally::legacy_successor`] from the previous evaluation of an election.
+    /// The [`Tally::legacy_successor`] (the generation of the next candidate that runs version
+    /// 0.1.0) from the previous evaluation of an election.
     pub(crate) legacy_successor: Option<u64>,
     /// Peers whose election record may still be in flight.
     pub(crate) newcomers: BTreeSet<MemberKey>,

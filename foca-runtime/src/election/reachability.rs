@@ -2,8 +2,8 @@
 //!
 //! The failure detector probes one member per period, and slows down when it suspects its own
 //! network, so the minority side of a partition would need minutes to declare the majority down.
-//! After a failed probe, this node therefore pings all participants at once. It sends nothing while
-//! probes succeed.
+//! After a failed probe, this node therefore pings all election participants at once. It sends no
+//! pings while probes succeed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ pub(crate) struct ReachabilityCheck<I> {
     pending: BTreeMap<u32, I>,
     /// Active election participants that did not respond to their most recent ping.
     pub(crate) unreachable: BTreeSet<MemberKey>,
-    /// The node's total of failed probes as of the most recent time that election participants were
-    /// pinged.
+    /// Total number of failed probes when this node most recently pinged the election participants.
+    /// A higher total triggers new pings.
     probe_failures: u64,
 }
 

@@ -11,8 +11,8 @@ pub(crate) struct Stability {
     initial_generation: u64,
     /// Start of the current period in which the node has been ready without stalling.
     pub(crate) ready_since: Option<Instant>,
-    /// Time of the most recent event that may have replaced a leader without that leader knowing: a
-    /// peer was declared down, or this node's metadata changed.
+    /// Time of the most recent event that may have changed the leader without the previous leader's
+    /// knowledge: a peer was declared down, or this node's metadata changed.
     pub(crate) changed_at: Instant,
     stalls: u64,
 }

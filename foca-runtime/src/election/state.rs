@@ -29,8 +29,8 @@ const WITNESSES: usize = 3;
 /// election record can leave no leader, and repair takes ten seconds or more by default.
 const ANTI_ENTROPY_PERIODS: u32 = 2;
 
-/// How long a node that seems to have been on the minority side of a partition waits to be demoted
-/// by its returning peers. If it is not, it assumes that they had failed and demotes them.
+/// How long a node that was probably on the minority side of a partition waits for returning peers
+/// to demote it. If none does, it assumes that they had failed and demotes them.
 const MINORITY_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) struct ElectionState<I: Addressable> {
@@ -51,15 +51,14 @@ pub(crate) struct ElectionState<I: Addressable> {
     recent: VecDeque<(Instant, Position, MemberView<I>)>,
     /// Peers that appeared within the handover delay, whose election record may still be in flight.
     newcomers: VecDeque<(Instant, MemberKey)>,
-    /// The most recent value of
-    /// [`Tally::legacy_successor`](crate::election::ranking::Tally::legacy_successor).
+    /// The most recently computed generation of the next candidate that runs version 0.1.0.
     legacy_successor: Option<u64>,
     /// No leader is reported until `HANDOVER_DELAY` after this time.
     restarted_at: Instant,
     /// The end of the current handover delay, if one is running.
     settles_at: Option<Instant>,
     is_settled: bool,
-    /// True until this node can first tell who leads. Meanwhile it yields to any existing leader.
+    /// Whether this node has yet to learn who leads. If so, it yields to any existing leader.
     is_newcomer: bool,
     /// Whether election records have changed since the previous [`run`](Self::run).
     is_dirty: bool,
@@ -425,7 +424,7 @@ impl<I: Addressable> ElectionState<I> {
         self.is_dirty = true;
     }
 
-    /// Returns this leader's fencing token, and publishes it so that later leaders exceed it.
+    /// Returns this node's fencing token, and publishes it so that later leaders pick greater ones.
     pub(crate) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
         self.token.raise_above(floor.max(self.departed_token));
         self.publish_token();
@@ -448,7 +447,7 @@ impl<I: Addressable> ElectionState<I> {
         self.move_to_back(now, node, 0);
     }
 
-    /// Raises the fencing token after an external store rejected it without revealing its own.
+    /// Raises the fencing token after a store rejected it without revealing the stored token.
     pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
         self.token
             .raise_blindly(self.departed_token, stability.clock_millis(now));

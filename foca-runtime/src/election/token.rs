@@ -12,8 +12,8 @@ use crate::election::member_key::MemberKey;
 const SPREAD: u64 = 1 << 18;
 
 /// Maximum margin that [`Token::raise_blindly`] adds to a fencing token. Tokens are timestamps in
-/// milliseconds, so this is a day and a half. Without a limit, an application that steps down after
-/// every job would overflow its tokens.
+/// milliseconds, so this is a day and a half. The margin can double with each step-down, so without
+/// a limit an application that steps down after every job would overflow its tokens.
 const BACKOFF_MAX: u64 = 1 << 27;
 
 /// A fencing token that the application still uses this long after its first use is assumed to have

@@ -18,7 +18,7 @@ use crate::{Addressable, Ended, Handle, MemberView, NodeId};
 #[non_exhaustive]
 pub struct Leadership {
     /// The fencing token. It exceeds the token of every earlier leader known to this node, and has
-    /// the same magnitude as the node's generation.
+    /// the same magnitude as the node's generation (by default a Unix time in milliseconds).
     pub token: u64,
     /// Identifies the leader's process, as `ADDRESS#GENERATION`.
     pub holder: String,
@@ -69,7 +69,8 @@ where
     C: Codec<I>,
     B: Broadcasts<I>,
 {
-    /// Requires this many reachable candidates, including the leader.
+    /// Sets the quorum: there is a leader only while at least this many candidates are reachable,
+    /// including the leader itself.
     ///
     /// With a majority quorum, the minority side of a partition has no leader once it has detected
     /// the partition. `docs/METADATA.md` in the repository gives the detection time.

@@ -117,7 +117,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     }
 
     /// Waits until the notice of a [`leave`](Self::leave) has been sent, or the driver has stopped.
-    /// Use a timeout, because the socket can stay blocked.
+    /// Wrap the call in a timeout, because a socket that stays unwritable delays the notice
+    /// indefinitely.
     pub async fn left(&self) {
         let watch = self.0.leave_done.watch();
         let is_over = |is_over: &mut bool| match is_over {
@@ -394,8 +395,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             .command(|state, now| state.node.unreachable_seeds(now))
     }
 
-    /// Returns when an anti-entropy round last found a peer with the same member list. This is the
-    /// only evidence that the list is complete.
+    /// Returns the most recent time at which an anti-entropy round found a peer with the same
+    /// member list as this node. Such a match is the only evidence that the list is complete.
     #[must_use]
     pub fn agreed(&self) -> Option<SystemTime> {
         let ago = self.0.command(|state, now| {

@@ -10,8 +10,8 @@ use crate::metrics::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
 use crate::{Addressable, Handle, MemberView, View};
 
-/// Maximum number of members that left gracefully to get their own Prometheus series; the most
-/// recent are chosen. Every failed member gets one, because alerts need its name.
+/// Maximum number of Prometheus series for members that left gracefully; those that left most
+/// recently are listed. Failed members are all listed, because alerts need their names.
 const LEFT_LISTED_MAX: usize = 50;
 
 impl<I, C, B> Handle<I, C, B>

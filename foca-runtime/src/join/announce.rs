@@ -9,8 +9,8 @@ use crate::join::resolver::{ADDRS_PER_NAME_MAX, reachable};
 use crate::node::Node;
 use crate::{Address as _, Addressable};
 
-/// Number of peers that a joining node asks, with each round of join requests, whether they have
-/// found the cluster. It asks more than one, because members saved before a restart may no longer
+/// Number of peers that a joining node asks whether they have found the cluster, in each round of
+/// join requests. It asks more than one, because members saved before a restart may no longer
 /// exist.
 const PEERS_PER_ROUND: usize = 2;
 
@@ -71,8 +71,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Marks seeds that have become members as responsive. Stops at the first seed that is not a
-    /// member, which keeps the cost per datagram constant.
+    /// Marks seeds that have become members as responsive. This runs for every datagram, so it
+    /// stops at the first seed that is not a member to keep the cost constant.
     pub(crate) fn mark_responsive_seeds(&mut self, now: Instant) {
         if !self.seeds.is_retrying() && !self.joining.is_newcomer() {
             return;
@@ -117,16 +117,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .collect()
     }
 
-    /// Returns whether the member at `addr` is active. Saved members count only once a peer has
-    /// reached this node.
+    /// Returns whether the member at `addr` is active. A member restored from before a restart
+    /// counts as active only once some peer has reached this node.
     pub(crate) fn is_active(&self, addr: &I::Addr) -> bool {
         let member = self.foca.member(addr);
         self.known_status() == Status::Joined
             && member.is_some_and(|member| member.state.is_active())
     }
 
-    /// Returns whether a seed address belongs to an active member or to this node, possibly as an
-    /// alias.
+    /// Returns whether a seed address leads to an active member or to this node, even if that
+    /// member advertises a different address.
     fn has_responded(&self, seed: &I::Addr) -> bool {
         let addr = self.seeds.resolve(seed);
         addr == self.foca.identity().addr() || self.is_active(addr) || self.is_active(seed)

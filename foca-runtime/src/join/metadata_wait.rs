@@ -1,28 +1,29 @@
 //! The last step of readiness: waiting for the metadata of peers.
 //!
-//! A member without metadata looks the same as one whose metadata has not arrived. If values are
-//! missing and no more arrive, the node waits until a *sync check* (a digest comparison) confirms
-//! that a peer has no more either.
+//! A member without metadata looks the same as one whose metadata has not arrived. If some members'
+//! metadata is missing and no more arrives, the node waits until a *sync check* (a digest
+//! comparison) confirms that a peer has the same metadata as this node.
 
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 use foca_meta::Meta;
 
-/// Minimum time that readiness waits for a member without metadata, which may be about to publish
-/// some.
+/// Minimum time that a joining node waits for a member without metadata before it becomes ready,
+/// because that member may be about to publish some.
 pub(crate) const META_WAIT: Duration = Duration::from_secs(1);
 
 /// Interval between comparisons of our metadata with a peer's while the node waits to become ready.
 /// The first comparison comes this long after the most recent new value.
 const CHECK_PERIOD: Duration = Duration::from_millis(200);
 
-/// Number of metadata comparisons without a new value after which the node stops waiting to become
-/// ready, because digests may never match under constant updates. Counting comparisons instead of
-/// time keeps a process stall from using up the wait.
+/// Maximum number of digest comparisons that a joining node makes without receiving new metadata.
+/// It then becomes ready anyway, because digests may never match under constant updates. Counting
+/// comparisons instead of time keeps a process stall from using up the wait.
 const CHECKS_MAX: usize = 25;
 
-/// Replaces [`CHECKS_MAX`] while no peer is known to support metadata.
+/// Smaller limit that replaces [`CHECKS_MAX`] while no peer is known to support metadata: after
+/// this many attempts to compare digests, a joining node stops waiting for metadata.
 const CHECKS_WITHOUT_PEER_MAX: usize = 4;
 
 /// Number of peers that are asked whether they support metadata each time that a joining node
@@ -36,10 +37,10 @@ pub(crate) struct MetadataWait {
     fewest_missing: usize,
     progress_at: Instant,
     check_at: Instant,
-    /// Number of sync checks since `fewest_missing` most recently decreased.
+    /// Number of metadata digest comparisons since `fewest_missing` most recently decreased.
     checks: usize,
     has_peer: bool,
-    /// Whether the wait ended at [`CHECKS_MAX`].
+    /// Whether the node gave up waiting for metadata after [`CHECKS_MAX`] digest comparisons.
     pub(super) has_timed_out: bool,
 }
 

@@ -21,7 +21,8 @@ const INTERVAL_MAX: Duration = Duration::from_secs(600);
 pub(crate) struct JoinProgress {
     /// The configured seeds other than this node.
     pub(crate) seeds: Vec<String>,
-    /// The addresses of the active saved members, if there are no seeds.
+    /// The addresses of the active members that were saved before a restart. Empty if the node has
+    /// seeds, because it then joins through those.
     pub(super) saved: Vec<String>,
     /// How long to wait for unresponsive seeds. The first warning about them comes after the same
     /// time, and the interval between warnings then doubles.
@@ -34,17 +35,17 @@ pub(crate) struct JoinProgress {
     /// Whether to log the next join. Only the first join and those after a warning are logged,
     /// because unauthenticated senders can fake members that come and go.
     log_next_join: bool,
-    /// The end of the join timeout, while the node is a newcomer: it has not met an established
-    /// member, and some seeds have not responded.
+    /// The end of the join timeout. Set only while the node is a newcomer, which means that it has
+    /// not met an established member and some seeds have not responded.
     pub(super) newcomer_until: Option<Instant>,
     /// Set when the join timeout expires, and cleared when the node becomes ready.
     pub(super) has_timed_out: bool,
-    /// Deadline for the remaining join handshakes once all seeds have responded. It is polled by
-    /// the periodic readiness check.
+    /// Deadline for the seeds to complete their join handshakes, set once all of them have
+    /// responded. It has no timer of its own: the periodic readiness check tests it.
     pub(super) handshakes_until: Option<Instant>,
     /// Whether the node is ready. Once set, it stays set until the node leaves.
     pub(super) is_ready: bool,
-    /// When the node found the cluster or, before that, its first peer.
+    /// When the node found the established cluster. Until then, when it met its first peer.
     pub(super) contacted_at: Option<Instant>,
     /// Number of anti-entropy rounds that found a peer with the same member list.
     equal: u64,
@@ -59,8 +60,8 @@ pub(crate) struct JoinProgress {
     pub(super) check_at: Option<Instant>,
 }
 
-/// Formats seeds for a message, abbreviating a long list. A node without seeds joins through its
-/// saved members.
+/// Formats seeds for a message, abbreviating a long list. An empty list becomes "the saved
+/// members", because a node without seeds joins through those.
 pub(crate) fn list_seeds(seeds: &[String]) -> String {
     match seeds.len().checked_sub(SEEDS_LISTED_MAX) {
         None if seeds.is_empty() => "the saved members".to_owned(),

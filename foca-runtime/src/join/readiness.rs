@@ -11,10 +11,12 @@ use crate::join::metadata_wait::{META_WAIT, MetadataWait};
 use crate::join::progress::{JoinProgress, list_seeds};
 use crate::node::Node;
 
-/// Maximum time that readiness waits for a peer with the same member list.
+/// Maximum time that a joining node waits for a peer with the same member list. After that, it can
+/// become ready without one.
 const AGREEMENT_WAIT: Duration = Duration::from_secs(60);
 
-/// Interval of the readiness check, which runs once the node has a peer or a caller is waiting.
+/// Interval between readiness checks. They run once the node has a peer or a caller is waiting for
+/// readiness.
 const CHECK_PERIOD: Duration = Duration::from_millis(50);
 
 /// Whether a node is ready, or what it is waiting for. Returned by
@@ -148,7 +150,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .collect()
     }
 
-    /// Returns when a peer last had the same member list.
+    /// Returns the most recent time at which a peer had the same member list as this node.
     pub(crate) fn agreed(&mut self, now: Instant) -> Option<Instant> {
         self.joining
             .record_agreements(now, self.foca.stats().comparisons_equal);

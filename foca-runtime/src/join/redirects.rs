@@ -1,5 +1,5 @@
-//! Tracking of join redirects, with which a member that was contacted at another address names its
-//! advertised one.
+//! Tracking of join redirects. A member sends a redirect, which names its advertised address, when
+//! a join request reaches it at a different address.
 
 use std::collections::VecDeque;
 
@@ -11,7 +11,8 @@ use crate::log_throttle::LogThrottle;
 /// The state for following join redirects, and for noticing peers that ignore this node's
 /// redirects.
 pub(crate) struct Redirects<A> {
-    /// Targets of recent explicit join requests, from which a redirect is accepted.
+    /// The addresses to which the application recently sent join requests. A redirect in response
+    /// to one of those requests is followed.
     pub(super) joins: VecDeque<A>,
     /// A peer that sends join requests to an address of this node other than the advertised one,
     /// and when it first did.

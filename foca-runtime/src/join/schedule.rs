@@ -15,9 +15,10 @@ const INTERVAL_MIN: Duration = Duration::from_millis(1);
 ///
 /// While the node knows no active peer, the backoff is `Config::announce_pause`. After it has
 /// joined, seeds that never responded are retried with a backoff capped at `period`, because the
-/// cluster may be behind one of them. From then on inactive seeds are tried every `period`, which
-/// merges halves of a cluster that never met or have forgotten each other. Jitter shortens each
-/// interval by up to half, so that nodes that start together do not retry together.
+/// established cluster may be reachable only through one of them. Once the backoff has ended,
+/// inactive seeds are tried every `period`, which merges halves of a cluster that never met or have
+/// forgotten each other. Jitter shortens each interval by up to half, so that nodes that start
+/// together do not retry together.
 pub(crate) struct Seeds<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
@@ -92,7 +93,7 @@ impl<A: Clone + Ord> Seeds<A> {
         self.due
     }
 
-    /// Adds a seed, or expects a new response from a known one.
+    /// Adds a seed address if it is new, and marks it as not having responded yet.
     pub(crate) fn add(&mut self, addr: A) {
         if !self.addrs.contains(&addr) {
             self.addrs.push(addr.clone());
@@ -101,7 +102,8 @@ impl<A: Clone + Ord> Seeds<A> {
         self.unconfirmed.insert(addr);
     }
 
-    /// Adds a seed name, or expects a new response from the addresses of a known one.
+    /// Adds a seed host name if it is new, and marks its known addresses as not having responded
+    /// yet.
     pub(crate) fn add_name(&mut self, name: String) {
         let known = self.names.entry(name).or_insert(Name::UNKNOWN);
         self.unresponsive.extend(known.addrs.iter().cloned());
@@ -139,7 +141,8 @@ impl<A: Clone + Ord> Seeds<A> {
         self.schedule(now, config);
     }
 
-    /// Returns the seeds to send join requests to now, which is none before the next round is due.
+    /// Returns the seeds to send join requests to now. The list is empty until the next round of
+    /// requests is due.
     pub(crate) fn handle_timeout(&mut self, now: Instant, config: &Config) -> Vec<A> {
         if self.due.is_none_or(|due| now < due) {
             return Vec::new();

@@ -7,7 +7,8 @@ use std::str::FromStr;
 use crate::io::advertised_addr::describe_non_unicast;
 use crate::macros::impl_error;
 
-/// The UDP port of bind and seed addresses that name none. See [`Addresses`](crate::Addresses).
+/// The default UDP port, used for bind and seed addresses that are given without a port. See
+/// [`Addresses`](crate::Addresses).
 pub const PORT_DEFAULT: u16 = 7946;
 
 /// The address or host name of a member to join through, such as `10.0.0.5:7000`, `[::1]:7000` or

@@ -54,9 +54,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Sends a join request to `advertised` if the redirect that names it matches a pending join
-    /// request. Any other redirect is ignored, because it may stem from an `Announce` that was
-    /// replayed to another node.
+    /// Handles a redirect, in which a member names its advertised address, by sending a join
+    /// request to that address. A redirect that matches no pending join request is ignored, because
+    /// it may be the response to a request that was replayed to another node.
     fn follow_redirect(&mut self, now: Instant, advertised: &I::Addr, nonce: u32) {
         let Some(alias) = self.pending_attempt(now, nonce).cloned() else {
             return;

@@ -7,7 +7,7 @@ use foca_core::{Broadcasts, Codec, Instant};
 use crate::node::Node;
 use crate::{Address as _, Addressable};
 
-/// What a node has found at one of its seeds.
+/// The status of one of a node's seeds.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 #[non_exhaustive]
 pub enum SeedStatus {
@@ -17,7 +17,7 @@ pub enum SeedStatus {
     Local,
     /// The seed has not responded, or has since departed.
     Unresponsive,
-    /// The seed is an active peer. For a name, one of its addresses is.
+    /// The seed is an active peer. A seed host name is active if any of its addresses is.
     Active,
 }
 

@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 
 use crate::notify::lock;
 
-/// Number of zero bytes appended to a short value, so that fields unknown to its sender decode as
-/// 0, `None` or empty.
+/// Number of zero bytes appended to an encoded value that is too short for its type, so that fields
+/// unknown to its sender decode as 0, `None` or empty.
 const PADDING_BYTES: usize = 4_096;
 
 /// A serialized value and the name of its type.

@@ -5,8 +5,8 @@ use std::fmt;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Prefix of a named event. No postcard string, list, enum or varint starts with these bytes, so
-/// applications with their own event type do not misread it.
+/// Prefix of an encoded named event. No postcard string, list, enum or varint starts with these
+/// bytes, so applications with their own event type do not mistake a named event for one of theirs.
 const MARK: [u8; 10] = [0xFF; 10];
 
 /// A user event with a name and a payload, as sent by Python members and the agent.

@@ -5,8 +5,8 @@
 
 use crate::metadata::tags;
 
-/// Maximum size of the encoded tags that are searched linearly. Larger ones are decoded into a map,
-/// so that a peer cannot make every lookup slow.
+/// Maximum size of a member's encoded tags for them to be searched linearly. Larger tag sets are
+/// decoded into a map, so that a peer cannot make every lookup slow.
 const SCAN_BYTES_MAX: usize = 1_024;
 
 /// The byte range of the key-value pairs within a metadata value.

@@ -20,8 +20,8 @@ pub(crate) const NAME: &str = "name";
 /// The key of the tag that holds the election record. It is always encoded last.
 const ELECTION: &str = "_election";
 
-/// The final bytes of a metadata value that includes tags. No string ends like this, because `FF`
-/// never occurs in UTF-8.
+/// The final bytes of a metadata value that includes tags. A value that ends in a string cannot end
+/// in these bytes by accident, because `FF` never occurs in UTF-8.
 const MARK: [u8; 4] = [0xFF, 0xF0, 0xCA, 0x01];
 
 /// Size of the trailer that follows the tags in a metadata value: their length, then [`MARK`].
@@ -116,7 +116,7 @@ pub(crate) fn typed(value: &[u8]) -> TypedPart<'_> {
     }
 }
 
-/// Returns the encoded typed metadata, or the encoded tags if there is none.
+/// Returns the encoded typed metadata of a value, or its encoded tags if it has no typed metadata.
 pub(crate) fn typed_bytes(value: &[u8]) -> &[u8] {
     match typed(value) {
         TypedPart::Encoded(bytes) | TypedPart::Tags(bytes) => bytes,

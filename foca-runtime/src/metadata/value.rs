@@ -31,14 +31,16 @@ impl MetaConfig {
 #[derive(Clone)]
 pub(crate) struct Metadata {
     shared: Arc<Shared>,
-    /// Where the tags can be read without decoding them. `None` if they need a map.
+    /// The byte range in which the tags can be searched without decoding them. `None` if they have
+    /// to be decoded into a map instead.
     tag_range: Option<TagRange>,
 }
 
 struct Shared {
     bytes: Arc<[u8]>,
     types: Arc<ValueDecoder>,
-    /// Boxed, because most members never need it.
+    /// The cache of decoded metadata. It is boxed, because the metadata of most members is never
+    /// decoded.
     decoded: OnceLock<Box<Decoded>>,
 }
 

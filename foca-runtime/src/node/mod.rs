@@ -43,7 +43,8 @@ use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
 /// metadata or user events, also drain `poll_meta_change` and `poll_user_event`.
 pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) foca: Foca<I, C, B>,
-    /// Present once metadata and user events are enabled.
+    /// The protocol extension for metadata, user events and queries. `None` until one of them is
+    /// used.
     pub(crate) meta: Option<Box<Meta<I>>>,
     /// The settings and random seed with which `meta` is created.
     pub(crate) meta_setup: Box<(MetaSettings, u64)>,
@@ -200,7 +201,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         }
     }
 
-    /// Reports that the datagram reported as [`Unsent::Blocked`] has been sent now.
+    /// Reports that a datagram that was earlier reported as [`Unsent::Blocked`] has now been sent.
     pub fn handle_sent(&mut self, now: Instant) {
         self.foca.handle_sent(now);
     }
@@ -383,8 +384,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.sync_status(now);
     }
 
-    /// Returns the status, but `Alone` instead of `Joined` until a peer has actually reached this
-    /// node, because saved members may no longer exist.
+    /// Returns the node's membership status, except that `Joined` is reported as `Alone` until a
+    /// peer has actually reached this node. Members saved before a restart do not count, because
+    /// they may no longer exist.
     pub(crate) fn known_status(&self) -> Status {
         let status = self.foca.status();
         match status == Status::Joined && !self.was_reached && self.joining.expects_peers() {

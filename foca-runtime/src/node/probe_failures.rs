@@ -18,7 +18,7 @@ pub struct ProbeFailures<I> {
     pub last: SystemTime,
 }
 
-/// Failed probes by peer, with the most recent failure last.
+/// Counts of failed probes for each peer, ordered from the least to the most recent failure.
 pub(crate) struct ProbeFailureLog<I> {
     members: Vec<ProbeFailures<I>>,
     pub(crate) forgotten: u64,

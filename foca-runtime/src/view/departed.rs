@@ -20,7 +20,7 @@ pub const GONE_MAX: usize = 1_024;
 pub const GONE_BYTES_MAX: usize = 4_194_304;
 
 /// Maximum number of members remembered as having recently acquired a name. They are tracked to
-/// recognise when a departing member's name has been taken over by a replacement.
+/// recognise when a replacement has taken over the name of a departing member.
 const NAMED_MAX: usize = 1_024;
 
 /// How long a member that the application has forgotten is kept out of the list of departed
@@ -43,7 +43,8 @@ type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
 #[derive(Clone)]
 struct Named<I> {
     id: I,
-    /// Compared first, to avoid a view lookup for each member with another name.
+    /// A hash of the member's name. It is compared first, to avoid a view lookup for each member
+    /// with a different name.
     name_hash: u64,
 }
 
@@ -84,7 +85,8 @@ impl<I: Identity> Departed<I> {
         }
     }
 
-    /// Adds a member that departed `ago`. Returns `false` if its retention time has already passed.
+    /// Adds a member to the departed list. `ago` is the time since its departure. Returns `false`
+    /// if its retention time has already passed.
     pub(crate) fn add(&mut self, now: Instant, member: MemberView<I>, ago: Duration) -> bool {
         self.remove_if(|other| {
             other.id.addr() == member.id.addr()
@@ -239,8 +241,8 @@ impl<I: Identity> Departed<I> {
     }
 }
 
-/// Returns whether `id` started after `other`. If the two share a name, only then can `id` be a
-/// replacement for `other`.
+/// Returns whether `id` started after `other`. A member can replace another one with the same name
+/// only if it started later.
 fn is_later<I: Identity>(id: &I, other: &I) -> bool {
     (id.generation(), id.addr()) > (other.generation(), other.addr())
 }

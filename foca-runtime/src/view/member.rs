@@ -48,11 +48,12 @@ pub struct MemberView<I = NodeId> {
     gone_reason: Arc<Mutex<GoneReason>>,
     since: SystemTime,
     meta: MetaState<I>,
-    /// Whether this is the departed entry of a generation that was replaced by one whose metadata
-    /// has not arrived yet. The roster omits such an entry, because the member may only have
-    /// restarted.
+    /// Whether this departed entry is provisional: a later generation is active at the same
+    /// address, but its metadata has not arrived yet. The roster omits such an entry, because the
+    /// member may only have restarted.
     pub(crate) is_provisional: bool,
-    /// The priority of this entry in a view's treap. It is stored here because it fits into padding.
+    /// The priority of this entry in the treap that stores a view. It is kept here rather than in
+    /// the tree node, because it fits into this struct's padding.
     pub(crate) rank: u32,
 }
 
@@ -136,8 +137,9 @@ impl<I> MemberView<I> {
         }
     }
 
-    /// Returns the entry that roster changes report in place of this one: that of the previous
-    /// generation, if any, while the metadata is pending, and `None` for a provisional entry.
+    /// Returns the entry that the roster lists for this one. While the metadata is pending, that is
+    /// the entry of the previous generation at the same address, if any. Returns `None` for a
+    /// departed entry whose member may only have restarted.
     pub(crate) fn listed(self: &Arc<Self>) -> Option<Arc<Self>> {
         match &self.meta {
             MetaState::Pending(previous) => previous.clone(),
@@ -157,9 +159,9 @@ impl<I> MemberView<I> {
     /// Returns whether the name, tags and metadata of this member have yet to arrive. They read as
     /// empty meanwhile.
     ///
-    /// They usually arrive within a fraction of a second. A member that publishes none is pending
-    /// for up to 15 seconds, or for one second if no member has any. To avoid that, publish an
-    /// empty value with `NodeConfig::meta(&())`.
+    /// They usually arrive within a fraction of a second. A member that publishes no metadata is
+    /// pending for up to 15 seconds, or for one second if no member in the cluster has metadata. To
+    /// avoid that delay, have it publish an empty value with `NodeConfig::meta(&())`.
     #[must_use]
     pub const fn is_pending(&self) -> bool {
         matches!(self.meta, MetaState::Pending(_))
@@ -184,8 +186,8 @@ impl<I> MemberView<I> {
     /// Returns the member's tags, such as its zone or version. See
     /// [`NodeConfig::tags`](crate::NodeConfig::tags).
     ///
-    /// The map is built on first use and kept, which takes at least 600 bytes per member. In a large
-    /// cluster, prefer [`tag`](Self::tag) and [`iter_tags`](Self::iter_tags).
+    /// The map is built on first use and kept, which takes at least 600 bytes per member. In a
+    /// large cluster, prefer [`tag`](Self::tag) and [`iter_tags`](Self::iter_tags).
     #[must_use]
     pub fn tags(&self) -> &BTreeMap<String, String> {
         static NONE: BTreeMap<String, String> = BTreeMap::new();

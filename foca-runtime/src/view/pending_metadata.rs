@@ -13,12 +13,13 @@ use crate::node::Node;
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 
-/// Number of periodic checks after which a member is assumed to have no metadata, if none is
-/// expected from it.
+/// Number of periodic checks after which a member's metadata stops being pending, if that member is
+/// not expected to publish any.
 const CHECKS_MIN: u8 = 2;
 
-/// Number of periodic checks after which a member is assumed to have no metadata, although some was
-/// expected. Counting checks instead of time keeps a process stall from using up the wait.
+/// Number of periodic checks after which the node gives up waiting for metadata that a member was
+/// expected to publish. Counting checks instead of time keeps a process stall from using up the
+/// wait.
 const CHECKS_MAX: u8 = 30;
 
 pub(crate) struct Pending<I: Addressable> {

@@ -17,23 +17,25 @@ use crate::notify::lock;
 use crate::view::ring_state::{Entry, Placement, RingState, ring_order};
 use crate::view::treap::{self, Tree};
 
-/// Maximum number of cached rings with a name, and of those without. The least recently used is
-/// evicted first.
+/// Maximum number of cached rings, applied separately to named and unnamed rings. The least
+/// recently used is evicted first.
 const RINGS_MAX: usize = 16;
 
-/// An unnamed ring is updated if at most one in this many members differs, and at most
-/// [`CHANGES_MAX`]. Beyond that, building a new ring is faster.
+/// A cached unnamed ring is updated if at most one in this many members has changed, and there are
+/// at most [`CHANGES_MAX`] changes. With more changes, building a new ring is faster.
 const UPDATE_RATIO: usize = 4;
 const CHANGES_MAX: usize = 2_048;
 
 /// The active and the departed members of a view.
 pub(crate) type Trees<I> = [Tree<I>; 2];
 
-/// Both lists have the most recently used ring first.
+/// The recently used rings of a node, in one list for named rings and one for unnamed rings. Each
+/// list has the most recently used ring first.
 pub(crate) struct RingCache<I> {
     named: Mutex<Vec<NamedRing<I>>>,
     unnamed: Mutex<Vec<UnnamedRing<I>>>,
-    /// [`Ring::share`], if `I` is known to meet its bounds. Otherwise each request copies the ring.
+    /// The function that makes a ring cheap to clone: [`Ring::share`] if `I` is known to be `Send`
+    /// and `Sync`. Otherwise it does nothing, and each request copies the ring.
     share: fn(&mut Ring<MemberView<I>>),
     evicted: AtomicU64,
 }
@@ -48,7 +50,8 @@ impl<I: Identity> RingCache<I> {
         }
     }
 
-    /// Creates a cache that shares its nodes with the rings that it returns.
+    /// Creates a cache whose returned rings share their storage with the cached ones instead of
+    /// copying it.
     pub(crate) fn sharing() -> Self
     where
         I: Send + Sync + 'static,
@@ -178,7 +181,7 @@ fn is_same<I>(one: &Trees<I>, other: &Trees<I>) -> bool {
     std::iter::zip(one, other).all(|(one, other)| treap::is_same(one, other))
 }
 
-/// Returns whether this very allocation is an entry of the view.
+/// Returns whether the view contains `entry`, compared by pointer rather than by value.
 fn has_entry<I: Identity>(view: &Trees<I>, entry: &Entry<I>) -> bool {
     view.iter()
         .filter_map(|tree| treap::find(tree, treap::key(entry)))
@@ -190,7 +193,7 @@ fn select<I: Identity>(
     view: &Trees<I>,
     belongs: impl Fn(&MemberView<I>) -> bool,
 ) -> Vec<&Entry<I>> {
-    /// Few enough members for their metadata to stay in the L1 cache.
+    /// Number of members filtered at a time, chosen so that their metadata stays in the L1 cache.
     const BATCH: usize = 64;
     let mut entries = Vec::new();
     for tree in view {

@@ -11,7 +11,8 @@ use siphasher::sip::SipHasher13;
 use crate::MemberView;
 use crate::view::treap;
 
-/// An entry of a view. It is immutable and shared between views, so its address identifies it.
+/// An entry of a view. It is immutable and shared between views, so its memory address identifies
+/// it.
 pub(crate) type Entry<I> = Arc<MemberView<I>>;
 
 /// Returns the name, zone, weight and generation with which a member is placed in a ring.
@@ -98,7 +99,8 @@ impl<I: Identity> RingState<I> {
 }
 
 /// The order in which members are added to a ring: active before departed, then by address. It
-/// decides between members with the same name and generation, so all nodes must use the same.
+/// breaks ties between members with the same name and generation, so all nodes must use the same
+/// order.
 pub(crate) fn ring_order<I: Identity>(one: &MemberView<I>, other: &MemberView<I>) -> Ordering {
     let active_first = other.state.is_active().cmp(&one.state.is_active());
     active_first.then_with(|| treap::key(one).cmp(&treap::key(other)))

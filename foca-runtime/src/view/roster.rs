@@ -41,11 +41,11 @@ pub enum ChangeKind {
     /// The member departed, and its name now belongs to another member, which was already reported
     /// as `Joined`.
     Replaced,
-    /// The member was declared down. If `before` is absent or departed, the subscriber never saw
-    /// the member running.
+    /// The member was declared down. If the change's `before` entry is `None` or already departed,
+    /// the subscriber never saw the member running.
     Failed,
-    /// The member left gracefully. If `before` is absent or departed, the subscriber never saw the
-    /// member running.
+    /// The member left gracefully. If the change's `before` entry is `None` or already departed,
+    /// the subscriber never saw the member running.
     Left,
     /// A departed member is no longer listed, because its retention time ended, the application
     /// forgot it, or it was evicted to make room.
@@ -147,8 +147,8 @@ impl<I: Identity> View<I> {
         changes
     }
 
-    /// Returns the names of members that have vanished from the roster, limited to the names that
-    /// some active member now has.
+    /// Returns the names of the members that have vanished from the roster and whose name now
+    /// belongs to an active member.
     fn live_names(
         &self,
         pairs: &[Pair<I>],
@@ -198,7 +198,8 @@ impl<I: Identity> View<I> {
     }
 }
 
-/// Moves each added entry into the first incomplete pair with the same key.
+/// Matches new roster entries with earlier ones: moves each entry of `added` into the first pair
+/// that has the same key and no new entry yet.
 fn pair_by<I, K: Ord>(
     pairs: &mut [Pair<I>],
     added: &mut Vec<Entry<I>>,

@@ -19,7 +19,7 @@ use crate::{GoneReason, MemberView, NodeId};
 pub enum Change<I = NodeId> {
     /// A member became active. It may already be suspected: see its `state`.
     Up(Arc<MemberView<I>>),
-    /// A member is no longer active. Holds its last entry, including metadata. After a quick
+    /// A member is no longer active. Holds its final entry, including metadata. After a quick
     /// restart, an `Up` for the new generation follows.
     ///
     /// If the member departed more than once between the views, the first reason is reported.

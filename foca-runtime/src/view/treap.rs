@@ -239,7 +239,8 @@ impl<'a, I> Iter<'a, I> {
         iter
     }
 
-    /// Pushes the path to the first member.
+    /// Pushes the tree nodes on the path from the root of `tree` to its leftmost member onto the
+    /// iterator's stack.
     fn descend(&mut self, mut tree: &'a Tree<I>) {
         while let Some(node) = tree {
             self.0.push(node);
