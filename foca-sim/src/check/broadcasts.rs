@@ -6,7 +6,8 @@ use foca_core::{Broadcasts, Verdict};
 
 use super::identity::Id;
 
-/// A broadcast handler that deduplicates items by their first four bytes.
+/// A handler for custom broadcasts that treats two broadcasts as duplicates if their first four
+/// bytes are equal.
 #[derive(Clone, Debug, Default)]
 pub struct Numbered {
     seen: BTreeSet<u32>,

@@ -32,7 +32,7 @@ rules! {
     Incarnation => "incarnation";
     /// Events about a member arrive in a valid order and agree with the member table.
     Alternation => "alternation";
-    /// Traffic, queues and tables stay within their configured limits.
+    /// Traffic, queues and member tables stay within their configured limits.
     Bounds => "bounds";
     /// A member that received a leave notice does not report the sender as failed.
     Goodbye => "goodbye";
@@ -72,12 +72,12 @@ impl fmt::Display for Violation {
     }
 }
 
-/// Verifies one rule during a run.
+/// A checker that verifies one protocol invariant while a simulation runs.
 pub(crate) trait Checker {
     /// Checks the next event of the trace.
     fn handle_event(&mut self, at: Instant, entry: &TraceEvent) -> Result<(), Violation>;
 
-    /// Checks the current cluster state. Called on every tick.
+    /// Checks the current cluster state. Called at a fixed interval of virtual time.
     fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         let _ = cluster;
         Ok(())

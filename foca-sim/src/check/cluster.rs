@@ -19,7 +19,7 @@ use super::traced_node::TracedNode;
 use crate::{Link, Network};
 use foca_sim_network::random::Dice;
 
-/// Offset added to a member's address each time it moves.
+/// Offset added to a member's numeric address each time a fault moves the member to a new address.
 const MOVE_OFFSET: u16 = 10_000;
 
 /// The state that a process persists across a restart.
@@ -67,7 +67,8 @@ impl<'a> Cluster<'a> {
         cluster
     }
 
-    /// Sets all links, adding `extra_latency` between the two regions.
+    /// Applies `link` to all network paths, adding `extra_latency` to the paths between the two
+    /// regions.
     pub(crate) fn set_links(&mut self, link: &Link, extra_latency: Duration) {
         let far = Link {
             latency: *link.latency.start() + extra_latency..=*link.latency.end() + extra_latency,
@@ -133,7 +134,8 @@ impl<'a> Cluster<'a> {
         self.cuts.insert(fault, cuts);
     }
 
-    /// Unblocks the paths of one fault, leaving those of other faults blocked.
+    /// Unblocks the network paths that one fault blocked. Paths that other faults block stay
+    /// blocked.
     pub(crate) fn heal(&mut self, fault: usize) {
         self.cuts.remove(&fault);
         self.network.heal();
@@ -189,7 +191,8 @@ impl<'a> Cluster<'a> {
         self.announce(addr, SEEDS);
     }
 
-    /// Restarts a crashed process, restoring its member list if `saved`.
+    /// Restarts a crashed process. If `saved` is set, the process gets back the member list that it
+    /// had before the crash.
     pub(crate) fn restart(&mut self, saved_state: SavedState, life: Life, saved: bool) {
         let mut id = saved_state.id;
         match life {
@@ -225,7 +228,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Runs `command` on the member at `addr`. Returns whether there is one.
+    /// Runs `command` on the member at `addr`. Returns whether a member is running at that address.
     pub(crate) fn command(
         &mut self,
         addr: u16,

@@ -26,8 +26,8 @@ pub(crate) fn first_difference(cluster: &Cluster<'_>) -> Option<Violation> {
     })
 }
 
-/// Returns whether all views are correct and will stay so without further faults. Cheaper than
-/// `first_difference`.
+/// Returns whether all membership views are correct and will stay so unless another fault occurs.
+/// This is cheaper than calling `first_difference`.
 pub(crate) fn has_converged(cluster: &Cluster<'_>) -> bool {
     let active_ids = cluster.active_ids();
     let exact = cluster.active_nodes().all(|node| {
@@ -54,8 +54,8 @@ fn suspicion(cluster: &Cluster<'_>) -> Option<Violation> {
 }
 
 /// Finds a member that some peer lists at a higher incarnation than the member really has. That
-/// peer would ignore the member's updates and leave notice. Only applies to the native protocol
-/// rules, because the `foca` 2.0.0 rules accept a leave at any incarnation.
+/// peer would ignore the member's updates and leave notice. The check applies only to the native
+/// protocol rules, because the `foca` 2.0.0 rules accept a leave at any incarnation.
 fn incarnation_ahead(cluster: &Cluster<'_>) -> Option<Violation> {
     if cluster.plan.config.rules != Rules::Native {
         return None;

@@ -65,8 +65,8 @@ pub enum Life {
     Same,
     /// The member increments its generation.
     Next,
-    /// The member returns to generation 0, which is a step back if it has ever renewed its
-    /// identity.
+    /// The member goes back to generation 0. If it has ever renewed its identity, its generation
+    /// therefore decreases.
     First,
 }
 
@@ -79,7 +79,8 @@ pub enum Life {
 pub enum Fault {
     /// A process crashes permanently.
     Crash { who: u16 },
-    /// A process crashes and restarts when the fault ends, restoring its member list if `saved`.
+    /// A process crashes, and restarts when the fault ends. If `saved` is set, it gets back the
+    /// member list that it had before the crash.
     Restart { who: u16, life: Life, saved: bool },
     /// A member leaves gracefully. Its process exits when the fault ends.
     Leave { who: u16 },
@@ -132,7 +133,7 @@ pub struct Planned {
     pub lasts: Duration,
     /// The fault to inject.
     pub fault: Fault,
-    /// The feature that enables this kind of fault.
+    /// The randomly toggled test feature that enables this kind of fault.
     pub feature: Feature,
     /// Seed for the random choices made while the fault is active.
     pub(crate) salt: u64,
@@ -217,8 +218,9 @@ impl fmt::Display for Described<'_> {
     }
 }
 
-/// Number of seed members, through which the others join. Seeds never crash permanently, because
-/// two parts of a cluster need a common running seed to merge.
+/// Number of seed members, through which the other members join. Seeds never crash permanently,
+/// because the two sides of a split cluster can only merge again through a running seed that both
+/// know.
 pub(crate) const SEEDS: u16 = 2;
 
 /// Maps the index `who` to a member that is not a seed, because permanent faults must spare the

@@ -1,4 +1,4 @@
-//! Per-seed feature toggles for swarm testing.
+//! Kinds of fault and configuration that each randomized run turns on or off (swarm testing).
 //!
 //! Runs with varying subsets of faults find more bugs than runs with all faults at once (Groce et
 //! al., *Swarm Testing*, ISSTA 2012).
@@ -34,13 +34,13 @@ features! {
     Settings => "settings", 50;
     /// Each member has an outbound rate limit.
     Ceiling => "ceiling", 30;
-    /// Queue and table limits are barely large enough.
+    /// The size limits of queues and member tables are set barely high enough for the cluster.
     Bounds => "bounds", 30;
     /// Tombstones of dead members expire quickly.
     Forgetful => "forgetful", 15;
     /// Members stop sending join requests to the seed members as soon as they know any seed.
     SeedsOnce => "seeds-once", 25;
-    /// Datagrams are lost independently.
+    /// Each datagram may be lost, independently of all other datagrams.
     Loss => "loss", 50;
     /// Datagrams are lost in bursts.
     Bursts => "bursts", 25;
@@ -74,7 +74,7 @@ features! {
     Jumps => "jumps", 30;
     /// Members receive corrupted datagrams.
     Garbage => "garbage", 40;
-    /// Old datagrams are replayed, also to other members.
+    /// Old datagrams are delivered again, to their original destination or to another member.
     Replays => "replays", 40;
     /// Unknown peers flood members with requests.
     Floods => "floods", 30;
@@ -88,7 +88,7 @@ features! {
     Moves => "moves", 30;
     /// An attacker with the cluster key sends forged updates.
     Insiders => "insiders", 20;
-    /// Members use different wire formats and accept both.
+    /// Members send different wire formats, as during a migration, and accept both formats.
     Migration => "migration", 15;
     /// The cluster is larger than usual, to reach protocol limits that only large clusters hit.
     Crowds => "crowds", 6;

@@ -27,7 +27,7 @@ struct PendingRestart {
     restores_members: bool,
 }
 
-/// A source that injects datagrams into one member at a fixed rate.
+/// A simulated sender that delivers forged or unsolicited datagrams to one member at a fixed rate.
 struct Sender {
     to: u16,
     per_second: u16,
@@ -194,7 +194,8 @@ fn leave(cluster: &mut Cluster<'_>, addr: u16) {
     cluster.command(addr, |foca, now| foca.leave(now));
 }
 
-/// Makes a member rejoin, with the next generation if `life` asks for it.
+/// Makes a member rejoin. It uses its next generation if `life` is `Life::Next`, and otherwise
+/// keeps its generation.
 fn change_identity(cluster: &mut Cluster<'_>, addr: u16, life: Life) {
     cluster.command(addr, |foca, now| {
         let mut id = *foca.identity();

@@ -213,7 +213,8 @@ mod tests {
     use crate::check::feature::Feature;
     use crate::check::{Plan, Selection, unmutated};
 
-    /// Returns a fault-free plan for three members, from the first seed that uses this wire format.
+    /// Returns a fault-free test plan for three members, generated from the lowest RNG seed whose
+    /// plan uses the wire format `wanted`.
     fn quiet(wanted: Wire) -> Plan {
         let kept = [Feature::Foca2, Feature::Migration];
         let all: BTreeSet<Feature> = Feature::ALL.iter().map(|(feature, _)| *feature).collect();

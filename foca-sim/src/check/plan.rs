@@ -51,8 +51,9 @@ pub const NODES_MIN: u16 = 3;
 /// Default maximum cluster size without [`Feature::Crowds`].
 pub const NODES_MAX: u16 = 40;
 
-/// Factor by which [`Feature::Crowds`] raises the maximum cluster size. Larger clusters test
-/// updates that overflow a datagram, which the updates of 40 members never do.
+/// Factor by which [`Feature::Crowds`] raises the maximum cluster size. The larger clusters test
+/// what happens when the pending updates do not fit in one datagram. At the default maximum of 40
+/// members they always fit.
 pub const CROWD_TIMES: u16 = 4;
 
 impl Plan {
@@ -124,7 +125,8 @@ impl Plan {
     }
 }
 
-/// Domain separator, so that the plan and the network draw different numbers from one seed.
+/// A constant mixed into the seed, so that the test plan and the simulated network draw different
+/// random numbers from the same seed.
 const DOMAIN: u64 = 0x005e_ed0f_91a5;
 
 fn draw_features(rng: &mut Dice) -> BTreeSet<Feature> {

@@ -104,7 +104,7 @@ struct Run<'a> {
     reports: Vec<(Instant, u16, Event<Id>)>,
     healed_after: Option<Duration>,
     restarted_after: Option<Duration>,
-    /// The member that is leaving gracefully, which no peer may report as down.
+    /// The member that is currently leaving gracefully. No peer may report this member as down.
     departing: Option<Id>,
     is_fault_free: bool,
 }
@@ -171,8 +171,9 @@ impl<'a> Run<'a> {
 
     /// Runs until views converge and stay stable, and returns the time to convergence.
     ///
-    /// If that takes longer than `limit`, records a violation of `rule`. If `rule` is `None`, the
-    /// rule is chosen by the way in which the views are still wrong.
+    /// If convergence takes longer than `limit`, returns `None` and records a violation of `rule`.
+    /// If no `rule` is given, the kind of error that remains in the views determines which rule was
+    /// violated.
     fn await_convergence(&mut self, limit: Duration, rule: Option<Rule>) -> Option<Duration> {
         let started = self.cluster.network.now();
         let stays = time_limits::settles_within(&self.plan.config);
@@ -199,7 +200,8 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Makes one member leave the converged cluster. No peer may report that as a failure.
+    /// Makes one member leave the converged cluster gracefully. No peer may report the leave as a
+    /// failure.
     fn leave_one(&mut self) {
         let Some(leaver) = self.leaver() else {
             return;

@@ -1,4 +1,4 @@
-//! Shrinking of failing plans.
+//! Shrinking: the search for a smaller test plan that reproduces a failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ pub struct Shrunk {
     pub runs: u32,
 }
 
-/// Maximum number of plans tried.
+/// Maximum number of candidate plans to run while shrinking a failing plan.
 const RUNS_MAX: u32 = 300;
 
 /// Searches for a smaller plan that still violates `rule`.
@@ -55,8 +55,9 @@ pub fn shrink(
     })
 }
 
-/// Shrinks `selection` while `fails` still returns a violation. Returns the smallest selection, its
-/// violation and the number of runs.
+/// Shrinks the plan that `selection` describes for as long as `fails` still returns a violation.
+/// Returns the selection for the smallest failing plan, its violation and the number of plans that
+/// were run.
 pub(crate) fn minimize<V>(
     selection: &Selection,
     plan_of: &dyn Fn(&Selection) -> Plan,
@@ -99,7 +100,7 @@ struct Search<'a, V> {
     runs: u32,
 }
 
-/// The smallest failing selection found so far.
+/// The overrides that describe the smallest failing plan found so far, and that plan's violation.
 struct Best<V> {
     selection: Selection,
     violation: V,

@@ -47,8 +47,8 @@ pub(crate) enum TraceEvent {
     Received { process: Process },
     /// A process accepted a leave notice from a member that it listed as active.
     LeaveReceived { process: Process, leaver: Id },
-    /// A process emptied its queues. Records the number of events queued by one call, or of
-    /// datagrams sent in a row, to check the queue limits.
+    /// A process emptied its queues. Records how many events one call queued, or how many datagrams
+    /// were sent in a row, so that the queue limits can be checked.
     Drained {
         process: Process,
         events: usize,
@@ -68,10 +68,10 @@ struct Trace {
     leave_notices: BTreeSet<u64>,
 }
 
-/// Maximum number of datagrams kept for replay faults.
+/// Maximum number of sent datagrams that are kept so that a fault can replay them.
 const CAPTURED_MAX: usize = 400;
 
-/// One in this many sent datagrams is kept for replay faults.
+/// One in this many sent datagrams is kept so that a fault can replay it.
 const CAPTURED_ONE_IN: u64 = 13;
 
 impl Ledger {

@@ -11,7 +11,8 @@ use super::trace::{Ledger, Process, TraceEvent};
 use super::wire;
 use crate::Machine;
 
-/// Wraps a member to trace its events and datagrams and to apply an optional mutation.
+/// A member whose events and datagrams are recorded in the trace. It may also have a bug injected,
+/// to test the checkers.
 pub(crate) struct TracedNode {
     foca: CheckedFoca,
     process: Process,
@@ -19,7 +20,7 @@ pub(crate) struct TracedNode {
     mutation: Option<Box<dyn Mutation>>,
     /// Offset of the node's clock from network time.
     ahead: Duration,
-    /// Datagrams produced by the mutation and not yet sent.
+    /// Outgoing datagrams that the injected bug produced and that have not been sent yet.
     outgoing: VecDeque<(u16, Vec<u8>)>,
     datagrams_in_a_row: usize,
 }
@@ -84,7 +85,7 @@ impl TracedNode {
         self.ahead += by;
     }
 
-    /// Returns `now` as distorted by the mutation, if any.
+    /// Returns the time that the node sees at `now`, which an injected bug may distort.
     fn node_time(&self, now: Instant) -> Instant {
         self.mutation
             .as_ref()

@@ -1,6 +1,6 @@
 //! An independent parser for the sender field of a datagram, following `docs/PROTOCOL.md`.
 //!
-//! It avoids the decoder of `foca-core`, because that is under test.
+//! It does not use the decoder of `foca-core`, because that decoder is part of the code under test.
 
 use foca_core::MAGIC;
 

@@ -37,7 +37,8 @@ impl Runs {
         figures
     }
 
-    /// Summarizes the kilobytes sent by each run's busiest member, including the warm-up.
+    /// Returns summary statistics of the kilobytes that each run's busiest member sent. Traffic
+    /// during the warm-up is included.
     pub(crate) fn busiest(&self) -> Figure {
         let runs = self.members.iter();
         let most = runs.map(|run| Some(run.iter().map(kilobytes).fold(0.0, f64::max)));
@@ -103,7 +104,7 @@ struct BatchProgress {
 
 #[derive(Default)]
 struct Done {
-    /// Progress in runs, including fractions of unfinished ones.
+    /// Number of runs completed so far. A run in progress counts with the fraction that is done.
     runs: f64,
     finished: u64,
 }
@@ -176,5 +177,5 @@ const TITLE_MAX: usize = 20;
 /// Redraw interval of the progress bar.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Progress bar steps per run.
+/// Number of progress bar steps per run.
 const STEPS: f64 = 1_000.0;

@@ -210,8 +210,8 @@ impl Args {
         exit_code(&results)
     }
 
-    /// Rejects `--keep` indices that name no fault of the plan, because such a run would not
-    /// reproduce the original failure.
+    /// Rejects any `--keep` index that matches no fault in the plan, because a run with such an
+    /// index would not reproduce the original failure.
     fn validate_kept_faults(&self, selection: &Selection) -> Result<(), String> {
         let (Some(seed), Some(keep)) = (self.seed, &selection.keep) else {
             return Ok(());

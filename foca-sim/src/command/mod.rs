@@ -19,7 +19,8 @@ use std::process::ExitCode;
 /// The result of a subcommand: its exit code, or an error that exits with 2.
 pub(crate) type Outcome = Result<ExitCode, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Parses an output path. Rejects `-`, because stdout is taken by the table.
+/// Parses the path of an output file. Rejects `-`, because the results table is already printed to
+/// stdout.
 fn file(name: &str) -> Result<PathBuf, &'static str> {
     match name {
         "-" => Err("expected a file path; stdout is used for the table"),

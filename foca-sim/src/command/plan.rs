@@ -54,7 +54,8 @@ struct Estimates {
     rows: Vec<Row>,
 }
 
-/// One estimated metric. In JSON, `null` means that the event never happened or has no formula.
+/// One estimated metric, with its simulated and its analytical value. In JSON, `null` means that
+/// the measured event never happened, or that the metric has no formula.
 #[derive(Serialize)]
 struct Row {
     question: String,
@@ -204,7 +205,7 @@ fn percent(text: &str) -> Result<f64, String> {
     }
 }
 
-/// Analytical predictions for plain SWIM, without this detector's extensions.
+/// Analytical predictions for plain SWIM, without foca's extensions to the failure detector.
 struct Formulas {
     nodes: usize,
     period_seconds: f64,
@@ -237,8 +238,8 @@ impl Formulas {
         }
     }
 
-    /// Returns the expected false suspicion events per node-hour, counting each suspicion at every
-    /// peer.
+    /// Returns the expected number of false suspicion events per node-hour. A suspicion counts once
+    /// for each peer that reports it.
     fn suspicion_events_per_hour(&self) -> f64 {
         let suspicions = self.probe_fails * 3_600.0 / self.period_seconds;
         suspicions * self.nodes.saturating_sub(1) as f64
@@ -264,11 +265,12 @@ impl Formulas {
     }
 }
 
-/// The number of fault-free runs is chosen to simulate about this many members in total.
+/// Approximate number of members to simulate in total, across all fault-free runs. It determines
+/// the number of those runs.
 const QUIET_MEMBERS: u64 = 640;
 
-/// Minimum number of crashes for reporting a 99th percentile. With fewer, that percentile equals
-/// the maximum.
+/// Minimum number of crashes for reporting a 99th percentile. With fewer crashes, that percentile
+/// would just be the maximum.
 const PERCENTILE_CRASHES_MIN: usize = 100;
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Display labels for metrics. A metric's name is its key in JSON output, so it cannot be reworded.
 
-/// Phrases of metric names, and the terms that tables show instead.
+/// Pairs of a phrase that occurs in metric names and the term that tables show in its place.
 const TERMS: [(&str, &str); 15] = [
     ("somebody wrongly held down", "any false Down in effect"),
     ("all informed of a goodbye", "all informed of a leave"),

@@ -45,7 +45,8 @@ pub(super) fn lines(unit: &str, lines: &[Line<'_>]) -> Result<String, PlotError>
     Ok(legend(lines) + &plot)
 }
 
-/// Renders a legend above the plot, where no line can cover it. A single line needs none.
+/// Renders a legend above the plot, where no line can cover it. A plot with a single line gets no
+/// legend.
 fn legend(lines: &[Line<'_>]) -> String {
     if lines.len() < 2 {
         return String::new();

@@ -34,8 +34,8 @@ pub(super) fn mean_and_worst(runs: &[Outcome], value: fn(&Sample) -> f64) -> Vec
 }
 
 /// Returns the mean of a traffic rate over all runs at each sample time. The series stops when the
-/// shortest run ends, because the longer runs are the busier ones and would bias the mean. It skips
-/// the first sample, because a rate needs a preceding sample.
+/// shortest run ends, because runs that last longer have more traffic and would bias the mean. The
+/// first sample is skipped, because a rate needs a preceding sample.
 pub(super) fn mean_rate(runs: &[Outcome], value: impl Fn(&Sample) -> f64) -> Vec<(f64, f64)> {
     let mut points = over_time(runs, |samples| {
         samples.iter().map(|sample| value(sample)).sum::<f64>() / samples.len() as f64

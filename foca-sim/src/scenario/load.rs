@@ -61,8 +61,8 @@ impl Scenario {
             .map_err(|error: toml::de::Error| ScenarioError::Syntax(plain(error.message())))
     }
 
-    /// Prefixes `error` with the override that caused it: the one whose removal fixes or changes
-    /// the error.
+    /// Prefixes `error` with the `key=value` override that caused it. An override counts as the
+    /// cause if removing it fixes or changes the error.
     fn blame<S: AsRef<str>>(&self, changes: &[S], error: ScenarioError) -> ScenarioError {
         let without = |n: usize| {
             let others: Vec<&str> = changes[..n]

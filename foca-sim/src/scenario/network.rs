@@ -150,7 +150,8 @@ impl NetworkSpec {
         self.set_links(network, 0.0);
     }
 
-    /// Configures all links, adding the loss probability `loss`.
+    /// Configures all links, with the probability `loss` applied on top of their configured packet
+    /// loss.
     pub(super) fn set_links<M: Machine<Addr = SocketAddr>>(
         &self,
         network: &mut Network<M>,
@@ -169,7 +170,8 @@ impl NetworkSpec {
         }
     }
 
-    /// Configures a member's network access, adding `losses`.
+    /// Configures a member's network access, with `losses` applied on top of its configured packet
+    /// loss.
     pub(super) fn set_access<M: Machine<Addr = SocketAddr>>(
         &self,
         network: &mut Network<M>,
@@ -206,7 +208,8 @@ impl NetworkSpec {
         u16::try_from(position).ok()
     }
 
-    /// Returns a member's site, or 0 if there are no sites or the member joins later.
+    /// Returns the index of the site that hosts a member. Returns 0 if the scenario has no sites,
+    /// or if the member is not one of the initial members.
     fn place_of(&self, member: usize, members: usize) -> u16 {
         let shares: u64 = self.places.iter().map(|place| u64::from(place.share)).sum();
         let mut until = 0;

@@ -36,7 +36,8 @@ pub trait Participant: Machine<Addr = SocketAddr> + Sized {
     /// Returns the number of active peers.
     fn listed_len(&self) -> usize;
 
-    /// Called if the scenario's hosts send ICMP port unreachable errors. Does nothing by default.
+    /// Tells the member that the scenario's hosts send ICMP port unreachable errors. It is not
+    /// called in other scenarios. Does nothing by default.
     #[doc(alias = "enable_icmp_errors")]
     fn expect_refusals(&mut self) {}
 }

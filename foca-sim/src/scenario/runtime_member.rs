@@ -152,7 +152,8 @@ impl Machine for Deployed {
         self.record_events(now);
     }
 
-    /// Polling runs the driver, so it may produce events.
+    /// Returns the next outbound datagram. This call runs the driver, so it may also produce
+    /// membership events.
     fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(SocketAddr, usize)> {
         let transmit = self.level.poll_transmit(now, out);
         self.record_events(now);

@@ -233,8 +233,8 @@ pub struct Selection {
     pub index: Option<Vec<usize>>,
     /// Selects this many members at random.
     pub count: Option<usize>,
-    /// Selects this fraction (0 to 1) of the members at random, rounded to the nearest count but at
-    /// least one.
+    /// Selects this fraction (0 to 1) of the members at random. The count is rounded to the nearest
+    /// integer, and is at least one.
     pub fraction: Option<f64>,
     /// How the selection changes between occurrences.
     pub pick: Pick,

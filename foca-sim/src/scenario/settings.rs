@@ -41,7 +41,8 @@ fn change(settings: Settings, changes: &toml::Table) -> Result<Settings, Scenari
     read(&value).map_err(ScenarioError::Setting)
 }
 
-/// Sets the value at `path`, key by key if `wanted` is a table.
+/// Sets the setting at `path` to `wanted`. If `wanted` is a table, each of its keys is set
+/// separately.
 fn set<'a>(
     root: &mut Value,
     path: &mut Vec<&'a str>,

@@ -66,8 +66,8 @@ impl Figure {
     }
 }
 
-/// Returns a nearest-rank percentile, or NaN without values. The median of an even count is the
-/// mean of the two middle values.
+/// Returns a nearest-rank percentile, or NaN if there are no values. For an even number of values,
+/// the median is the mean of the two middle values.
 fn percentile(sorted: &[f64], percent: f64) -> f64 {
     let rank = percent / 100.0 * sorted.len() as f64;
     let at = |rank: f64| {
@@ -120,7 +120,8 @@ pub fn summarise(outcomes: &[Outcome]) -> Vec<Figure> {
     figures
 }
 
-/// Iterates over the crashes or graceful leaves that were permanent and observable.
+/// Iterates over the crashes or graceful leaves that peers could detect and after which the member
+/// did not restart.
 fn detections(outcomes: &[Outcome], graceful: bool) -> impl Iterator<Item = &super::Detection> {
     let all = outcomes.iter().flat_map(|outcome| &outcome.detections);
     all.filter(move |detection| {

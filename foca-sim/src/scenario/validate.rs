@@ -299,7 +299,8 @@ fn fields(fault: &Fault) -> [(&'static str, bool, &'static [Kind]); 12] {
     ]
 }
 
-/// Returns each conditionally required field's name, and whether it is missing.
+/// Returns the name of each field that only some kinds of fault require, and whether `fault`
+/// requires that field but lacks it.
 fn required(fault: &Fault) -> [(&'static str, bool); 3] {
     [
         (

@@ -19,11 +19,12 @@ use crate::check::plan::Plan;
 use crate::check::trace::{Process, TraceEvent};
 
 /// Maximum size in bytes of a probe datagram without gossiped updates. It is the sum of the
-/// datagram framing, the message kind, two identities, an incarnation, a probe number, a third
-/// identity and one suspect record.
+/// datagram framing, the message kind, the sender's and receiver's identities, an incarnation, a
+/// probe number, the third identity that an indirect probe names, and one record of a suspected
+/// member.
 const HEADER_ONLY_BYTES_MAX: usize = 11 + 1 + 2 * 8 + 5 + 4 + 8 + 2 + 14;
 
-/// A leaky bucket of sent bytes.
+/// A leaky bucket for checking a rate limit: sent bytes fill it, and it drains at the allowed rate.
 #[derive(Clone, Copy, Debug, Default)]
 struct LeakyBucket {
     bytes: f64,

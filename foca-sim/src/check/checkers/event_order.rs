@@ -24,7 +24,8 @@ pub struct EventAccount {
     members: BTreeMap<u16, PeerState>,
     /// Whether the node has joined. `None` at the start and after an identity change.
     joined: Option<bool>,
-    /// Whether the node reported dropped events, after which nothing can be checked.
+    /// Whether the node reported that it dropped events. After that, its member list cannot be
+    /// reconstructed, so its events are no longer checked.
     lost: bool,
 }
 
@@ -50,7 +51,8 @@ impl Checker for Alternation {
         })
     }
 
-    /// Checks that each node's events add up to the number of active peers in its member table.
+    /// Checks that the member list reconstructed from each node's events has as many active peers
+    /// as the node's member table.
     fn check_state(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         for node in cluster.active_nodes() {
             let process = node.process();

@@ -21,8 +21,8 @@ use crate::check::trace::{Process, TraceEvent};
 
 pub(crate) struct GracefulLeave {
     is_enabled: bool,
-    /// The identities that are currently running. A leave notice from one of them is stale, because
-    /// its sender has rejoined with the same identity.
+    /// The identities of the members that are currently running. A leave notice from one of them is
+    /// stale, because its sender has since rejoined with the same identity.
     running: BTreeSet<Id>,
     notified: BTreeSet<(Id, Process)>,
 }

@@ -1,5 +1,5 @@
-//! Checkers for the rules that hold at all times. `convergence.rs` covers those that hold
-//! eventually.
+//! Checkers for the protocol invariants that must hold at all times. `convergence.rs` covers the
+//! invariants that must hold eventually.
 #![expect(
     clippy::wildcard_enum_match_arm,
     reason = "each rule only concerns a few kinds of trace event"

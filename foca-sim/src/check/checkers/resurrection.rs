@@ -29,7 +29,8 @@ use crate::check::trace::{Process, TraceEvent};
 type Observers = Option<BTreeSet<Process>>;
 
 pub(crate) struct Resurrection {
-    /// Whether this run allows stale or forged updates to be accepted.
+    /// Whether the resurrection check is skipped, because in this run members may legitimately
+    /// accept stale or forged updates.
     is_exempt: bool,
     final_declarations: bool,
     running: BTreeMap<Id, BTreeSet<Process>>,
@@ -41,10 +42,11 @@ pub(crate) struct Resurrection {
     /// When each process most recently withdrew its declarations that peers are down.
     withdrawn_at: BTreeMap<Process, Instant>,
     last_sent: BTreeMap<Process, (Id, u32)>,
-    /// Tentative violations. A process may revive a dead member if it has just refuted a suspicion
-    /// of itself, but that refutation only becomes visible in its next datagram.
+    /// Tentative violations, in which a process reported a dead member as up. That is allowed if
+    /// the process has just refuted a suspicion of itself, but the refutation only becomes visible
+    /// in its next datagram, so the verdict has to wait.
     suspected: Vec<(Process, Violation)>,
-    /// The identity and incarnation of each process at the previous tick.
+    /// The identity and incarnation of each process when the cluster state was previously checked.
     seen: BTreeMap<Process, (Id, u32)>,
 }
 
@@ -107,8 +109,9 @@ impl Resurrection {
         self.suspected.retain(|suspected| !at_once(suspected));
     }
 
-    /// Returns the first tentative violation whose process has not refuted a suspicion since the
-    /// previous tick. A refutation would allow the process to revive dead members.
+    /// Returns the first tentative violation that is now confirmed: a process revived a dead
+    /// member, and has not refuted a suspicion since the previous check. Only such a refutation
+    /// would have allowed the revival.
     fn check_suspected(&mut self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         let active_ids = cluster.active_nodes();
         let now: BTreeMap<_, _> = active_ids

@@ -12,7 +12,7 @@ impl Mutation for SendsRepeatedly {
     }
 }
 
-/// Pads each datagram.
+/// An injected bug that pads each outgoing datagram with extra bytes.
 struct PadsDatagrams;
 
 impl Mutation for PadsDatagrams {

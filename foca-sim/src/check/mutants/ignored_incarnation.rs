@@ -7,10 +7,10 @@ use super::assert_caught;
 use super::wire::{COMPARE, DIFFERENCES, Packet};
 use crate::check::{CheckedFoca, Mutation, Rule};
 
-/// Refutes one suspicion, so that its incarnation is above zero.
+/// A mutation that makes a member refute one suspicion, so that its incarnation is above zero.
 struct SuspectedOnce;
 
-/// Ignores Alive updates about itself.
+/// An injected bug that makes a member ignore Alive updates about itself.
 struct IgnoresIncarnation;
 
 const ALIVE: u8 = 0;

@@ -5,7 +5,8 @@ use foca_core::{Instant, Member, State};
 use super::assert_caught;
 use crate::check::{CheckedFoca, Id, Mutation, Rule};
 
-/// Raises its own limit and fills its table with tombstones.
+/// An injected bug that makes a member raise its own `members_max` and fill its member table with
+/// tombstones.
 struct KeepsMembers;
 
 /// Addresses that no other member uses.

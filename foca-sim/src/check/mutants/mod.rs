@@ -1,7 +1,8 @@
-//! Mutation tests for the checkers: each mutant violates one rule, and its checker must notice.
+//! Mutation tests for the invariant checkers: each test injects a bug that violates one rule, and
+//! that rule's checker must detect the bug.
 //!
-//! A test tries seeds until the rule is violated, then verifies that the same seed passes without
-//! the mutation.
+//! A test tries RNG seeds until the rule is violated, then verifies that the same seed passes
+//! without the bug.
 
 mod coarse_clock;
 mod events;
@@ -23,7 +24,7 @@ use std::collections::BTreeSet;
 use super::mutation::Mutate;
 use super::{NODES_MIN, Plan, Rule, Selection, check_mutated, unmutated};
 
-/// Maximum number of seeds tried per mutation.
+/// Maximum number of RNG seeds that a test tries in order to expose an injected bug.
 const SEEDS: u64 = 40;
 
 /// Maximum cluster size, large enough for indirect probes and partitions.

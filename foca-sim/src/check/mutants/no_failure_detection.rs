@@ -6,8 +6,8 @@ use super::assert_caught;
 use super::wire::{COMPARE, DIFFERENCES, LEFT, Packet, SUSPECT};
 use crate::check::{CheckedFoca, Mutation, Rule};
 
-/// Freezes its clock after joining, so that no probe times out, and ignores all updates except
-/// Alive.
+/// An injected bug that freezes a member's clock after it has joined, so that no probe times out.
+/// The member also ignores all updates except Alive.
 struct NeverDetects;
 
 const FROZEN_AT: Instant = Instant::from_micros(20_000_000);

@@ -9,13 +9,14 @@ use crate::check::{CheckedFoca, Id, Mutation, Rule};
 /// One in this many acks is dropped.
 const MISSES_ONE_IN: u32 = 10;
 
-/// Drops some acks and correctly falls back to indirect probes.
+/// The control mutation: the member drops some acks, and correctly falls back to indirect probes.
 #[derive(Default)]
 struct DropsAcks {
     answers: u32,
 }
 
-/// Drops some acks and declares the target down instead of probing indirectly.
+/// An injected bug: the member drops some acks, and then declares the probed peer down instead of
+/// probing it indirectly.
 #[derive(Default)]
 struct DeclaresAtOnce {
     receiver: DropsAcks,

@@ -5,7 +5,7 @@ use foca_core::{Instant, Member, State};
 use super::assert_caught;
 use crate::check::{CheckedFoca, Mutation, Rule};
 
-/// Marks dead members as alive at their next incarnation every 20 seconds.
+/// An injected bug that marks dead members as alive, at their next incarnation, every 20 seconds.
 #[derive(Default)]
 struct ResurrectsMembers {
     last: Instant,

@@ -1,4 +1,4 @@
-//! A minimal `Wire::Native` parser and encoder, for mutants that rewrite datagrams.
+//! A minimal `Wire::Native` parser and encoder, for injected bugs that rewrite datagrams.
 
 use foca_codec::CheckedEnvelope;
 use foca_core::{Envelope as _, MAGIC};

@@ -1,4 +1,4 @@
-//! Wrappers for the runtime calls that version 0.1.0 lacks.
+//! Wrappers for the `foca-runtime` functions that did not exist in version 0.1.0.
 
 use std::sync::Arc;
 use std::task::{Poll, Waker};
@@ -21,7 +21,8 @@ impl Elector {
         while poll_once(self.0.changed(), waker) == Poll::Ready(Ok(())) {}
     }
 
-    /// Returns the fencing token and its holder if this node is the leader.
+    /// Returns the fencing token and the string that identifies its holder, or `None` if this node
+    /// is not the leader.
     pub(super) fn leadership(&self) -> Option<(u64, String)> {
         let leadership = self.0.leadership()?;
         Some((leadership.token, leadership.holder))

@@ -24,7 +24,7 @@ const EPOCH_MILLIS: u64 = 1_800_000_000_000;
 /// Maximum wall-clock skew of a host, in either direction.
 const SKEW_MILLIS_MAX: u64 = 3_600_000;
 
-/// Maximum number of seeds. The lowest-numbered hosts are the seeds.
+/// Maximum number of seed members. They run on the lowest-numbered hosts.
 const SEEDS_MAX: u16 = 5;
 
 /// The initial processes start at random times within this window.
@@ -33,8 +33,8 @@ pub(super) const START_WINDOW: Duration = Duration::from_millis(1_500);
 /// The agent's default timeout for a graceful leave.
 pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The agent's default time for which departed members stay listed. No run lasts this long, so none
-/// expires.
+/// How long departed members stay listed, which matches the agent's default. No run lasts this
+/// long, so no entry expires during a run.
 const RETENTION: Duration = Duration::from_secs(24 * 3_600);
 
 /// The lifecycle state of a process.
@@ -48,8 +48,8 @@ pub(super) enum ProcessState {
 /// The leader election API that the applications of a run use.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum ElectionApi {
-    /// Applications poll `leading` and call `step_down`. The store that they write to compares
-    /// fencing tokens but ignores their holders.
+    /// Applications poll `leading` and call `step_down`. The external store that leaders write to
+    /// compares only fencing tokens, and ignores which process holds a token.
     Polling,
     /// Applications use an `Election` that requires this quorum.
     Election { quorum: usize },
@@ -204,7 +204,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Updates the tags of the process on `host` and bumps its `version` tag.
+    /// Updates the metadata tags of the process on `host`, and increments its `version` tag.
     pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
         let padding = self.padding;
         self.call(host, |process, node| {
@@ -245,7 +245,8 @@ impl<'a> Cluster<'a> {
         true
     }
 
-    /// Removes a process. In half of the cases its host then responds with ICMP port unreachable.
+    /// Removes a process from the network. In half of the cases its host stays up and responds to
+    /// later datagrams with ICMP port unreachable.
     pub(super) fn exit(&mut self, host: u16) {
         let Some(process) = self.processes.remove(&host) else {
             return;
@@ -282,8 +283,8 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Returns whether some non-seed member started well before every seed that is now running.
-    /// Such seeds may not know that member.
+    /// Returns whether some non-seed member started well before all the seed members that are now
+    /// running. In that case the seeds may never have heard of that member.
     pub(super) fn has_outlived_its_seeds(&self) -> bool {
         let started = |(_, process): (_, &Process)| process.started;
         let first_seed = self.processes.range(..SEEDS_MAX).map(started).min();

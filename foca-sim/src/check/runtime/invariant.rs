@@ -37,13 +37,14 @@ invariants! {
     FirstJob => "first-job";
     /// If the election requires a quorum, the minority side of a partition loses its leader.
     Quorum => "quorum";
-    /// Joining members that can reach each other but briefly not the cluster do not become ready as
-    /// a cluster of their own.
+    /// If joining members can reach each other but are briefly cut off from the cluster, they do
+    /// not become ready as a separate cluster.
     Island => "island";
     /// A member that becomes ready has the metadata tags of all members that were already in the
     /// cluster.
     ReadyTags => "ready-tags";
-    /// A stalled member fails its liveness check, and a partitioned one passes it.
+    /// A member whose process is stalled fails its liveness check, whereas a member that is only
+    /// partitioned passes the check.
     Liveness => "liveness";
     /// A member can join through an address that the seed does not advertise.
     SeedAlias => "seed-alias";
@@ -51,8 +52,8 @@ invariants! {
     SmallMtu => "small-mtu";
     /// A member whose sends fail locally still detects a crash.
     SendErrors => "send-errors";
-    /// An application event that a member accepted for sending before its graceful leave reaches
-    /// all members.
+    /// If a member accepts an application event for sending and then leaves gracefully, the event
+    /// still reaches all members.
     Flush => "flush";
     /// On a lossless network, no graceful leave is reported as a failure.
     Leave => "leave";

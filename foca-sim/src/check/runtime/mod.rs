@@ -33,7 +33,8 @@ pub const NODES_MAX: u16 = 9;
 /// Maximum delay of a reordered datagram.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
-/// The features that runs with a reliable network may enable: membership churn and clock skew.
+/// The test features that may be enabled in runs with a reliable network: membership churn and
+/// clock skew.
 const RELIABLE: [Feature; 6] = [
     Feature::Crashes,
     Feature::Restarts,
@@ -43,8 +44,8 @@ const RELIABLE: [Feature; 6] = [
     Feature::Crowds,
 ];
 
-/// The features that make a run unreliable: network faults and pauses. Features that are neither
-/// here nor in `RELIABLE` only apply to protocol checks.
+/// The test features that make a run unreliable: network faults and pauses. A runtime check uses
+/// only these features and those in `RELIABLE`; the rest are for protocol checks.
 const UNRELIABLE: [Feature; 11] = [
     Feature::Loss,
     Feature::Bursts,

@@ -18,7 +18,8 @@ use crate::levels::DriverMachine;
 /// The port that members advertise.
 const PORT: u16 = 7946;
 
-/// A second port of every host, which is forwarded to [`PORT`] like a virtual IP.
+/// A second port on every host. Datagrams sent to it are forwarded to [`PORT`], which simulates
+/// reaching a member through a virtual IP.
 pub(super) const ALIAS_PORT: u16 = 17946;
 
 /// Returns the address of `host` after it has changed address `moves` times.

@@ -18,8 +18,9 @@ pub(super) const TICK: Duration = Duration::from_millis(250);
 /// Time limit for electing a leader once views have converged.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time limit for electing a leader with the polling API. It is long because `step_down` has to
-/// guess the fencing token in the store, and host clocks are up to two hours apart.
+/// Time limit for electing a leader when applications use the polling API. It is long because
+/// `step_down` has to guess a fencing token that the external store accepts, and host clocks are up
+/// to two hours apart.
 const GUESSES_WITHIN: Duration = Duration::from_secs(120);
 
 /// How long a member must remain the leader for the election to count as stable.

@@ -12,16 +12,16 @@ pub(super) struct Store {
 /// The result of a write to the store.
 pub(super) enum Write {
     Accepted,
-    /// The write was accepted, although the given other process has written with the same fencing
-    /// token.
+    /// The write was accepted, although another process has written with the same fencing token.
+    /// Contains the number of that process.
     SharedWith(usize),
     /// The write was rejected. Contains the fencing token in the store.
     Rejected(u64),
 }
 
 impl Store {
-    /// Attempts a write with a fencing token. If `holder` is `None`, only the tokens are compared,
-    /// as in version 0.1.0.
+    /// Attempts a write with a fencing token. If `holder` is `None`, the store compares only tokens
+    /// and ignores who holds them, as applications of version 0.1.0 did.
     pub(super) fn write(&mut self, process: usize, token: u64, holder: Option<String>) -> Write {
         if token < self.token || (token == self.token && holder != self.holder) {
             return Write::Rejected(self.token);

@@ -20,12 +20,13 @@ pub(super) struct Workload {
     pub(super) store: Store,
     /// Whether applications send events and queries, change tags and step down at random.
     pub(super) is_busy: bool,
-    /// Whether applications run their leader-only job, which writes to the fenced store.
+    /// Whether applications run their leader-only job, which writes to the store that checks
+    /// fencing tokens.
     pub(super) runs_jobs: bool,
     /// Whether the cluster is free of network faults and pauses, and has recovered from earlier
     /// ones.
     pub(super) is_reliable: bool,
-    /// A host that cannot reach the store.
+    /// A host that cannot reach the store that checks fencing tokens.
     pub(super) cut_off_from_store: Option<u16>,
     /// Sequence number of the latest event or query.
     messages: u64,
@@ -34,7 +35,7 @@ pub(super) struct Workload {
     /// requests the removal.
     forgets: BTreeMap<u64, Arc<MemberView>>,
     forgotten: BTreeSet<String>,
-    /// Hosts whose leave reported a failure.
+    /// Hosts on which the call to leave gracefully returned an error.
     pub(super) failed_leaves: Vec<u16>,
 }
 
@@ -179,9 +180,9 @@ impl Workload {
         );
     }
 
-    /// Runs the leader-only job, which writes to the fenced store, as the documentation recommends.
-    /// A process polls its `Election` only while leading or after a wakeup, so that a missed wakeup
-    /// fails the check.
+    /// Runs the leader-only job in the way that the documentation recommends. The job writes to the
+    /// store that checks fencing tokens. A process polls its `Election` only while it leads or
+    /// after a wakeup, so that a missed wakeup fails the check.
     fn run_job(&mut self, cluster: &mut Cluster<'_>, host: u16) {
         let process = &cluster.processes[&host];
         let has_changed = process.election_changed.take();
@@ -256,8 +257,8 @@ impl Workload {
         sent.ok().map(|()| number)
     }
 
-    /// Asks all members to forget `member`, as the agent does. Returns whether the node accepted
-    /// the event.
+    /// Sends an event that asks all members to forget `member`, as the agent does. Returns whether
+    /// the node on `host` accepted the event for sending.
     pub(super) fn send_forget(
         &mut self,
         cluster: &mut Cluster<'_>,

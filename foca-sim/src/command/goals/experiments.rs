@@ -53,9 +53,9 @@ const fn info(
     }
 }
 
-/// Returns the performance targets for detecting one crash. `first_goals` limits the seconds until
-/// the first peer detects it, as (median, 99th percentile). The `*_published` arguments are the
-/// medians of foca 2.0.0.
+/// Returns the performance targets for detecting one crash. `first_goals` holds the limits on the
+/// median and the 99th percentile of the seconds until the first peer detects the crash. The
+/// `*_published` arguments are the medians of foca 2.0.0, for comparison.
 const fn crash(
     first_goals: (f64, f64),
     first_published: &'static str,
@@ -295,7 +295,8 @@ const ROLLING_CRASH_RESTART: &[Target] = &[
     target("bytes per node and second", 441.0, "", bytes),
 ];
 
-/// Returns the targets for crashes that happen while other members are degraded.
+/// Returns the performance targets for detecting crashes that happen while other members are
+/// degraded.
 const fn crashes_among(bytes_goal: f64) -> [Target; 4] {
     [
         info("first Down, median, s", "", |runs| first(runs, median)),
@@ -317,7 +318,7 @@ const fn quiet(bytes_published: &'static str) -> [Target; 3] {
     ]
 }
 
-/// Returns the targets for the median join time of a new member.
+/// Returns the performance targets for the median time that a new member takes to join.
 const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target; 2] {
     [
         Target {
@@ -335,7 +336,7 @@ const fn joiner(knows_all_goal: Option<f64>, all_know_all_goal: f64) -> [Target;
     ]
 }
 
-/// Override that crashes a quarter of the members before the join.
+/// A scenario override that crashes a quarter of the members before a new member joins.
 const AFTER_CRASH: &str = "faults=[{ kind = 'crash', members = { fraction = 0.25 } }, \
                            { kind = 'join', at = '20s', within = '10s' }]";
 

@@ -61,7 +61,8 @@ fn detected(
     finite(&Figure::of("", detections.map(value)), statistic)
 }
 
-/// Counts the crashes that went undetected although some peer listed the member.
+/// Counts the crashes that no peer detected, even though some running peer listed the crashed
+/// member.
 pub(super) fn never_declared(outcomes: &Runs) -> usize {
     let crashes = outcomes.iter().flat_map(|outcome| &outcome.detections);
     let never = crashes.filter(|detection| detection.first_seconds.is_none() && !detection.unseen);
@@ -98,7 +99,8 @@ pub(super) fn nearly_converged(outcomes: &Runs, statistic: Statistic) -> Option<
     finite(&Figure::of("", seconds), statistic)
 }
 
-/// Returns the percentage of runs in which the join time `seconds` was 2.5 s or more.
+/// Returns the percentage of runs in which joining took 2.5 s or more. `seconds` selects which join
+/// time is used.
 pub(super) fn late(runs: &Runs, seconds: fn(&Newcomer) -> Option<f64>) -> Option<f64> {
     let is_late = |newcomer: &&Newcomer| seconds(newcomer).is_none_or(|time| time >= 2.5);
     let late = runs.newcomers.iter().filter(is_late).count();

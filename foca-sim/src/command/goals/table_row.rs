@@ -10,9 +10,10 @@ pub(super) struct Row {
     pub(super) experiment: &'static str,
     pub(super) runs: u64,
     pub(super) target: &'static Target,
-    /// The measured value, or `None` if the event never happened.
+    /// The measured value, or `None` if the event being timed never happened.
     pub(super) ours: Option<f64>,
-    /// The value for foca 2.0.0, if it was run.
+    /// The value measured for foca 2.0.0. The outer `None` means that foca 2.0.0 was not run, and
+    /// the inner `None` that the event being timed never happened.
     pub(super) theirs: Option<Option<f64>>,
 }
 

@@ -21,8 +21,8 @@ pub struct Detection {
     pub all_seconds: Option<f64>,
     /// Whether the member restarted later in the run.
     pub returned: bool,
-    /// Whether there was nothing to detect, because every peer that listed the member stopped
-    /// before reporting it.
+    /// Whether there was nothing to detect, because every peer that listed the stopped member also
+    /// stopped before it could report the member as down or left.
     pub unseen: bool,
 }
 
@@ -44,7 +44,7 @@ struct Open {
 }
 
 impl Detections {
-    /// Records that `member` stopped while `listed_by` running peers listed it.
+    /// Records that `member` stopped at a time when `listed_by` running peers listed it.
     pub(in crate::scenario) fn record_stop(
         &mut self,
         at: (Instant, Duration),
@@ -133,9 +133,9 @@ impl Detections {
         self.all
     }
 
-    /// Like `settle`, but for an observer that stopped. If that was the only peer still listing
-    /// `member` and no peer has reported `member` as down or left, records that there was nothing
-    /// to detect.
+    /// Like `settle`, but called when an observer of `member` has itself stopped. If that observer
+    /// was the only peer still listing `member`, and no peer has reported `member` as down or left,
+    /// records that there was nothing to detect.
     fn settle_without_observer(&mut self, at: Instant, member: usize) {
         if let Some(open) = self.open.get(&member)
             && open.listed_by == 0

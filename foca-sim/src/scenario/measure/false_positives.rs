@@ -11,10 +11,11 @@ use serde::Serialize;
 /// that overlap in time. A *healthy* member is one that no fault has targeted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Tallies {
-    /// `Down` events about a member that was running, reachable and not paused, summed over all
-    /// observers.
+    /// Number of `Down` events about a member that was running, reachable and not paused, summed
+    /// over all observers.
     pub downs_false: u64,
-    /// `Down` events about a running, reachable member, at observers that no fault has targeted.
+    /// Number of `Down` events about a running, reachable member, counting only observers that no
+    /// fault has targeted.
     pub downs_false_at_healthy: u64,
     /// Number of times a running, reachable member was wrongly declared down. Overlapping reports
     /// about one member count once.
@@ -22,21 +23,22 @@ pub struct Tallies {
     /// Number of false Down declarations whose first report came from a member that no fault has
     /// targeted.
     pub declarations_false_by_healthy: u64,
-    /// Seconds during which any member wrongly listed another as down.
+    /// Total seconds during which at least one member wrongly listed another as down.
     pub wrongly_down_seconds: f64,
-    /// `Down` events about a paused member.
+    /// Number of `Down` events about a paused member.
     pub downs_of_paused: u64,
-    /// Down declarations about a paused member. Overlapping events count once.
+    /// Number of times a paused member was declared down. Overlapping reports about one member
+    /// count once.
     pub declarations_of_paused: u64,
-    /// `Down` events about a running member that was partitioned from the observer.
+    /// Number of `Down` events about a running member that was partitioned from the observer.
     pub downs_of_unreachable: u64,
-    /// `Down` events about an earlier generation of a member that has since restarted.
+    /// Number of `Down` events about an earlier generation of a member that has since restarted.
     pub downs_of_earlier_lives: u64,
-    /// `Down` events about a member that left gracefully.
+    /// Number of `Down` events about a member that left gracefully.
     pub downs_of_departed: u64,
-    /// `Left` events about an earlier generation of a member that has since restarted.
+    /// Number of `Left` events about an earlier generation of a member that has since restarted.
     pub goodbyes_heard_late: u64,
-    /// `Suspect` events about a running member.
+    /// Number of `Suspect` events about a running member.
     pub suspicions_of_running: u64,
     /// Number of times a member renewed its identity without restarting.
     pub identity_changes: u64,
@@ -57,8 +59,8 @@ pub(in crate::scenario) enum Class {
     OfUnreachable,
 }
 
-/// Tracks each running member that is declared down for as long as some observer still lists it as
-/// down.
+/// Tracks Down declarations about members that are actually running. A declaration lasts as long as
+/// some observer still lists the member as down.
 #[derive(Default)]
 pub(in crate::scenario) struct Declarations {
     pub(in crate::scenario) tallies: Tallies,
@@ -124,7 +126,8 @@ impl Declarations {
         }
     }
 
-    /// Records that `member` stopped, which ends all declarations about it and by it.
+    /// Records that `member` stopped. This ends any ongoing Down declaration about the member, and
+    /// the member no longer counts as listing others as down.
     pub(in crate::scenario) fn gone(&mut self, at: Instant, member: usize) {
         self.over(at, member);
         let subjects: Vec<usize> = self.ongoing.keys().copied().collect();
@@ -133,7 +136,7 @@ impl Declarations {
         }
     }
 
-    /// Resets the counters. Ongoing declarations continue.
+    /// Resets the counters. Down declarations that are still in effect continue to be tracked.
     pub(in crate::scenario) fn reset(&mut self, at: Instant) {
         self.tallies = Tallies::default();
         self.wrong_since = at;
@@ -144,7 +147,8 @@ impl Declarations {
         self.false_ongoing
     }
 
-    /// Returns the final counters, counting ongoing declarations up to `at`.
+    /// Returns the final counters. False Down declarations that are still in effect count as ending
+    /// at `at`.
     pub(in crate::scenario) fn finish(mut self, at: Instant) -> Tallies {
         if self.false_ongoing > 0 {
             self.tallies.wrongly_down_seconds += at.duration_since(self.wrong_since).as_secs_f64();

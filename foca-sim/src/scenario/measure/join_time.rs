@@ -1,6 +1,7 @@
 //! Join latency of the most recently started process.
 
-/// Join latency of the most recently started process. Only running peers count, in any generation.
+/// Join latency of the most recently started process. Only running peers are considered, and an
+/// entry in a member list counts even if its generation is outdated.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Newcomer {

@@ -1,4 +1,5 @@
-//! Measurements of a run, from the reports of members and their true state.
+//! Measurements of a run, made by comparing the events that members report with the members' true
+//! state.
 
 mod detections;
 mod false_positives;

@@ -26,7 +26,7 @@ pub(in crate::scenario) struct Recorder {
     complete_by_address_at: Option<Instant>,
     /// The member whose process started most recently.
     newest_member: usize,
-    /// When that process started.
+    /// When the most recently started process started.
     newest_started: Instant,
     pub(in crate::scenario) newcomer: Newcomer,
 }
@@ -147,7 +147,8 @@ impl Recorder {
         self.note_completeness(at);
     }
 
-    /// Resynchronizes an observer's whole view after it dropped events.
+    /// Replaces the recorded view of `observer` with its actual member list. This is needed after
+    /// the observer has dropped events.
     pub(in crate::scenario) fn resync(&mut self, at: Instant, observer: usize, listed: &[Id]) {
         let mut generations = vec![None; self.members.len()];
         for id in listed {
@@ -268,7 +269,7 @@ impl Recorder {
     }
 }
 
-/// Results.
+/// Accessors for the measured results.
 impl Recorder {
     /// Returns when views first converged after the last fault.
     pub(in crate::scenario) const fn complete_at(&self) -> Option<Instant> {

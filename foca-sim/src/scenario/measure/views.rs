@@ -3,8 +3,8 @@
 /// A matrix of which member lists which, compared with the ground truth. Indexed by member number.
 pub(in crate::scenario) struct Views {
     nodes: usize,
-    /// At index `observer * nodes + subject`, one more than the generation at which `observer`
-    /// lists `subject`, or 0 if it does not list `subject`.
+    /// The view entry of `observer` for `subject`, at index `observer * nodes + subject`. It is 0
+    /// if the observer does not list the subject, and otherwise the listed generation plus one.
     listed: Vec<u16>,
     /// The current generation of each running member.
     truth: Vec<Option<u16>>,
@@ -94,7 +94,8 @@ impl Views {
             && self.known == self.running * self.running.saturating_sub(1)
     }
 
-    /// Returns `[n lists all running peers, all running peers list n]`.
+    /// Returns two flags: whether member `n` lists all running peers, and whether all running peers
+    /// list member `n`.
     pub(in crate::scenario) fn join_state(&self, n: usize) -> [bool; 2] {
         let others = || (0..self.nodes).filter(|other| *other != n && self.is_running(*other));
         [
@@ -103,7 +104,8 @@ impl Views {
         ]
     }
 
-    /// Returns the fraction of running member pairs with a correct entry, from 0 to 1.
+    /// Returns the fraction of ordered pairs of running members in which the first lists the
+    /// current generation of the second, from 0 to 1.
     pub(in crate::scenario) fn completeness(&self) -> f64 {
         let pairs = self.running * self.running.saturating_sub(1);
         match pairs {
@@ -129,8 +131,8 @@ impl Views {
         }
     }
 
-    /// Adds a view entry to the convergence counters, or subtracts it. The observer need not be
-    /// checked, because the views of stopped members are empty.
+    /// Adds a view entry to the convergence counters, or subtracts it. There is no need to check
+    /// that the entry's observer is running, because the views of stopped members are empty.
     fn count(&mut self, listed: u16, subject: usize, is_added: bool) {
         let Some(generation) = listed.checked_sub(1) else {
             return;

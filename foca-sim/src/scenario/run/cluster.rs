@@ -96,7 +96,8 @@ impl<'a, P: Participant> Cluster<'a, P> {
         self.read_reports();
     }
 
-    /// Gives a member the full initial member list, unless it has restarted since.
+    /// Gives a member the full initial member list. Does nothing if the member has already
+    /// restarted.
     pub(super) fn introduce(&mut self, member: usize) {
         let all_members: Vec<Id> = (0..self.scenario.nodes).map(Id::new).collect();
         if self.processes[member] == 1 {
@@ -113,8 +114,8 @@ impl<'a, P: Participant> Cluster<'a, P> {
         self.request_join(member, self.processes[member], 0);
     }
 
-    /// Sends a join request and schedules a retry, if the process is still running and has no
-    /// peers.
+    /// Sends a join request and schedules a retry. Does nothing if the process has stopped or
+    /// already has peers.
     pub(super) fn request_join(&mut self, member: usize, process: u64, attempts: u32) {
         let addr = address(member);
         let has_no_peers = self
@@ -165,7 +166,8 @@ impl<'a, P: Participant> Cluster<'a, P> {
             .push(now + LEAVE_GRACE_PERIOD, Action::Exit { member, process });
     }
 
-    /// Removes a process that has left, unless it was already replaced.
+    /// Removes a process that has left gracefully. Does nothing if a newer process of the same
+    /// member has replaced it.
     pub(super) fn exit(&mut self, member: usize, process: u64) {
         if self.processes[member] == process {
             let _ = self.network.remove(&address(member));

@@ -70,7 +70,7 @@ pub(super) struct Occurrence {
 }
 
 impl Active {
-    /// Returns the most recent active fault that has `effect` on `process`.
+    /// Returns the most recently started fault that is still active and has `effect` on `process`.
     pub(super) fn latest<'a>(
         &self,
         scenario: &'a Scenario,

@@ -188,7 +188,8 @@ impl<P: Participant> Cluster<'_, P> {
         self.apply_reachability();
     }
 
-    /// Applies `spec` to a member's process, or clears that kind of fault if `spec` is `None`.
+    /// Pauses, blocks or slows a member's process, as `hold` and `spec` describe. If `spec` is
+    /// `None`, ends that kind of fault instead.
     fn hold(&mut self, hold: ProcessFault, spec: Option<&Fault>, member: usize) {
         let addr = address(member);
         let begins = spec.is_some();
@@ -258,7 +259,8 @@ impl<P: Participant> Cluster<'_, P> {
         });
     }
 
-    /// Reapplies the combined active loss faults to the targets of `spec`.
+    /// Recomputes the packet loss of the members or links that `spec` affects, by combining all
+    /// active loss faults.
     fn apply_loss(&mut self, spec: &Fault, members: &[(usize, u64)]) {
         let scenario = self.scenario;
         if spec.members == Selection::default() {

@@ -79,5 +79,6 @@ impl Queue {
 /// How long a leaving process keeps running to send its leave notice.
 pub(super) const LEAVE_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Member starts are spread over this window, so that their timers are not synchronized.
+/// Length of the window over which the members' start times are spread, so that their timers are
+/// not synchronized.
 pub(super) const START_WITHIN: Duration = Duration::from_secs(1);

@@ -20,8 +20,8 @@ pub(super) enum Field {
 }
 
 impl Choices {
-    /// Selects from `all_members`, the running members in index order. `nodes` is the initial
-    /// cluster size.
+    /// Selects the members that a fault affects from `all_members`, which lists the running members
+    /// in index order. `nodes` is the initial cluster size.
     pub(super) fn choose(
         &mut self,
         field: (usize, Field),

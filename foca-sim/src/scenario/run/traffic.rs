@@ -27,7 +27,8 @@ pub(super) struct Rates {
 }
 
 impl Traffic {
-    /// Updates the counters. `running` is the number of members that ran since the last call.
+    /// Updates the traffic counters. `running` is the number of members that have been running
+    /// since the previous call.
     pub(super) fn read(&mut self, now: Instant, running: u64, stats: Stats) {
         let seconds = now.duration_since(self.latest.at).as_secs_f64();
         self.latest = Reading {

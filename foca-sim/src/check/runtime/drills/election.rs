@@ -13,8 +13,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A generous limit for the majority to elect a new leader.
 const FAILOVER_WITHIN: Duration = Duration::from_secs(60);
 
-/// Returns how long a leader may keep leading after it is partitioned into a minority of this size,
-/// as specified in `docs/METADATA.md`.
+/// Returns how long a leader may keep leading after a partition puts it on a side with only
+/// `minority` members. `docs/METADATA.md` specifies this limit.
 fn minority_leads_within(minority: u16) -> Duration {
     SECOND * (2 * u32::from(minority) + 3)
 }
@@ -36,8 +36,9 @@ pub(super) fn step_down(run: &mut Run<'_>) {
     }
 }
 
-/// Simulates one write to the fenced store by a process outside the cluster. The writer's fencing
-/// token is its clock, which may be decades ahead if the run uses the `Election` API.
+/// Simulates a process outside the cluster that writes once to the store that checks fencing
+/// tokens. The writer uses its wall-clock time as its token. If the run uses the `Election` API,
+/// that clock may be decades ahead.
 pub(super) fn stray_writer(run: &mut Run<'_>) {
     let ahead = match run.cluster.election_api {
         ElectionApi::Polling => 0,
@@ -48,8 +49,9 @@ pub(super) fn stray_writer(run: &mut Run<'_>) {
 }
 
 /// Pauses or isolates the leader, or drops its outgoing datagrams, until a peer takes over. Then
-/// checks that the old leader does not lead again. The old leader cannot reach the fenced store
-/// meanwhile, so no rejected write tells it to step down.
+/// checks that the old leader does not lead again. During the test the old leader cannot reach the
+/// store that checks fencing tokens, so it cannot learn from a rejected write that it must step
+/// down.
 pub(super) fn leader_outage(run: &mut Run<'_>) {
     let leader = leader(run);
     let addr = run.cluster.addr(leader);
@@ -87,8 +89,8 @@ pub(super) fn leader_outage(run: &mut Run<'_>) {
     }
 }
 
-/// Isolates a follower until it declares some or all peers down, and checks that its return does
-/// not unseat the leader.
+/// Isolates a follower until it declares some or all peers down, then reconnects it and checks that
+/// the leader does not change.
 pub(super) fn follower_outage(run: &mut Run<'_>) {
     let leader = leader(run);
     let follower = (leader + 1) % run.cluster.plan.nodes;
@@ -150,8 +152,8 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
     run.faults.heal(&mut run.cluster, FAULT);
 }
 
-/// Restarts all processes, and checks that there is exactly one leader when the applications first
-/// ask for it, long after startup.
+/// Restarts all processes, and lets the applications wait a long time before they first ask who the
+/// leader is. Checks that there is exactly one leader at that moment.
 pub(super) fn cold_start(run: &mut Run<'_>) {
     let nodes = run.cluster.plan.nodes;
     for host in 0..nodes {

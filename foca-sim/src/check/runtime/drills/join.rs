@@ -22,7 +22,7 @@ fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
     host
 }
 
-/// Counts the established members whose tags `host` has received.
+/// Returns how many of the cluster's original members have metadata tags in the view of `host`.
 fn tags_known(run: &Run<'_>, host: u16) -> u16 {
     let view = run.cluster.processes[&host].node.view();
     let workers = view.iter().filter(|member| member.tag("role") == "worker");

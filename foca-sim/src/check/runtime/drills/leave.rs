@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 
-/// Time limit for an event sent just before a graceful leave to reach all members. It allows for
-/// anti-entropy to reach members that gossip missed.
+/// Time limit for an event sent just before a graceful leave to reach all members. It is long
+/// enough for anti-entropy to deliver the event to members that gossip did not reach.
 const DELIVERS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Makes many members send an event and leave in quick succession, and checks that the remaining

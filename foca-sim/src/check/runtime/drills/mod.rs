@@ -1,4 +1,5 @@
-//! Drills: scripted single faults injected into a recovered cluster.
+//! Scripted fault tests (drills), each of which injects a single fault into a cluster that has
+//! recovered from the random faults.
 
 mod election;
 mod health;
@@ -14,7 +15,8 @@ use super::run::Run;
 
 const DRILLS_PER_RUN: usize = 3;
 
-/// The fault index that drills use. It is free because all planned faults have ended.
+/// The index under which scripted tests register their fault. It cannot collide with a random
+/// fault's index, because all random faults have ended by then.
 const FAULT: usize = 0;
 
 type Drill = fn(&mut Run<'_>);

@@ -24,8 +24,8 @@ fn entry(cluster: &Cluster<'_>, host: u16, id: NodeId) -> Option<Arc<MemberView>
     api::roster(&cluster.processes[&host].node.view()).find(|member| member.id == id)
 }
 
-/// Starts a differently named member at a crashed member's address, and checks that the roster
-/// still lists the crashed one.
+/// Crashes a member and starts one with a different name at the same address. Checks that the
+/// crashed member is still listed among the departed members.
 pub(super) fn address_reuse(run: &mut Run<'_>) {
     let host = run.random_host();
     let me = run.cluster.processes[&host].node.view().me().cloned();
