@@ -6,8 +6,8 @@ use foca_core::Instant;
 
 /// Properties of the access link that connects one machine to the network.
 ///
-/// They apply in addition to the [`Link`](crate::Link) between two machines. Fields may be added,
-/// so construct it with `..Access::default()`.
+/// These properties apply in addition to the [`Link`](crate::Link) between two machines. Fields may
+/// be added in the future, so construct this struct with `..Access::default()`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[doc(alias("AccessLink", "bandwidth"))]
 pub struct Access {

@@ -112,6 +112,7 @@ impl PathState {
     }
 }
 
-/// Maximum number of transitions into or out of a loss burst that are simulated to catch up on an
-/// idle path. Beyond that, the path's state is drawn afresh.
+/// Maximum number of transitions into or out of a loss burst that are simulated when a network path
+/// is used after being idle. If more transitions are due, the path's state is drawn at random
+/// instead.
 const TRANSITIONS_MAX: u32 = 64;

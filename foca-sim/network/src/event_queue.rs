@@ -8,7 +8,8 @@ use foca_core::Instant;
 use crate::address_table::Slot;
 use crate::timers::Timers;
 
-/// A datagram in transit. `from` is `None` if it was injected.
+/// A datagram in transit. `from` is `None` if the datagram was injected with `Network::inject`
+/// instead of sent by a machine.
 pub(crate) struct Datagram {
     pub(crate) from: Option<Slot>,
     pub(crate) to: Slot,
@@ -23,8 +24,8 @@ pub(crate) enum Due {
     Timer(Slot),
 }
 
-/// Pending events, ordered by time. At equal times arrivals come first, in scheduling order, and
-/// then timers, in address order.
+/// Pending events, ordered by time. At equal times, datagram arrivals come first, in the order in
+/// which they were scheduled. Timers follow, ordered by their machine's address.
 pub(crate) struct EventQueue<A> {
     arrivals: BinaryHeap<Reverse<Arrival>>,
     /// Slab of datagrams in transit. `vacant` lists its free indices.
@@ -141,7 +142,7 @@ impl<A: Ord + Clone> EventQueue<A> {
     }
 }
 
-/// Maximum number of pooled buffers, enough for a large burst.
+/// Maximum number of payload buffers kept for reuse. It is enough for a large burst of datagrams.
 const BUFFERS_MAX: usize = 4_096;
 
 #[cfg(test)]

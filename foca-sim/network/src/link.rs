@@ -8,7 +8,7 @@ use crate::random::Dice;
 
 /// Latency and fault model of the path between two machines.
 ///
-/// Fields may be added, so construct it with `..Link::default()`.
+/// Fields may be added in the future, so construct this struct with `..Link::default()`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Link {
     /// Range of the one-way latency, sampled uniformly in whole microseconds.
@@ -26,13 +26,13 @@ pub struct Link {
     /// Duplication rate of datagrams that are not lost, in parts per million. Each copy has its own
     /// latency. At 1,000,000 or more every datagram is duplicated.
     pub duplicate_per_million: u32,
-    /// Rate at which datagrams (and duplicates) are delayed by `reordered_by`, in parts per
-    /// million, so that later datagrams overtake them.
+    /// Fraction of datagrams (including duplicates) that are delayed by `reordered_by`, in parts
+    /// per million. The delay lets later datagrams overtake them.
     pub reordered_per_million: u32,
     /// Extra delay of a reordered datagram.
     pub reordered_by: Duration,
-    /// Number of routers on the path. A datagram passes only if its sender's
-    /// [`Access::ttl`](crate::Access::ttl) is greater.
+    /// Number of routers on the path. A datagram is delivered only if its sender's
+    /// [`Access::ttl`](crate::Access::ttl) is greater than this number.
     pub hops: u8,
 }
 

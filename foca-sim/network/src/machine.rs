@@ -64,7 +64,8 @@ pub trait Machine {
     }
 }
 
-/// Rejected datagrams are counted in the node's own `stats()`.
+/// Runs a protocol instance on the simulated network. Datagrams that it rejects are counted in its
+/// own `stats()`.
 impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Machine for Foca<I, C, B> {
     type Addr = I::Addr;
 

@@ -109,7 +109,7 @@ impl<A: Ord + Clone + Hash> Medium<A> {
     }
 
     /// Applies the send queue, partitions, TTL and loss to a datagram. Returns its departure time
-    /// and the outcome on the link.
+    /// and how the link delivers it, or the reason why it was dropped.
     fn route(
         &mut self,
         now: Instant,

@@ -12,12 +12,12 @@ use crate::machine::Machine;
 use crate::medium::Medium;
 use crate::stats::NodeStats;
 
-/// Maximum number of timeouts that a machine may handle at one instant. Exceeding it panics,
-/// because the machine's deadline is stuck in the past.
+/// Maximum number of timeouts that a machine may handle at one instant. The simulator panics beyond
+/// this limit, because the machine's deadline must be stuck in the past.
 pub const TIMEOUTS_AT_ONCE_MAX: u32 = 10_000;
 
-/// Maximum number of consecutive datagrams that a machine may return from `poll_transmit`.
-/// Exceeding it panics instead of looping forever.
+/// Maximum number of consecutive datagrams that a machine may return from `poll_transmit`. The
+/// simulator panics beyond this limit instead of looping forever.
 pub const TRANSMITS_AT_ONCE_MAX: u32 = 100_000;
 
 /// A machine with its socket buffer, clock offset and fault state.
@@ -30,7 +30,7 @@ pub(crate) struct Process<M: Machine> {
     /// Received datagrams that the machine has not handled yet.
     socket_buffer: VecDeque<Datagram>,
     /// Number of messages at the front of the socket buffer that arrived over dedicated
-    /// connections.
+    /// connections, such as TCP.
     connection_messages: usize,
     slot: Slot,
     /// Whether the process is suspended.
@@ -132,8 +132,8 @@ where
         }
     }
 
-    /// Handles the process's timer: finishes the datagram in progress or fires the machine's
-    /// timeout.
+    /// Handles the expiry of the process's timer: delivers the datagram that a slow process has
+    /// just finished processing, if any, and fires the machine's timeout if it is due.
     pub(crate) fn wake(&mut self, cx: &mut Context<'_, M::Addr>) {
         if self.done_at.is_some_and(|at| at <= cx.now) {
             self.done_at = None;
@@ -210,8 +210,8 @@ where
         self.flush(cx);
     }
 
-    /// Handles buffered connection messages and then datagrams. A slow process only starts
-    /// processing the first datagram.
+    /// Handles the buffered messages that arrived over dedicated connections, such as TCP, and then
+    /// the buffered datagrams. A slow process only starts processing the first datagram.
     fn read(&mut self, cx: &mut Context<'_, M::Addr>) {
         if self.paused || self.blocked || self.done_at.is_some() {
             return;

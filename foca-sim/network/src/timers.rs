@@ -66,8 +66,8 @@ impl<A: Ord + Clone> Timers<A> {
     }
 }
 
-/// Number of timer heap entries, beyond two per machine, that are tolerated before stale entries
-/// are removed.
+/// Number of extra entries that the timer heap may hold, beyond two per machine, before its stale
+/// entries are removed.
 const COMPACTION_SLACK: usize = 64;
 
 #[cfg(test)]
@@ -79,8 +79,8 @@ mod tests {
     use crate::address_table::AddressTable;
     use crate::random::Dice;
 
-    /// Applies random changes to timers up to `ahead_micros` away and compares with a reference
-    /// model.
+    /// Randomly sets and cancels timers, with deadlines up to `ahead_micros` in the future, and
+    /// checks that the queue behaves like a simple reference model.
     fn compare_with_model(seed: u64, ahead_micros: u64) {
         let mut addresses = AddressTable::new();
         let mut dice = Dice::new(seed);

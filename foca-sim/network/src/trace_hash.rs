@@ -23,7 +23,8 @@ impl TraceHash {
         self.add_bytes(bytes);
     }
 
-    /// Hashes a delivery by sequence number, because the payload was hashed when it was sent.
+    /// Adds a datagram's delivery to the hash. Only its sequence number stands for the payload,
+    /// because the payload was already hashed when the datagram was sent.
     pub(crate) fn delivered(&mut self, now: Instant, datagram: &Datagram) {
         let number = datagram.number.wrapping_mul(KINDS) + DELIVERED;
         self.add_header(now, datagram.from, datagram.to, number);

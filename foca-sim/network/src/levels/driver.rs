@@ -17,7 +17,8 @@ use super::virtual_io::VirtualIo;
 use super::waker::WakeFlag;
 use crate::Machine;
 
-/// Maximum number of consecutive polls of a driver that keeps waking itself. Exceeding it panics.
+/// Maximum number of consecutive polls of a driver that keeps waking itself. The simulator panics
+/// beyond this limit, because the driver is busy-looping.
 pub const POLLS_AT_ONCE_MAX: u32 = 10_000;
 
 /// A [`Driver`] and its [`Handle`], with the simulated network acting as the executor.
@@ -149,9 +150,10 @@ impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for DriverMachine<I, C, B> 
         }
     }
 
-    /// Marks the driver's timer as fired. The driver is normally polled in the following
-    /// `poll_transmit`, because only that call shows that the socket is writable. If there was no
-    /// such call since the previous timeout, the socket is blocked and the driver is polled here.
+    /// Marks the driver's timer as fired. The driver is normally polled later, in `poll_transmit`,
+    /// because the network makes that call only while the socket is writable. If `poll_transmit`
+    /// has not been called since the previous timeout, the socket must be blocked, so this method
+    /// polls the driver itself.
     fn handle_timeout(&mut self, now: Instant) {
         self.set_now(now);
         if std::mem::replace(&mut self.is_due, true) {

@@ -7,7 +7,8 @@ use foca_runtime::{Node, Peer};
 
 use crate::Machine;
 
-/// Rejected datagrams are counted in the node's own `stats()`.
+/// Runs a runtime node on the simulated network. Datagrams that the node rejects are counted in its
+/// own `stats()`.
 impl<I: Peer, C: Codec<I>, B: Broadcasts<I>> Machine for Node<I, C, B> {
     type Addr = SocketAddr;
 

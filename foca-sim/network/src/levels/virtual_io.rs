@@ -97,8 +97,8 @@ impl VirtualIo {
         !self.socket.borrow().outbound.is_empty()
     }
 
-    /// Clears the driver's wake-up deadline. The driver registers the deadline again on its next
-    /// poll if it still applies.
+    /// Clears the driver's wake-up deadline. If the driver still needs a wake-up, it registers the
+    /// deadline again on its next poll.
     pub(super) fn reset_timer(&self) {
         self.socket.borrow_mut().wakes_at = None;
     }
