@@ -15,7 +15,7 @@ pub(super) type Id = SocketAddrV4;
 /// A node that records its events in the cluster's journal.
 pub(super) type Node = Watched<Id, PostcardCodec, NoBroadcasts>;
 
-/// Whether a cluster starts with join updates still to be gossiped.
+/// Whether a cluster starts with updates about the members' joins still waiting to be gossiped.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum JoinGossip {
     /// No updates are pending.

@@ -26,9 +26,10 @@ enum Variant {
     PullFeedbackCounter,
 }
 
-/// One row of a table in Demers et al.: the stopping parameter k, the residue s (the fraction of
-/// sites never informed) and its rounding error, the messages per site m, and the rounds `t_last`
-/// until the final site is informed.
+/// One row of a table in Demers et al. It holds the parameter k that decides when a site stops
+/// spreading the rumour, the fraction s of sites never informed (the residue) and its rounding
+/// error, the messages per site m, and the number of rounds `t_last` until the final site is
+/// informed.
 struct Published {
     table: &'static str,
     variant: Variant,
@@ -196,7 +197,7 @@ fn spread(variant: Variant, k: u32, seed: u64) -> Spread {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Site {
     Susceptible,
-    /// Learned the rumour in this round and starts spreading it in the next.
+    /// The site learned the rumour in this round, and starts spreading it in the next round.
     Infected,
     /// The site is spreading the rumour. Holds its number of consecutive contacts with sites that
     /// already knew it.
@@ -231,7 +232,8 @@ impl Rumor {
             .any(|site| matches!(site, Site::Infective(_)))
     }
 
-    /// Runs one round in which every infective site pushes the rumour to a random site.
+    /// Runs one round in which every site that is still spreading the rumour pushes it to a random
+    /// site.
     fn push(&mut self, variant: Variant, k: u32) {
         self.round += 1;
         for site in 0..SITES {

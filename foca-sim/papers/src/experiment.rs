@@ -104,7 +104,7 @@ impl fmt::Debug for Run<'_> {
 }
 
 impl Run<'_> {
-    /// Returns the argument that corresponds to this run's [`Extent`].
+    /// Returns `tiny`, `reduced` or `full`, depending on this run's [`Extent`].
     pub(super) const fn pick(&self, tiny: u64, reduced: u64, full: u64) -> u64 {
         match self.extent {
             Extent::Tiny => tiny,

@@ -18,8 +18,8 @@ pub enum Tolerance {
     Absolute(f64),
     /// The measured value must lie in this inclusive range.
     Band(f64, f64),
-    /// The published value, which comes from a single run, must lie in this inclusive range of
-    /// measured runs.
+    /// The published value, which comes from a single run, must lie in this inclusive range, which
+    /// is derived from the spread of our own runs.
     Spread(f64, f64),
 }
 

@@ -44,7 +44,8 @@ pub(super) struct Agent {
     send_queue: SendQueue,
     /// Queued outbound TCP messages.
     writes: VecDeque<Write>,
-    /// Sequence number of the most recent probe whose target was pinged over TCP.
+    /// Sequence number of the most recent probe for which the agent also sent a fallback ping over
+    /// TCP.
     last_tcp_probe: Option<u32>,
     relays: Relays,
     push_pull_at: Instant,
@@ -59,7 +60,8 @@ struct Write {
     to: Id,
     since: Instant,
     message: TcpMessage,
-    /// The peer's state from a push-pull request, merged once this response has been written.
+    /// The member list that the peer sent in its request for a full state exchange (push-pull). It
+    /// is merged once this response has been written.
     peer_state: Vec<Member<Id>>,
 }
 
@@ -409,9 +411,9 @@ mod tests {
         }
     }
 
-    /// While an agent's I/O is blocked, one gossip round and one probe wait in its send queue. Once
-    /// they are sent, only that probe's target is suspected, and the next gossip round and probe
-    /// carry the suspicion.
+    /// Checks that an agent whose I/O is blocked queues only one gossip round and one probe. Once
+    /// those are sent, the agent suspects only that probe's target, and its next gossip round and
+    /// probe carry the suspicion.
     #[test]
     fn blocked_agent_suspects_one_member_late() {
         let mut test = TestAgent::new();

@@ -1,5 +1,5 @@
-//! The anomaly of section V-D of the Lifeguard paper: some agents' I/O is blocked while their
-//! timers keep running. Buffered datagrams are delivered when it ends.
+//! The fault that section V-D of the Lifeguard paper calls an anomaly: some agents' I/O is blocked
+//! while their timers keep running. Buffered datagrams are delivered when the I/O is unblocked.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use crate::cluster::{Cluster, Id, JoinGossip, id, number, short_link};
 /// shorter records take only 7.3 s, so our wait is shorter too.
 const WARM_UP: Duration = Duration::from_secs(5);
 
-/// A slow agent's processing time per datagram. The paper does not specify it, and 60 µs fits its
-/// SWIM results best.
+/// A slow agent's processing time per datagram. The Lifeguard paper does not specify it, and 60 µs
+/// best reproduces the paper's results for plain SWIM.
 ///
-/// It determines how many buffered datagrams an agent reads before the next anomaly, and thus how
-/// many updates about healthy agents pass between slow agents.
+/// This time determines how many buffered datagrams an agent reads before its I/O is blocked again,
+/// and thus how many updates about healthy agents pass between slow agents.
 const PER_DATAGRAM: Duration = Duration::from_micros(60);
 
 /// Duration of one run, measured from when the slow agents' I/O is first blocked.

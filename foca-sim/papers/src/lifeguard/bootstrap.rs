@@ -46,7 +46,8 @@ impl Cells {
         Self(cells.filter(has_nonzero).collect())
     }
 
-    /// Resamples an experiment of the published size and returns its total count.
+    /// Draws a random experiment of the same size as the paper's from our runs, and returns its
+    /// total number of false positives.
     fn resample(&self, dice: &mut Dice) -> u64 {
         let mut sum = 0;
         for cell in &self.0 {

@@ -11,10 +11,11 @@
 pub(super) struct Model<'a> {
     /// Total number of agents, including slow agents.
     pub(super) agents: usize,
-    /// The numbers of concurrently slow agents whose results are combined. Each slow agent
-    /// contributes one sample.
+    /// The numbers of concurrently slow agents to model. The results for all of these numbers are
+    /// pooled, and each slow agent contributes one sample.
     pub(super) concurrent: &'a [usize],
-    /// The durations of blocked I/O whose results are combined, in seconds.
+    /// The durations of blocked I/O to model, in seconds. The results for all of these durations
+    /// are pooled.
     pub(super) anomalies: &'a [f64],
     /// Time from the first unacknowledged `Ping` to the Down declaration, in seconds.
     pub(super) detection_seconds: f64,
@@ -43,8 +44,8 @@ impl Model<'_> {
         above
     }
 
-    /// Returns the expected number of agents detected within `seconds`, summed over one run per
-    /// parameter combination.
+    /// Returns the expected number of slow agents that are declared down within `seconds`, summed
+    /// over one run for each combination of parameters.
     fn reported(&self, seconds: f64) -> f64 {
         let expected = |concurrent: usize, anomaly: f64| {
             let due = |seconds| self.due(concurrent, seconds);

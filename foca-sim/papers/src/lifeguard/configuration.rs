@@ -44,8 +44,8 @@ impl Components {
 pub(super) struct Configuration {
     pub(super) components: Components,
     /// The factor α in the minimum suspicion timeout, which is α·log10(n) seconds for n members.
-    /// The minimum applies if Lifeguard's LHA-Suspicion is disabled, or once enough peers have
-    /// confirmed a suspicion.
+    /// That minimum applies once enough peers have confirmed a suspicion, or from the start if
+    /// Lifeguard's dynamic suspicion timeout (LHA-Suspicion) is disabled.
     pub(super) alpha: u32,
     /// The factor β: a suspicion that no peer has confirmed lasts β times the minimum suspicion
     /// timeout.
@@ -134,5 +134,6 @@ const CONFIRMATIONS: u8 = 3;
 /// Percentage of the probe timeout after which a relay sends a `Nack` (footnote 5 of the paper).
 const NACK_PERCENT: u8 = 80;
 
-/// memberlist's retransmit limit, `4·⌈log10(n + 1)⌉`, for 128 agents.
+/// Number of times each update is gossiped: memberlist's retransmit limit, `4·⌈log10(n + 1)⌉`, for
+/// n = 128 agents.
 const TRANSMISSIONS: u8 = 12;

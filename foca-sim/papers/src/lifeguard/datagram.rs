@@ -20,8 +20,8 @@ pub(super) struct IndirectMessage<'a> {
     pub(super) source: Id,
     /// The probe's sequence number.
     pub(super) number: u32,
-    /// The third party: the target in a `PingReq`, and otherwise the member that requested the
-    /// probe.
+    /// The third member that the message names: the probe's target in a `PingReq`, and otherwise
+    /// the member that requested the probe.
     pub(super) other: Id,
     /// The encoded header fields from the source through the sequence number. An `Ack` lays out
     /// these fields in the same way.
@@ -93,7 +93,7 @@ pub(super) fn kind(datagram: &[u8]) -> Option<u8> {
     datagram.get(prefix).copied()
 }
 
-/// Builds the datagram equivalent of an ack received over TCP, without updates.
+/// Builds an `Ack` datagram without updates, which stands in for an ack that was received over TCP.
 pub(super) fn ack(from: Id, to: Id, number: u32) -> Vec<u8> {
     sealed(|bytes| {
         bytes.push(ACK);

@@ -60,9 +60,10 @@ const fn band(components: Components) -> Tolerance {
     }
 }
 
-/// Returns the accepted range of a configuration's false positives at healthy agents, as a
-/// percentage of those of plain SWIM. Only the Buddy System produces enough of them to check a
-/// range. For the other configurations only the ranking is checked.
+/// Returns the accepted range of the false positives that healthy agents report under a
+/// configuration, as a percentage of those under plain SWIM. Only Lifeguard's Buddy System
+/// configuration produces enough of them to check a range. For the other configurations only the
+/// ranking is checked.
 const fn band_at_healthy(components: Components) -> Tolerance {
     match components {
         Components::Buddy => Tolerance::Band(35.0, 55.0),
@@ -73,7 +74,8 @@ const fn band_at_healthy(components: Components) -> Tolerance {
     }
 }
 
-/// Mean false positives per run, at all agents and at healthy agents.
+/// Mean number of false positives per run, counting the reports of all agents and of healthy agents
+/// only.
 struct Means {
     anywhere: f64,
     at_healthy: f64,
@@ -223,9 +225,10 @@ fn relative(all: &[Measured; 5], repeats: u64) -> Vec<Row> {
     rows.collect()
 }
 
-/// Formats the 95 % bootstrap interval of false positives at healthy agents, as a percentage of
-/// those in `base`, for an experiment of the published size. Returns an empty string if each
-/// combination of parameters ran only once, which leaves nothing to resample.
+/// Formats the 95 % bootstrap interval of the false positives that healthy agents report in `runs`,
+/// as a percentage of those in `base`. The interval applies to an experiment with as many runs as
+/// the paper's. Returns an empty string if each combination of parameters ran only once, which
+/// leaves nothing to resample.
 fn bootstrap_interval(runs: &[FalsePositives], base: &[FalsePositives], repeats: u64) -> String {
     if repeats < 2 {
         return String::new();
@@ -277,8 +280,9 @@ fn order(all: &[Measured]) -> [Row; 2] {
     ]
 }
 
-/// Returns the pairs of configurations in which, for every number of slow agents, the first has no
-/// more published false positives at healthy agents than the second.
+/// Returns the pairs of configurations that the paper ranks consistently: for every number of slow
+/// agents, healthy agents report at most as many false positives under the first configuration as
+/// under the second.
 fn stable_pairs() -> Vec<(Components, Components)> {
     let pairs = ORDER.iter().enumerate().flat_map(|(rank, fewer)| {
         let behind = &ORDER[rank + 1..];

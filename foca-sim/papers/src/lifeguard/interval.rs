@@ -21,7 +21,7 @@ struct Cell {
 /// The false positives counted in one run.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct FalsePositives {
-    /// Number of slow agents, C.
+    /// Number of concurrently slow agents: C in the Lifeguard paper.
     pub(super) concurrent: usize,
     /// Down events about healthy agents, reported by any agent: FP in the paper.
     pub(super) anywhere: u64,

@@ -53,8 +53,8 @@ const SWIM_RELATIVE_TOLERANCE: f64 = 0.03;
 /// Standard errors in seconds of the published median, 99th and 99.9th percentile of the detection
 /// time, computed from 300 samples of the analytical model.
 ///
-/// The errors grow with the percentile because the paper's estimates come from at most 2,900
-/// agents, so that its 99.9th percentile is only the third-longest time.
+/// The errors grow with the percentile because the paper measured at most 2,900 agents, so its
+/// 99.9th percentile is simply the third-longest detection time.
 const PUBLISHED_STANDARD_ERRORS: [f64; 3] = [0.02, 0.14, 0.64];
 
 /// Number of standard errors by which a measured percentile may differ from the published one, in

@@ -1,9 +1,10 @@
 //! An agent's send queue, which models how a blocked socket stalls memberlist's probe and gossip
 //! tasks.
 //!
-//! At most one gossip round is queued. An agent suspects no member until its socket is unblocked,
-//! and then only the member that it was probing. Without this stall it would suspect one member per
-//! second, and blocked agents would declare each other down.
+//! At most one gossip round is queued. While its socket is blocked, an agent does not suspect
+//! anyone. Once the socket is unblocked, it suspects only the member that it was probing. Without
+//! this stall it would suspect one member per second, and blocked agents would declare each other
+//! down.
 
 use std::collections::VecDeque;
 

@@ -13,13 +13,15 @@ pub(super) const CONNECTION: u8 = 1;
 /// A message sent over a TCP connection.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) enum TcpMessage {
-    /// A fallback ping for the probe with this number.
+    /// A ping that is sent over TCP as a fallback when a UDP probe gets no ack. Holds the probe's
+    /// sequence number.
     Ping(u32),
-    /// The response to a fallback ping.
+    /// The response to a TCP ping. Holds the probe's sequence number.
     Ack(u32),
-    /// A push-pull request: the time of the write and the sender's full state.
+    /// A request for a full state exchange (push-pull): the time at which it was written, and the
+    /// sender's member list.
     Push(Instant, Vec<Member<Id>>),
-    /// A push-pull response: the sender's full state.
+    /// The response in a full state exchange (push-pull): the responder's member list.
     Pull(Vec<Member<Id>>),
 }
 

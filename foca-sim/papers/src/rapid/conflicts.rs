@@ -14,8 +14,10 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
 /// Number of alerts per failed process.
 const K: usize = 10;
 
-/// Rows of figure 11, read from its vector graphics: the high watermark H, the number of failed
-/// processes F, and the conflict rate in percent for the low watermarks L = 1 to 4.
+/// Rows of figure 11 of the Rapid paper, read from its vector graphics. Each holds the high
+/// watermark H, the number of failed processes F, and the conflict rate in percent for the low
+/// watermarks L = 1 to 4. The watermarks are thresholds on the number of failure alerts about a
+/// process.
 const FIGURE_11: [(u8, usize, [f64; 4]); 13] = [
     (6, 2, [1.04, 5.78, 16.47, 36.73]),
     (6, 4, [0.15, 1.74, 10.87, 36.93]),
@@ -89,7 +91,8 @@ fn margin_percent(published: f64, ours: f64, trials: f64) -> f64 {
     STANDARD_ERRORS * 100.0 * variance.sqrt() + ROUNDING_PERCENT
 }
 
-/// Runs a batch of trials and returns the number of conflicts for each low watermark.
+/// Runs a batch of trials. For each low watermark (alert threshold), returns the number of
+/// conflicts: trials in which the removal proposal omitted some failed process.
 fn conflicts(seed: u64, high: u8, failed: usize) -> [u64; 4] {
     let mut random = Dice::new(seed);
     let mut counts = [0; 4];
@@ -106,8 +109,8 @@ fn conflicts(seed: u64, high: u8, failed: usize) -> [u64; 4] {
 }
 
 /// Returns how many failed processes the first removal proposal contains. Rapid makes that proposal
-/// once some process's alert count has reached the high watermark and no count lies between the low
-/// and the high watermark.
+/// once the number of failure alerts about some process has reached the threshold `high`, and no
+/// process has a number between `low` and `high`.
 fn proposed(alerts: &[usize], failed: usize, low: u8, high: u8) -> usize {
     let mut tallies = vec![0_u8; failed];
     let mut stable = 0;

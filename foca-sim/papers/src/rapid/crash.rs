@@ -20,7 +20,7 @@ struct Outcome {
     views: Views,
     sizes: ViewSizes,
     healthy_down: u64,
-    /// Seconds from the crash to the first and to the last Down event.
+    /// Seconds from the crash to the earliest Down event and to the final Down event.
     first_last: (f64, f64),
 }
 

@@ -25,7 +25,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// How the cluster treats members that repeatedly refute suspicions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Policy {
-    /// Flapping members stay in the cluster, as with the default settings.
+    /// Members that flap between suspect and alive stay in the cluster, as with the default
+    /// settings.
     Kept,
     /// Members that flap between suspect and alive are temporarily kept out of the cluster by
     /// `Detector::damping`, with its default settings.

@@ -13,7 +13,8 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Duration of each partitioned and each healed phase.
+/// Duration of each phase of the experiment, which alternates between a partitioned and a healed
+/// network.
 const PHASE: Duration = Duration::from_secs(20);
 
 /// The result of one run, with the healthy members' views at the end of each phase.

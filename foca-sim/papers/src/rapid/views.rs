@@ -104,8 +104,8 @@ impl ViewSizes {
         }
     }
 
-    /// Returns the time in seconds from which every view had exactly `members` entries until the
-    /// end, or `None` if that does not hold in the final sample.
+    /// Returns the time in seconds after which every view always had exactly `members` entries, or
+    /// `None` if some view has a different size in the final sample.
     pub(super) fn stable_since(&self, members: usize) -> Option<f64> {
         let others = |sizes: &(usize, usize)| *sizes != (members, members);
         let last = self.0.iter().rposition(others);

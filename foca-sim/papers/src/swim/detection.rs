@@ -16,12 +16,12 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Expected number of periods until first detection when all other members are healthy (section
-/// 3.1).
+/// Expected number of protocol periods until a crash is first detected, if all other members are
+/// healthy (section 3.1 of the SWIM paper).
 const PUBLISHED_PERIODS: f64 = E / (E - 1.0);
 
-/// Tolerance for the mean detection time. It equals three standard errors at the smallest number of
-/// runs that is checked.
+/// Tolerance for the mean detection time. It equals three standard errors of that mean in the
+/// smallest experiment whose result is checked.
 const TOLERANCE: Tolerance = Tolerance::Relative(0.03);
 
 /// Group size and periods until first detection, read from the vector graphics of figure 3a. Each
@@ -58,7 +58,8 @@ const FIGURE_3A: [(usize, f64); 29] = [
     (40, 2.116),
 ];
 
-/// Allowed difference from the mean of figure 3a, in standard errors of its 29 runs.
+/// Allowed difference between our mean detection time and the mean of the 29 runs in figure 3a of
+/// the SWIM paper, in standard errors of the paper's mean.
 const FIGURE_3A_STANDARD_ERRORS: f64 = 2.0;
 
 /// The largest group size in the paper.

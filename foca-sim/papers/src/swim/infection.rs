@@ -14,8 +14,8 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Group size and median infection latency in periods, read from the vector graphics of figure 3b.
-/// Each point is a single update.
+/// Group size and the median number of protocol periods until a member learns of an update, read
+/// from the vector graphics of figure 3b of the SWIM paper. Each point is a single update.
 const FIGURE_3B: [(usize, f64); 8] = [
     (6, 1.028),
     (13, 1.265),
@@ -28,7 +28,8 @@ const FIGURE_3B: [(usize, f64); 8] = [
 ];
 
 /// Tolerance against the epidemic model of section 4.1 of the SWIM paper. It is wide because the
-/// model is deterministic, whereas randomness slows an update on average while few members know it.
+/// model is deterministic. In a real run, randomness slows the average update during the early
+/// phase in which few members know it.
 const MODEL_TOLERANCE: Tolerance = Tolerance::Relative(0.25);
 
 /// The percentiles of our runs between which each published point must lie. If the simulation

@@ -39,8 +39,9 @@ const TOLERANCE: Tolerance = Tolerance::Relative(0.01);
 /// gives it to two digits.
 const PUBLISHED_SHARE_BELOW_FIVE: f64 = 0.99;
 
-/// Tolerance for the fraction of periods with fewer than 5 datagrams: the rounding error of the
-/// published fraction, plus 1 % for the error of sampling 40 periods of 28 members.
+/// Tolerance for the fraction of periods in which a member sends fewer than 5 datagrams. It is the
+/// rounding error of the published fraction, plus 1 % for sampling error, because the paper
+/// measured only 40 periods of 28 members.
 const SHARE_TOLERANCE: Tolerance = Tolerance::Absolute(0.015);
 
 /// Number of periods measured in the paper.

@@ -13,9 +13,10 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Group size and suspicion timeout in periods at the ends of the three steps in figure 3c of the
-/// SWIM paper. Sizes 19 and 53 are omitted, because the figure appears to use a logarithm base of
-/// about 2.7, which puts them on a different step than base e does.
+/// Group sizes and their suspicion timeouts in protocol periods, from figure 3c of the SWIM paper.
+/// The timeout rises in three steps, and these are the sizes at both ends of each step. Sizes 19
+/// and 53 are omitted, because the figure appears to use a logarithm base of about 2.7, which puts
+/// them on a different step than base e does.
 const FIGURE_3C: [(usize, f64); 6] = [
     (8, 9.0),
     (18, 9.0),

@@ -17,9 +17,10 @@ pub(crate) const EXPERIMENT: Experiment = Experiment {
     table,
 };
 
-/// Probe list lengths, each with enough passes over the list to hit the longest possible gap
-/// between two probes of one member. That gap occurs when a member is probed first in one pass and
-/// last in the next, which has probability 1/n² for a list of n.
+/// Lengths of the probe list to test, each with a number of passes over the list that is enough to
+/// observe the longest possible gap between two probes of one member. That gap occurs when a member
+/// is probed first in one pass and last in the next, which has probability 1/n² for a list of n
+/// members.
 const LISTS: [(usize, u32); 3] = [(3, 1_000), (7, 4_000), (19, 8_000)];
 
 fn table(run: &Run<'_>) -> Table {
