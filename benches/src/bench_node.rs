@@ -12,8 +12,8 @@ use crate::identity::{BenchIdentity, Id};
 
 /// Maximum datagram size in bytes, which is the default of `foca` 2.0.0.
 pub(crate) const DATAGRAM_BYTES_MAX: usize = 1_400;
-/// How many times each update is gossiped. It is set to the maximum so that the queue of pending
-/// updates does not drain during a benchmark.
+/// Number of times each update is gossiped. It is the highest possible value, so that the queue of
+/// pending updates does not drain during a benchmark.
 pub(crate) const TRANSMISSIONS_MAX: u8 = u8::MAX;
 /// Interval between gossip rounds.
 pub(crate) const GOSSIP_PERIOD: Duration = Duration::from_millis(200);

@@ -15,14 +15,15 @@ use crate::bench_node::{
 };
 use crate::identity::Id;
 
-/// Retransmit multiplier that keeps the update backlog from draining during a benchmark.
+/// Multiplier for the number of times each update is gossiped. It is high enough that the queue of
+/// pending updates does not drain during a benchmark.
 const RETRANSMIT_MULT: u32 = 1_000;
 
 /// A member limit that no benchmark reaches.
 const MEMBERS_MAX: usize = 1 << 20;
 
-/// Number of `Ping`s after which a node with default settings stops piggybacking the update about
-/// itself on its acks.
+/// Number of `Ping`s that a node with default settings must receive before it stops piggybacking
+/// the update about itself on its acks.
 const OWN_UPDATE_PINGS: usize = 64;
 
 /// The default cluster label of `kinship-core`.

@@ -25,14 +25,15 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Interval at which a new node's state is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Duration and polling interval of the cold start benchmark.
+/// Duration and polling interval of the cold start benchmark, in which all members start at once.
 const START_DURATION: Duration = Duration::from_secs(10);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The rate at which members change their metadata.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Changes {
-    /// Each second, 1 % of the members (at least one) change their metadata, in rotation.
+    /// Each second, 1 % of the members (at least one) change their metadata. The members take
+    /// turns.
     Few,
     /// Each second, every member changes its metadata.
     All,
@@ -62,8 +63,8 @@ pub(crate) struct Results {
     pub(crate) suspected: usize,
 }
 
-/// Returns the 99th percentile of `delays`, extended by `missing` samples that count as infinite.
-/// Returns `None` if that percentile is infinite.
+/// Returns the 99th percentile of `delays` and of `missing` further samples that count as
+/// infinitely long. Returns `None` if that percentile is infinite.
 pub(crate) fn percentile_99(mut delays: Vec<Duration>, missing: usize) -> Option<Duration> {
     delays.sort_unstable();
     let all = delays.len() + missing;

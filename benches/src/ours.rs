@@ -13,7 +13,8 @@ use crate::Implementation;
 use crate::bench_node::{self, BenchNode, Decoded, Message, Mode, SendCounter};
 use crate::identity::{BenchIdentity, Id};
 
-/// Virtual time between datagrams, long enough to stay below the reply rate limit.
+/// Virtual time between two datagrams delivered to the node. It is long enough that the node's
+/// responses stay below its rate limit.
 const PACE: Duration = Duration::from_millis(50);
 
 /// Bytes added to the datagram size limit so that a `Wire::Native` datagram holds as many member

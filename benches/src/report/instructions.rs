@@ -9,7 +9,8 @@ use super::{Rows, name};
 use crate::Implementation;
 use crate::workload::{Work, Workload, time};
 
-/// Number of uncounted runs that let all buffers reach their final size.
+/// Number of warm-up runs before instructions are counted, so that all buffers reach their final
+/// size.
 const WARM_UP_RUNS: u64 = 64;
 const COUNTED_RUNS: u64 = 64;
 

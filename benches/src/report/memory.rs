@@ -98,7 +98,8 @@ pub(super) fn heap_section(effort: Effort) -> String {
     table.finish()
 }
 
-/// Number of uncounted runs that let all buffers reach their final size.
+/// Number of warm-up runs before allocations are counted, so that all buffers reach their final
+/// size.
 const WARM_UP_RUNS: u64 = 300;
 const COUNTED_RUNS: u64 = 200;
 
@@ -111,7 +112,7 @@ const ROWS: [Work; 5] = [
     Work::Announce,
 ];
 
-/// Cluster size for the allocation counts. The benchmark case whose addresses are strings uses
+/// Cluster size at which allocations are counted. The benchmark case with string addresses uses
 /// `NAMED_MEMBERS` instead.
 const MEMBERS: usize = 1_000;
 const NAMED_MEMBERS: usize = 10_000;
@@ -120,8 +121,8 @@ const NAMED_MEMBERS: usize = 10_000;
 /// whose addresses are strings.
 const SENDERS: usize = 50;
 
-/// Unavoidable allocations per `Ping` with string addresses: one each to decode the source and
-/// destination.
+/// Number of unavoidable allocations per `Ping` when addresses are strings: one to decode the
+/// source and one to decode the destination.
 const NAMED_IDS: f64 = 2.0;
 
 pub(super) fn allocations_section(effort: Effort, rows: &Rows) -> String {

@@ -9,7 +9,8 @@ use crate::workload::{Workload, time};
 /// implementation has run.
 const BATCH_MIN: Duration = Duration::from_millis(1);
 
-/// If one run of a workload takes at least this long, the warm-up run also counts as a sample.
+/// Run time from which a workload counts as long. For a long workload, the warm-up run also counts
+/// as a timing sample.
 const RUN_LONG: Duration = Duration::from_secs(1);
 
 /// Minimum and maximum number of batches per implementation.

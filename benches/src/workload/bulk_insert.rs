@@ -5,7 +5,8 @@ use crate::Implementation;
 use crate::bench_node::{BenchNode, Mode};
 use crate::identity::{Id, others};
 
-/// Approximate total number of members added by the nodes of one batch.
+/// Approximate total number of members that one batch of benchmark runs adds. It determines how
+/// many fresh nodes are prepared per batch.
 const MEMBERS_PER_BATCH: usize = 4_000;
 
 /// A workload in which each run adds all members to a fresh node, which emits an event for each
@@ -15,7 +16,7 @@ pub(super) struct Bulk<P> {
     add_members: fn(&mut P, &[Id], u32),
     others: Vec<Id>,
     nodes: Vec<P>,
-    /// Number of nodes in the batch that have been used.
+    /// Number of prepared nodes that benchmark runs have already used.
     used: usize,
 }
 

@@ -22,15 +22,15 @@ use crate::kinship::Kinship;
 use crate::ours::Ours;
 use crate::published::Published;
 
-/// Member records per full datagram if incarnations are below 128, so that each record takes ten
-/// bytes.
+/// Number of member records in a full datagram if incarnations are below 128, so that each record
+/// takes ten bytes.
 ///
-/// A few bytes of the datagram stay free, as is typical. If it were exactly full, `foca` 2.0.0
-/// would stop scanning its queue of pending updates early.
+/// A few bytes of the datagram stay free, as is typical. If the datagram were exactly full, `foca`
+/// 2.0.0 would stop scanning its queue of pending updates early.
 const MEMBERS_SHORT: usize = 137;
 
-/// Member records per full datagram if incarnations are 128 or above, so that each record takes
-/// eleven bytes.
+/// Number of member records in a full datagram if incarnations are 128 or above, so that each
+/// record takes eleven bytes.
 const MEMBERS_LONG: usize = 125;
 
 /// An incarnation that encodes to two bytes.
@@ -41,10 +41,10 @@ const INCARNATION_LONG: u32 = 200;
 pub enum Work {
     /// Responds to a `Ping` with an `Ack`, both without updates.
     Ping,
-    /// Responds to a `Ping` that carries 137 already known updates.
+    /// Responds to a `Ping` that is full of updates (137), all of which the node already knows.
     KnownUpdates,
-    /// Responds to a `Ping` that carries 125 new updates, while an update about every member is
-    /// waiting to be gossiped.
+    /// Responds to a `Ping` that is full of new updates (125), while an update about every member
+    /// is waiting to be gossiped.
     AppliedUpdates,
     /// Gossips full datagrams to three random peers, while an update about every member is waiting
     /// to be gossiped.
@@ -186,7 +186,7 @@ pub fn time(workload: &mut dyn Workload, mut runs: u64) -> Duration {
     elapsed
 }
 
-/// A check that every run sends as much traffic as the calibration runs did.
+/// A check that every measured run sends as much traffic as the trial runs during setup did.
 struct TrafficCheck {
     /// Traffic sent before the first measured run.
     before: Traffic,
@@ -196,7 +196,8 @@ struct TrafficCheck {
 }
 
 impl TrafficCheck {
-    /// Calibrates from the traffic sent since `before`, which `tries` runs produced.
+    /// Derives the expected traffic per run from `tries` trial runs, whose traffic is the
+    /// difference between `sent` and `before`.
     fn new(before: Traffic, sent: &SendCounter, tries: u64) -> Self {
         let total = sent.total();
         Self {

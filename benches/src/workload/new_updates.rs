@@ -1,4 +1,5 @@
-//! Workload in which a `Ping` full of new updates gets an `Ack` full of updates.
+//! Workload in which a node receives a `Ping` full of new updates and responds with an `Ack` full
+//! of updates.
 
 use foca_core::Member;
 
@@ -11,7 +12,7 @@ use crate::identity::{Id, others};
 /// Number of requests prepared per batch.
 const REQUESTS: usize = 256;
 
-/// Bounds of the incarnations that encode to two bytes.
+/// Lowest and highest incarnation numbers that encode to two bytes.
 const INCARNATION_MIN: u32 = 128;
 const INCARNATION_MAX: u32 = (1 << 14) - 1;
 

@@ -10,8 +10,8 @@ use crate::identity::{Id, others};
 /// Maximum number of members, spread evenly over the cluster, that take turns sending requests.
 const SENDERS_MAX: usize = 256;
 
-/// Largest cluster size for which the setup checks that the node reads a datagram to its end. In
-/// larger clusters that check is too slow with `foca` 2.0.0.
+/// Largest cluster size for which the benchmark setup checks that the node processes a whole
+/// datagram. In larger clusters that check is too slow with `foca` 2.0.0.
 const CHECKED_MEMBERS_MAX: usize = 1_000;
 
 pub(super) const PING: Message = Message::Ping { number: 7 };
@@ -85,7 +85,7 @@ pub(super) struct Exchange<P> {
     node: P,
     requests: Vec<Vec<u8>>,
     next: usize,
-    /// The node's change counter before the first run.
+    /// The node's count of changes to its member list, taken before the first run.
     changes: u64,
     traffic_check: TrafficCheck,
 }

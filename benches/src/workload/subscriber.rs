@@ -16,7 +16,8 @@ use crate::identity::{Id, others};
 /// Number of datagrams prepared per batch.
 const DATAGRAMS: usize = 256;
 
-/// A workload in which each run delivers the news of one peer's restart to a running node.
+/// A workload in which each run delivers a datagram that tells a running node of one peer's
+/// restart.
 pub struct WatchedNode {
     members: Vec<Id>,
     /// Index of the most recently restarted peer.
