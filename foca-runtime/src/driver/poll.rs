@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Instant, Unsent};
+use foca_core::{Broadcasts, Codec, Instant, Reject, Unsent};
 
 use crate::driver::shared::Shared;
 use crate::io::send_grace::SendGrace;
@@ -55,6 +55,8 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     /// Datagrams received since timers were last handled. Nonzero only if the driver had to yield
     /// before the socket was empty.
     read_before: usize,
+    /// The node's `datagrams_old` counter after the previous datagram.
+    datagrams_old: u64,
     /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
     /// The probe period that was in effect when the timer was most recently set.
@@ -101,6 +103,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             send_grace: SendGrace::default(),
             receive_resume_at: None,
             read_before: 0,
+            datagrams_old: 0,
             lookup: Lookup::new(resolver),
         }
     }
@@ -205,8 +208,15 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
                 .handle_authenticated_datagram(now, from, datagram),
             false => state.node.handle_datagram_from(now, from, datagram),
         };
+        let datagrams_old = state.node.stats().datagrams_old;
         drop(state);
-        self.io.handle_verdict(verdict);
+        // The node accepts an old datagram any number of times, to correct its sender's clock. It
+        // must not vouch for a connection, because anyone may have recorded it.
+        let is_old = std::mem::replace(&mut self.datagrams_old, datagrams_old) < datagrams_old;
+        self.io.handle_verdict(match is_old {
+            true => Err(Reject::Replayed),
+            false => verdict,
+        });
     }
 
     /// Drains ICMP errors. Runs after sending, because a nearby host replies almost immediately.

@@ -111,7 +111,7 @@ pub trait Transport {
     ///
     /// `Ok` means that the datagram was valid for this cluster and its secret, not that its sender
     /// is a member. Members also cause occasional rejections, such as [`Reject::NotForMe`] after a
-    /// restart.
+    /// restart. A sealed datagram that is too old to check for replay is [`Reject::Replayed`].
     fn handle_verdict(&mut self, _now: Instant, _verdict: Result<(), Reject>) {}
 
     /// Returns when [`handle_deadline`](Self::handle_deadline) is next due. The driver asks again

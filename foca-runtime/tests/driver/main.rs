@@ -32,5 +32,6 @@ mod socket_errors;
 mod stalled_process;
 mod tcp;
 mod termination;
+mod verdicts;
 mod watching;
 mod yielding;
