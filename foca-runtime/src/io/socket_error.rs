@@ -13,7 +13,7 @@ pub enum SocketError {
     Denied,
     /// Interrupted by a signal.
     Interrupted,
-    /// The system has no buffer space left.
+    /// The system has no buffer space or file descriptor left.
     NoBuffers,
     /// Any other error.
     Other,
@@ -166,7 +166,7 @@ const FATAL_CODES: [i32; 0] = [];
 #[cfg(unix)]
 const fn classify_code(code: i32) -> Option<SocketError> {
     match code {
-        libc::ENOBUFS => Some(SocketError::NoBuffers),
+        libc::EMFILE | libc::ENFILE | libc::ENOBUFS => Some(SocketError::NoBuffers),
         libc::EMSGSIZE => Some(SocketError::TooLong),
         // ICMP "host unknown", "source route failed" and "parameter problem".
         libc::EHOSTDOWN | libc::EOPNOTSUPP | libc::EPROTO => Some(SocketError::Unreachable),
@@ -181,12 +181,13 @@ const fn classify_code(code: i32) -> Option<SocketError> {
 /// Classifies the OS error codes that have no `ErrorKind`.
 #[cfg(windows)]
 const fn classify_code(code: i32) -> Option<SocketError> {
+    const WSAEMFILE: i32 = 10_024;
     const WSAEMSGSIZE: i32 = 10_040;
     const WSAENETRESET: i32 = 10_052;
     const WSAENOBUFS: i32 = 10_055;
     const WSAEHOSTDOWN: i32 = 10_064;
     match code {
-        WSAENOBUFS => Some(SocketError::NoBuffers),
+        WSAEMFILE | WSAENOBUFS => Some(SocketError::NoBuffers),
         WSAEMSGSIZE => Some(SocketError::TooLong),
         WSAENETRESET => Some(SocketError::Reset),
         WSAEHOSTDOWN => Some(SocketError::Unreachable),
@@ -259,6 +260,8 @@ mod tests {
             (11, SocketError::WouldBlock),   // EAGAIN
             (12, SocketError::NoBuffers),    // ENOMEM
             (13, SocketError::Denied),       // EACCES
+            (23, SocketError::NoBuffers),    // ENFILE
+            (24, SocketError::NoBuffers),    // EMFILE
             (90, SocketError::TooLong),      // EMSGSIZE
             (99, SocketError::Unreachable),  // EADDRNOTAVAIL
             (100, SocketError::Unreachable), // ENETDOWN
