@@ -26,6 +26,7 @@ pub(super) enum Series {
     Idle,
     OutOfFiles,
     ClosedByPeer,
+    ReconnectsExhausted,
     QueueFull,
     WaitingFull,
     Undelivered,
@@ -76,6 +77,7 @@ const FAMILIES: [Family; 5] = [
             "idle",
             "out_of_files",
             "peer",
+            "reconnects_max",
         ],
     },
     Family {

@@ -1,7 +1,9 @@
 //! Accepted connections, from which datagrams are read.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::task::{Poll, ready};
 
@@ -24,6 +26,8 @@ pub(super) struct Inbound<S> {
     connections: Vec<Connection<S>>,
     /// How many of `connections` are unverified.
     unverified: usize,
+    /// The same count for each source that has any.
+    unverified_by_source: BTreeMap<IpAddr, usize>,
     listener: Signal,
     accept_resumes_at: Option<Instant>,
     /// Calls to accept since `poll_recv` last returned `Pending`.
@@ -83,6 +87,7 @@ impl<S: Stream> Inbound<S> {
         Self {
             connections: Vec::new(),
             unverified: 0,
+            unverified_by_source: BTreeMap::new(),
             listener: task.signal(),
             accept_resumes_at: None,
             accepts: 0,
@@ -117,9 +122,14 @@ impl<S: Stream> Inbound<S> {
                 return Poll::Ready(received);
             }
             self.turn = 0;
+            if let Some(index) = self.excess_unverified() {
+                self.close(index, Series::UnverifiedEvicted);
+            }
             if self.accepts == ACCEPTS_PER_POLL_MAX {
                 self.counters.count(Series::AcceptYielded);
-                self.task.wake();
+                // A due deadline keeps the driver busy, so it soon yields to the reactor. Waking the
+                // task instead would let tokio put off the reactor, and with it every dial.
+                self.wake_by(now);
                 break;
             }
             if self.accept_resumes_at.is_none() && self.listener.take() {
@@ -157,9 +167,6 @@ impl<S: Stream> Inbound<S> {
     /// Accepts one connection. It never waits for room, because members' dials would then queue up
     /// behind idle connections.
     fn accept(&mut self, network: &mut impl Network<Stream = S>, now: Instant) {
-        if let Some(index) = self.excess_unverified() {
-            self.close(index, Series::UnverifiedEvicted);
-        }
         let Poll::Ready(accepted) = network.poll_accept(&mut self.listener.context()) else {
             return;
         };
@@ -179,10 +186,11 @@ impl<S: Stream> Inbound<S> {
             expires_at: now + VERIFY_TIMEOUT,
         });
         self.unverified += 1;
+        *self.unverified_by_source.entry(from.ip()).or_default() += 1;
         self.update_gauges();
         self.wake_by(now + VERIFY_TIMEOUT);
         if let Some(index) = self.excess_unverified() {
-            // It is read once more before the listener's next turn evicts it.
+            // It is read once more before it is evicted.
             self.connections[index].signal.set();
         }
     }
@@ -190,18 +198,19 @@ impl<S: Stream> Inbound<S> {
     fn handle_accept_error(&mut self, now: Instant, error: &io::Error) {
         tracing::debug!(%error, "accepting a connection failed");
         self.counters.count(Series::AcceptFailed);
+        // The last unverified connection stays. It may be a joining member, and Linux reports the
+        // error even if no connection is waiting.
         let is_cured = error.kind() == io::ErrorKind::ConnectionAborted
-            || (is_out_of_files(error) && self.release_file());
+            || (is_out_of_files(error) && self.unverified > 1 && self.release_file());
         if !is_cured {
             self.accept_resumes_at = Some(now + ACCEPT_PAUSE);
             self.wake_by(now + ACCEPT_PAUSE);
         }
     }
 
-    /// Closes a connection to free its file descriptor. Returns whether there was one to close.
+    /// Closes an unverified connection to free its file descriptor. Returns whether there was one.
     pub(super) fn release_file(&mut self) -> bool {
-        // The newest unverified connection stays, because it may be a joining member.
-        let victim = self.oldest(self.unverified < 2);
+        let victim = self.unverified_victim();
         if let Some(index) = victim {
             self.close(index, Series::OutOfFiles);
         }
@@ -221,10 +230,11 @@ impl<S: Stream> Inbound<S> {
         }
         if is_valid {
             connection.is_verified = true;
-            self.unverified -= 1;
+            let source = connection.from.ip();
+            self.uncount_unverified(source);
             self.update_gauges();
             if self.connections.len() - self.unverified > self.limits.inbound_max
-                && let Some(index) = self.oldest(true)
+                && let Some(index) = self.oldest_verified()
             {
                 self.close(index, Series::InboundEvicted);
             }
@@ -260,24 +270,45 @@ impl<S: Stream> Inbound<S> {
         self.deadline = Some(self.deadline.map_or(at, |deadline| deadline.min(at)));
     }
 
-    /// Returns the unverified connection that must make room for the next one, if any.
+    /// Returns the unverified connection to evict, if there are too many.
     fn excess_unverified(&self) -> Option<usize> {
-        (self.unverified >= self.limits.unverified_max).then(|| self.oldest(false))?
+        (self.unverified > self.limits.unverified_max).then(|| self.unverified_victim())?
     }
 
-    /// Returns the verified or unverified connection that expires first.
-    fn oldest(&self, is_verified: bool) -> Option<usize> {
+    /// Returns the oldest unverified connection of the source that has the most, so that a flood
+    /// from one host displaces only its own connections.
+    fn unverified_victim(&self) -> Option<usize> {
+        let connections = self.connections.iter().enumerate();
+        connections
+            .filter(|(_, connection)| !connection.is_verified)
+            .min_by_key(|(_, connection)| {
+                Reverse(self.unverified_by_source.get(&connection.from.ip()))
+            })
+            .map(|(index, _)| index)
+    }
+
+    fn uncount_unverified(&mut self, source: IpAddr) {
+        self.unverified -= 1;
+        if let Some(count @ 2..) = self.unverified_by_source.remove(&source) {
+            self.unverified_by_source.insert(source, count - 1);
+        }
+    }
+
+    /// Returns the verified connection that expires first.
+    fn oldest_verified(&self) -> Option<usize> {
         (0..self.connections.len())
-            .filter(|index| self.connections[*index].is_verified == is_verified)
+            .filter(|index| self.connections[*index].is_verified)
             .min_by_key(|index| self.connections[*index].expires_at)
     }
 
     fn close(&mut self, index: usize, reason: Series) {
-        // Keeps the order, which decides between connections of the same age.
+        // Keeps the order of arrival, which decides what is evicted.
         let connection = self.connections.remove(index);
         self.turn -= usize::from(index < self.turn);
         self.judged = None;
-        self.unverified -= usize::from(!connection.is_verified);
+        if !connection.is_verified {
+            self.uncount_unverified(connection.from.ip());
+        }
         self.counters.count(reason);
         self.update_gauges();
     }

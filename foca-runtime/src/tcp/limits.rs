@@ -44,8 +44,10 @@ pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Connection and queue limits of a [`Tcp`](crate::tcp::Tcp) transport.
 ///
-/// By default the sockets take at most two thirds of the process's file descriptors. On Linux and
-/// macOS the three connection limits shrink in proportion if `RLIMIT_NOFILE` is below 960.
+/// By default one transport takes at most two thirds of the process's file descriptors: on Linux
+/// and macOS the three connection limits shrink in proportion if `RLIMIT_NOFILE` is below 960. For
+/// several nodes in one process, pass each one's share to [`for_open_files`](Self::for_open_files).
+/// A limit of 0 is treated as 1.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Limits {
@@ -54,8 +56,9 @@ pub struct Limits {
     /// Accepted connections that have delivered a valid datagram. The least recently used is
     /// evicted. 256 by default.
     pub inbound_max: usize,
-    /// Accepted connections that have not. The oldest is evicted, so they never displace a member's
-    /// connection. 128 by default.
+    /// Accepted connections that have not. The oldest from the IP address that has the most is
+    /// evicted. A member's new connection is among them until its first datagram arrives. 128 by
+    /// default.
     pub unverified_max: usize,
     /// Datagrams queued for one connection. Further ones are dropped. 32 by default.
     pub queue_max: usize,
@@ -76,6 +79,16 @@ impl Limits {
             unverified_max: share,
             queue_max: 32,
             waiting_max: 2_048,
+        }
+    }
+
+    pub(super) fn at_least_one(self) -> Self {
+        Self {
+            outbound_max: self.outbound_max.max(1),
+            inbound_max: self.inbound_max.max(1),
+            unverified_max: self.unverified_max.max(1),
+            queue_max: self.queue_max.max(1),
+            waiting_max: self.waiting_max.max(1),
         }
     }
 }

@@ -160,7 +160,11 @@ impl<S: Stream> Outbound<S> {
                 return self.fail_dial(index, error);
             }
             if peer.queue.is_empty() || peer.reconnects == RECONNECTS_MAX {
-                self.close(index, Series::ClosedByPeer);
+                let reason = match peer.queue.is_empty() {
+                    true => Series::ClosedByPeer,
+                    false => Series::ReconnectsExhausted,
+                };
+                self.close(index, reason);
                 return Ok(());
             }
             peer.reconnects += 1;
@@ -180,7 +184,7 @@ impl<S: Stream> Outbound<S> {
     fn fail_dial(&mut self, index: usize, error: io::Error) -> io::Result<()> {
         let peer = &mut self.peers[index];
         let to = peer.addr;
-        tracing::trace!(%error, %to, "dialling failed");
+        tracing::debug!(%error, %to, "dialling failed");
         if error.kind() != io::ErrorKind::ConnectionRefused {
             self.close(index, Series::DialFailed);
             return Err(error);

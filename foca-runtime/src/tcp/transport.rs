@@ -29,6 +29,7 @@ pub struct Tcp<N: Network> {
 impl<N: Network> Tcp<N> {
     /// Creates a transport on a listener.
     pub fn new(network: N, limits: Limits) -> Self {
+        let limits = limits.at_least_one();
         let task = Task::default();
         let counters = Arc::<Counters>::default();
         Self {
@@ -41,8 +42,8 @@ impl<N: Network> Tcp<N> {
     }
 }
 
-/// Returns a dial function that takes a file descriptor from `inbound` if none is left, so that
-/// idle connections cannot keep the node from responding.
+/// Returns a dial function that closes an unverified connection if no file descriptor is left, so
+/// that idle connections cannot keep the node from responding.
 fn dialler<N: Network>(
     network: &mut N,
     inbound: &mut Inbound<N::Stream>,

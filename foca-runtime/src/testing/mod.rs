@@ -10,6 +10,9 @@
 //! Each scenario binds loopback addresses through the shell, which need not use UDP, and takes at
 //! most a few seconds. If a condition does not hold within the [`PATIENCE`] timeout, the
 //! scenario panics and names it.
+//!
+//! The scenarios identify nodes by socket address. To test a transport with another address type,
+//! wrap it in one that translates between the two through a table that the shell fills in `bind`.
 
 mod broadcast_log;
 mod icmp;

@@ -2,7 +2,9 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::task::{Context, Poll, Waker};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use foca_runtime::io::{Instant, Transport as _};
@@ -186,6 +188,7 @@ fn listener_that_closes_every_connection_causes_no_loop() {
         a.poll();
     }
     assert_eq!(a.metric("opened_total", "dial"), 1 + tcp::RECONNECTS_MAX);
+    assert_eq!(a.metric("closed_total", "reconnects_max"), 1);
     assert_eq!(a.metric("dropped_total", "no_connection"), 1);
 }
 
@@ -325,6 +328,97 @@ fn flood_of_connections_displaces_no_member_and_stops_no_newcomer() {
         a.poll();
         b.poll();
         assert_eq!(b.received, [b"challenge"]);
+    }
+}
+
+#[test]
+fn flood_from_one_host_spares_a_member_whose_first_datagram_is_late() {
+    for files_max in [None, Some(4)] {
+        let mut a = Host::new();
+        a.streams.host(addr(0), |host| host.files_max = files_max);
+        let mut other_host = a.streams.listen(([10, 0, 0, 2], 1).into());
+        let mut member = other_host.dial(addr(0)).expect("a dial");
+        let flood: Vec<_> = (0..100).map(|_| a.connect(b"")).collect();
+        a.poll();
+        assert!(flood[0].is_closed() && !member.is_closed());
+        write(&mut member, VALID);
+        a.poll();
+        assert_eq!(a.received, [b"ok"]);
+    }
+}
+
+/// The driver yields to the reactor, which completes dials, only if it is busy. A task that wakes
+/// itself looks idle to it.
+#[test]
+fn burst_of_connections_keeps_the_driver_busy_without_waking_it() {
+    struct Woken(AtomicBool);
+
+    impl Wake for Woken {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, Ordering::Relaxed);
+        }
+    }
+
+    let mut limits = Limits::for_open_files(30);
+    // An evicted in-memory stream would wake its reader.
+    limits.unverified_max = usize::MAX;
+    let mut a = Host::at(&Streams::default(), 0, limits);
+    let burst = tcp::ACCEPTS_PER_POLL_MAX + 1;
+    let _flood: Vec<_> = (0..burst).map(|_| a.connect(b"")).collect();
+    let woken = Arc::new(Woken(AtomicBool::new(false)));
+    let waker = Waker::from(Arc::clone(&woken));
+    let cx = &mut Context::from_waker(&waker);
+    assert!(a.tcp.poll_recv(cx, a.now, &mut []).is_pending());
+    assert!(!woken.0.load(Ordering::Relaxed));
+    assert_eq!(a.tcp.deadline(), Some(a.now));
+    a.run(Duration::ZERO);
+    assert_eq!(a.metric("opened_total", "accept"), burst);
+}
+
+#[test]
+fn limits_of_zero_leave_room_for_one() {
+    let mut limits = Limits::for_open_files(30);
+    limits.outbound_max = 0;
+    limits.inbound_max = 0;
+    limits.unverified_max = 0;
+    limits.queue_max = 0;
+    limits.waiting_max = 0;
+    let streams = Streams::default();
+    let [mut a, mut b] = [0, 1].map(|n| Host::at(&streams, n, limits));
+    a.send(b"ping", 1);
+    // The connection is accepted before anything is written to it.
+    b.poll();
+    a.poll();
+    b.poll();
+    assert_eq!(b.received, [b"ping"]);
+    assert_eq!(b.metric("connections", "inbound"), 1);
+    assert_eq!(a.metric("opened_total", "dial"), 1);
+}
+
+#[test]
+fn lack_of_files_closes_no_verified_connection() {
+    let mut a = Host::new();
+    let mut peers = [1, 2, 3].map(|n| a.peer(n));
+    let member = a.connect(VALID);
+    let idle = a.connect(b"");
+    a.send(b"ping", 1);
+    a.poll();
+    a.streams.host(addr(0), |host| host.files_max = Some(3));
+    a.run(10 * tcp::ACCEPT_PAUSE);
+    a.now = a.now + tcp::SWEEP_INTERVAL;
+    a.poll();
+    assert!(!member.is_closed() && !idle.is_closed());
+
+    // The first dial displaces the unverified connection, and the second an idle dialled one.
+    a.send(b"ping", 2);
+    assert!(idle.is_closed());
+    a.send(b"ping", 3);
+    a.poll();
+    assert!(!member.is_closed());
+    assert_eq!(a.metric("closed_total", "out_of_files"), 2);
+    for peer in &mut peers {
+        peer.poll();
+        assert_eq!(peer.received, [b"ping"]);
     }
 }
 
