@@ -60,12 +60,20 @@ impl Member {
     /// Runs one round of the driver, if one is due. Returns whether it was.
     fn step(&mut self, now: Instant, buf: &mut [u8]) -> bool {
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
-        if !self.woken.0.swap(false, Ordering::Relaxed) && !is_due(self.due) {
+        let is_woken = self.woken.0.swap(false, Ordering::Relaxed);
+        if !is_woken && !is_due(self.due) {
             return false;
         }
         let waker = Waker::from(Arc::clone(&self.woken));
         let cx = &mut Context::from_waker(&waker);
-        while let Poll::Ready(Ok((len, _))) = self.tcp.poll_recv(cx, now, buf) {
+        let is_expired = is_due(self.tcp.deadline());
+        if is_expired {
+            self.tcp.handle_deadline(cx, now);
+        }
+        // In-memory streams always wake their reader, so a timer of the node needs no sweep.
+        while (is_woken || is_expired)
+            && let Poll::Ready(Ok((len, _))) = self.tcp.poll_recv(cx, now, buf)
+        {
             let verdict = self.node.handle_datagram(now, &buf[..len]);
             self.tcp.handle_verdict(now, verdict);
         }
@@ -77,9 +85,6 @@ impl Member {
             assert!(matches!(sent, Poll::Ready(Ok(()))), "{sent:?}");
         }
         assert!(self.tcp.poll_refused(cx, now, buf).is_pending());
-        if is_due(self.tcp.deadline()) {
-            self.tcp.handle_deadline(cx, now);
-        }
         while let Some(event) = self.node.poll_event() {
             assert!(!matches!(event, Event::MemberDown(_)), "{event:?}");
         }
@@ -128,6 +133,7 @@ fn connections_stay_bounded_among_a_thousand_members() {
         members.iter().map(|member| member.metric("dropped")).sum()
     };
     let dropped_joining = dropped(&members);
+    assert!(dropped_joining < usize::from(MEMBERS), "{dropped_joining}");
     assert_eq!(members[0].metric("dropped"), 0);
     let is_complete = |member: &Member| member.node.members().len() + 1 == usize::from(MEMBERS);
     let mut seconds = 1;
