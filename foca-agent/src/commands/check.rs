@@ -29,6 +29,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     warn_if_not_local(addresses.bind_addr());
     if let Some(text) = &options.http {
         let addr = http::parse_addr(text, addresses.bind_addr()).map_err(locate)?;
+        http::check_port(addr, addresses.bind_addr(), options.transport)?;
         warn_if_not_local(addr);
         http::warn_if_public(addr);
     }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::thread;
 
 use foca_http::{Limits, StatusService, serve};
+use foca_runtime_tokio::Transports;
 use tokio::runtime::Builder;
 use tracing::{info, warn};
 
@@ -32,6 +33,7 @@ impl HttpServer {
             return Ok(None);
         };
         let addr = parse_addr(text, gossip)?;
+        check_port(addr, gossip, options.transport)?;
         let bound = TcpListener::bind(addr).and_then(|listener| {
             listener.set_nonblocking(true)?;
             let addr = listener.local_addr()?;
@@ -90,6 +92,22 @@ pub(crate) fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, F
     address::parse("--http", text)
 }
 
+/// Fails if the TCP transport listens at the HTTP address.
+pub(crate) fn check_port(
+    addr: SocketAddr,
+    gossip: SocketAddr,
+    transports: Transports,
+) -> Result<(), Failure> {
+    let has_wildcard = addr.ip().is_unspecified() || gossip.ip().is_unspecified();
+    let overlaps = addr.ip() == gossip.ip() || (has_wildcard && addr.is_ipv4() == gossip.is_ipv4());
+    if transports != Transports::Udp && overlaps && addr.port() == gossip.port() && addr.port() != 0
+    {
+        let error = io::Error::other("--http needs another port than the TCP transport");
+        return Err(Failure::Bind { addr, error });
+    }
+    Ok(())
+}
+
 pub(crate) fn warn_if_public(addr: SocketAddr) {
     if !addr.ip().is_loopback() {
         warn!(
@@ -101,6 +119,21 @@ pub(crate) fn warn_if_public(addr: SocketAddr) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn port_is_shared_only_with_udp() {
+        for (http, gossip, transports, is_ok) in [
+            ("127.0.0.1:1", "127.0.0.1:1", Transports::Udp, true),
+            ("127.0.0.1:1", "127.0.0.1:1", Transports::UdpTcp, false),
+            ("127.0.0.1:1", "0.0.0.0:1", Transports::Tcp, false),
+            ("127.0.0.1:1", "127.0.0.2:1", Transports::Tcp, true),
+            ("127.0.0.1:1", "127.0.0.1:2", Transports::Tcp, true),
+            ("127.0.0.1:0", "127.0.0.1:0", Transports::Tcp, true),
+        ] {
+            let checked = check_port(http.parse().unwrap(), gossip.parse().unwrap(), transports);
+            assert_eq!(checked.is_ok(), is_ok, "{http} {gossip}");
+        }
+    }
 
     fn parse(text: &str, gossip: &str) -> Result<String, Failure> {
         parse_addr(text, gossip.parse().expect(gossip)).map(|addr| addr.to_string())
