@@ -127,8 +127,8 @@ impl<S: Stream> Inbound<S> {
             }
             if self.accepts == ACCEPTS_PER_POLL_MAX {
                 self.counters.count(Series::AcceptYielded);
-                // A due deadline keeps the driver busy, so it soon yields to the reactor. Waking the
-                // task instead would let tokio put off the reactor, and with it every dial.
+                // A due deadline keeps the driver busy, so it soon yields to the reactor. Waking
+                // the task instead would let tokio put off the reactor, and with it every dial.
                 self.wake_by(now);
                 break;
             }
