@@ -25,13 +25,10 @@ pub(crate) struct Directory {
 impl Directory {
     /// Returns the directories that an agent tries, in order of preference.
     pub(crate) fn for_agent() -> Vec<Self> {
-        if let Some(directory) = Self::from_systemd() {
-            return vec![directory];
-        }
-        let preferred = match geteuid().is_root() {
+        let preferred = Self::from_systemd().or_else(|| match geteuid().is_root() {
             true => Some(Self::trusted(SYSTEM_DIRECTORY)),
             false => Self::from_login_manager(),
-        };
+        });
         preferred.into_iter().chain(Self::temporary()).collect()
     }
 

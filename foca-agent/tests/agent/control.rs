@@ -227,19 +227,9 @@ fn agents_on_the_same_port_get_separate_sockets() {
 }
 
 #[test]
-fn only_an_explicit_socket_failure_is_fatal() {
+fn explicit_socket_failure_is_fatal() {
     let directory = directory("no-control");
     let missing = directory.join("missing/folder");
-    let mut run = command(&["run", "127.0.0.1:0"]);
-    run.env("RUNTIME_DIRECTORY", &missing);
-    let agent = Agent::spawn(run, directory.join("a"));
-    let has_warned = |agent: &Agent| {
-        agent
-            .log()
-            .iter()
-            .any(|line| line.contains("no control socket"))
-    };
-    assert!(has_warned(&agent), "{:?}", agent.log());
     let named = missing.join("socket");
     let output = run_to_completion(TIMEOUT, {
         let mut run = command(&["run", "127.0.0.1:0", "--control"]);

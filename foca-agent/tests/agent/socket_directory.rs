@@ -60,6 +60,24 @@ fn clients_find_the_private_directory() {
 }
 
 #[test]
+fn unwritable_runtime_directory_is_skipped() {
+    if !is_isolated("socket_directory::unwritable_runtime_directory_is_skipped") {
+        return;
+    }
+    restrict_file_system();
+    // As in the image, when it runs as another user.
+    run("mkdir -m 755 /tmp/runtime");
+    let in_image = |line| {
+        let mut command = command(USER, line);
+        command.env("RUNTIME_DIRECTORY", "/tmp/runtime");
+        command
+    };
+    let _agent = Agent::spawn(in_image("run 127.0.0.1:0 --name other"), "/tmp/a".into());
+    let (code, members) = output(in_image("members"));
+    assert!(code == Some(0) && members.contains("other"), "{members}");
+}
+
+#[test]
 fn directory_of_another_user_is_not_used() {
     if !is_isolated("socket_directory::directory_of_another_user_is_not_used") {
         return;
@@ -78,6 +96,7 @@ fn directory_of_another_user_is_not_used() {
     assert!(log.contains("no control socket"), "{log}");
     let agent = Agent::spawn(command(USER, "run 127.0.0.1:0"), "/tmp/a".into());
     agent.wait_for_line("it belongs to user 0; set a socket path with --control PATH");
+    assert!(agent.log().join("\n").contains("no control socket"));
 
     let with_tmpdir = |line| {
         let mut command = command(USER, line);
