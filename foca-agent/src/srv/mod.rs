@@ -2,12 +2,14 @@
 
 mod client;
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use foca_runtime_tokio::limits::ADDRS_PER_NAME_MAX;
-use tracing::debug;
+use tracing::warn;
 
 use crate::Failure;
 use crate::srv::client::{Client, Record};
@@ -48,14 +50,14 @@ fn is_valid_name(name: &str) -> bool {
 /// Resolves a seed, which is an SRV name or `HOST:PORT`. Blocks.
 pub(crate) fn resolve(seed: &str) -> io::Result<Vec<SocketAddr>> {
     match seed.strip_prefix(PREFIX) {
-        Some(name) => resolve_targets(Client::from_system()?.lookup(name)?),
+        Some(name) => resolve_targets(seed, Client::from_system()?.lookup(name)?),
         None => Ok(seed.to_socket_addrs()?.collect()),
     }
 }
 
 /// Returns the addresses of all targets that resolve. Priority only decides which targets are
 /// skipped in a long list, because a member contacts all of its seeds.
-fn resolve_targets(mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
+fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
     records.retain(|record| record.target != "." && record.port != 0);
     records.sort_by_key(|record| record.priority);
     let start = Instant::now();
@@ -63,7 +65,7 @@ fn resolve_targets(mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
     let mut problem = "its SRV records say that the service is not available".to_owned();
     for (index, Record { target, port, .. }) in records.iter().enumerate() {
         if index == ADDRS_PER_NAME_MAX || start.elapsed() > TARGETS_TIME_MAX {
-            debug!("skipped {} SRV targets", records.len() - index);
+            warn_skipped(seed, index, records.len());
             break;
         }
         match (target.as_str(), *port).to_socket_addrs() {
@@ -74,5 +76,17 @@ fn resolve_targets(mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
     match addrs.is_empty() {
         true => Err(io::Error::new(ErrorKind::NotFound, problem)),
         false => Ok(addrs),
+    }
+}
+
+/// Warns once per seed, because lookups repeat for as long as the agent runs.
+fn warn_skipped(seed: &str, used: usize, total: usize) {
+    static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
+    if warned.insert(seed.to_owned()) {
+        warn!(
+            "{seed}: using {used} of {total} SRV targets, because a lookup is limited to \
+             {ADDRS_PER_NAME_MAX} targets and {TARGETS_TIME_MAX:?}"
+        );
     }
 }

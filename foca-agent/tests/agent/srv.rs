@@ -162,6 +162,30 @@ fn records_can_appear_late_and_change() {
 }
 
 #[test]
+fn skipped_targets_cause_one_warning() {
+    if !is_isolated("srv::skipped_targets_cause_one_warning") {
+        return;
+    }
+    let directory = directory("srv-limit");
+    run("ip addr add 10.1.0.5/32 dev lo");
+    replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    serve_udp("127.0.0.1", |query| {
+        let mut response = respond(query, &[]);
+        response.set_flags(PacketFlag::TRUNCATION);
+        vec![encode(&response)]
+    });
+    let records = Vec::from_iter((8000..8070).map(|port| ("seed.test", port)));
+    serve_tcp("127.0.0.1", records.leak());
+    let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
+    // The joiner looks the name up twice: to detect its address, and to join.
+    let joiner = agent(&format!("0.0.0.0 -a dnssrv+{SERVICE}"));
+    let joiner = Agent::spawn(joiner, directory.join("joiner"));
+    joiner.wait_for_file(&[seed.addr, ([10, 1, 0, 5], 7946).into()]);
+    let log = joiner.log().join("\n");
+    assert_eq!(log.matches("using 64 of 70 SRV").count(), 1, "{log}");
+}
+
+#[test]
 fn lookup_errors_name_their_cause() {
     if !is_isolated("srv::lookup_errors_name_their_cause") {
         return;
