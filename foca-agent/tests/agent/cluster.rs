@@ -67,8 +67,12 @@ fn crash_and_graceful_leave_are_distinguished() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn peers_use_the_advertised_address() {
+    if !crate::namespace::is_isolated("cluster::peers_use_the_advertised_address") {
+        return;
+    }
     let directory = directory("identity");
     let a = Agent::start(
         &directory,
@@ -169,8 +173,12 @@ fn unresponsive_seeds_are_logged() {
     });
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn reachable_agent_warns_without_a_cluster_name() {
+    if !crate::namespace::is_isolated("cluster::reachable_agent_warns_without_a_cluster_name") {
+        return;
+    }
     let directory = directory("unnamed");
     let warnings = |bind_addr: &str, extra_args: &[&str]| {
         let agent = Agent::start(&directory, "a", bind_addr, extra_args);

@@ -16,6 +16,13 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval at which conditions are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The environment variable that marks a test process inside its own network namespace.
+pub(crate) const INSIDE: &str = "FOCA_TEST_IS_ISOLATED";
+
+pub(crate) fn is_in_namespace() -> bool {
+    env::var_os(INSIDE).is_some()
+}
+
 /// Returns a command for the agent binary with a clean environment.
 pub(crate) fn command(arguments: &[&str]) -> Command {
     reset_sighup_for_children();
@@ -223,6 +230,11 @@ impl Agent {
         bind_addr: &str,
         extra_args: &[&str],
     ) -> Self {
+        let is_private = |addr: SocketAddr| addr.ip().is_loopback() && addr.port() != 7946;
+        assert!(
+            is_in_namespace() || bind_addr.parse().is_ok_and(is_private),
+            "{bind_addr} needs a network namespace"
+        );
         let mut command = command(&["run", bind_addr]);
         command.args(extra_args);
         Self::spawn(command, directory.join(name))

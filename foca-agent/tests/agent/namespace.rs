@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::{TIMEOUT, check_tool, run_to_completion};
+use crate::harness::{INSIDE, TIMEOUT, check_tool, is_in_namespace, run_to_completion};
 
 /// Timeout of a whole test inside a namespace.
 const TEST_TIMEOUT: Duration = Duration::from_secs(180);
@@ -21,9 +21,6 @@ const UNSHARE: [&str; 7] = [
     "--mount-proc",
 ];
 
-/// The environment variable that marks the test process inside the namespace.
-const INSIDE: &str = "FOCA_TEST_IS_ISOLATED";
-
 /// The environment variable that makes missing namespace support a failure instead of a skip.
 const REQUIRED: &str = "FOCA_TEST_NAMESPACES";
 
@@ -32,7 +29,7 @@ const REQUIRED: &str = "FOCA_TEST_NAMESPACES";
 /// Returns `true` in the inner process, which must run the test body. The outer process gets
 /// `false` once the inner one has passed, or if the test is skipped.
 pub(crate) fn is_isolated(name: &str) -> bool {
-    if env::var_os(INSIDE).is_some() {
+    if is_in_namespace() {
         run("ip link set lo up");
         return true;
     }

@@ -1,11 +1,9 @@
 //! `--transport`: gossip over TCP, and the switch between transports.
 
 use std::fs;
-use std::io::Write as _;
-use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 
-use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion, wait_until};
+use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
 use crate::http::get;
 
 /// Creates a directory with the file `secret`.
@@ -30,6 +28,7 @@ fn metric(agent: &Agent, series: &str) -> u64 {
     value.expect(series).trim().parse().expect("a count")
 }
 
+#[cfg(target_os = "linux")]
 fn assert_no_down(log: &str) {
     assert!(!log.contains("member down"), "{log}");
 }
@@ -100,8 +99,15 @@ fn keys_works_over_tcp_and_names_a_mismatch() {
     assert!(keys(&b, "udp", &secret).contains("--transport"));
 }
 
+// macOS allows a process 256 open files by default, which all tests share.
+#[cfg(target_os = "linux")]
 #[test]
 fn garbage_connections_stop_neither_members_nor_a_newcomer() {
+    use std::io::Write as _;
+    use std::net::TcpStream;
+
+    use crate::harness::wait_until;
+
     let (directory, secret) = with_secret("tcp-garbage");
     // Far fewer file descriptors than connections.
     let agent = command(&[]);
