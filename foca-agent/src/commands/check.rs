@@ -25,7 +25,6 @@ const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 
 pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
-    let advertised = addresses.check().await?;
     warn_if_not_local(addresses.bind_addr());
     if let Some(text) = &options.http {
         let addr = http::parse_addr(text, addresses.bind_addr()).map_err(locate)?;
@@ -39,6 +38,8 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let secret = policy.read().await?;
     let tags = tags::read(&options.tag, options.tags.as_deref()).await?;
     let startup = Startup::load(options, tags, OnDamage::Report)?;
+    let saved_peers = startup.state.seeds(addresses.bind_addr());
+    let advertised = addresses.check(&saved_peers).await?;
     Files::probe(options, &startup.state)?;
     // Only the node knows whether the name and the saved tags still fit beside the others.
     let config = startup

@@ -10,6 +10,7 @@ use crate::cli::args::AgentOptions;
 use crate::daemon::bind::{Addresses, log_startup};
 use crate::daemon::context::Context;
 use crate::daemon::event_log::EventLog;
+use crate::daemon::http;
 use crate::daemon::lifecycle::run_until_signal;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
@@ -50,7 +51,9 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
     let mut addresses = Addresses::parse(&options.run).map_err(locate)?;
     let socket = addresses.bind(options.transport)?;
     let bound = addresses.bind_addr();
-    let listeners = Listeners::bind(options, bound).map_err(locate)?;
+    if let Some(text) = &options.http {
+        http::parse_addr(text, bound).map_err(locate)?;
+    }
 
     let policy = EncryptionPolicy::from_options(options)?;
     let read_tags = tags::read(&options.tag, options.tags.as_deref());
@@ -60,13 +63,15 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
     let startup = Startup::load(options, configured_tags, OnDamage::SetAside)?;
+    let saved_peers = startup.state.seeds(bound);
     // After the other checks, because this can wait indefinitely.
     let addr = tokio::select! {
         biased;
-        addr = addresses.advertised() => addr?,
+        addr = addresses.advertised(&saved_peers) => addr?,
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
-    let saved_peers = startup.state.seeds(bound);
+    // Only now, so that clients are refused instead of hanging while the agent waits.
+    let listeners = Listeners::bind(options, bound).map_err(locate)?;
     let config = addresses
         .add_seeds(startup.node_config(options, addr))
         .seeds(saved_peers.iter().copied());

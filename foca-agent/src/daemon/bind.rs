@@ -63,13 +63,17 @@ impl Addresses {
 
     /// Validates the addresses without binding, and returns the advertised one. Returns `None`
     /// where [`advertised`](Self::advertised) would wait.
-    pub(crate) async fn check(&self) -> Result<Option<SocketAddr>, Failure> {
+    pub(crate) async fn check(
+        &self,
+        saved_peers: &[SocketAddr],
+    ) -> Result<Option<SocketAddr>, Failure> {
         let mut bound = self.local;
         if bound.port() == 0 {
             // Stands in for the port that the OS will assign.
             bound.set_port(1);
         }
-        let once = self.inner.clone().route_timeout(Duration::ZERO);
+        let inner = self.inner.clone().route_hints(saved_peers.iter().copied());
+        let once = inner.route_timeout(Duration::ZERO);
         let addr = match once.advertised(bound).await {
             Ok(addr) => Some(addr),
             Err(error @ AddressError::NoRoute { .. }) => {
@@ -98,9 +102,13 @@ impl Addresses {
     }
 
     /// Returns the advertised address of the bound socket. If it depends on the route to a seed,
-    /// this waits until there is one.
-    pub(crate) async fn advertised(&self) -> Result<SocketAddr, Failure> {
-        self.inner.advertised(self.local).await.map_err(unusable)
+    /// this waits until a seed or one of the `saved_peers` has one.
+    pub(crate) async fn advertised(
+        &self,
+        saved_peers: &[SocketAddr],
+    ) -> Result<SocketAddr, Failure> {
+        let inner = self.inner.clone().route_hints(saved_peers.iter().copied());
+        inner.advertised(self.local).await.map_err(unusable)
     }
 
     /// Adds the seeds to `config`.
@@ -154,6 +162,9 @@ pub(crate) fn log_startup(
 fn warn_if_unreachable(bound: SocketAddr, seed: &Seed) {
     let is_remote = |seed: SocketAddr| !seed.ip().is_loopback();
     if bound.ip().is_loopback() && seed.addr().is_some_and(is_remote) {
-        warn!("a socket bound to {bound} cannot reach other hosts, such as {seed}");
+        warn!(
+            "a socket bound to {bound} cannot reach other hosts, such as {seed}: bind to \
+             an address that they can reach, or to a wildcard such as 0.0.0.0"
+        );
     }
 }

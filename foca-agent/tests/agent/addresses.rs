@@ -1,18 +1,20 @@
 //! Default addresses, and detection of the advertised address.
 
 use std::fs;
-use std::net::{SocketAddr, UdpSocket};
+use std::io::ErrorKind;
+use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::harness::{
-    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, run_to_completion, signal,
-    wait_until,
+    Agent, KillOnDrop, Lines, TIMEOUT, command, directory, has_tool, is_in_namespace,
+    run_to_completion, signal, wait_until,
 };
 use crate::namespace::{bind_mount, is_isolated, run};
 
 /// Returns `foca-agent run` with the arguments in `line`, and without a control socket.
 pub(crate) fn agent(line: &str) -> Command {
+    assert!(is_in_namespace(), "default addresses need a namespace");
     let mut command = command(&["run", "--control", "none"]);
     command.args(line.split_whitespace());
     command
@@ -176,6 +178,9 @@ fn run_and_check_choose_the_same_addresses() {
     chosen("", "127.0.0.1:7946", "127.0.0.1:7946");
     chosen("--bind 127.0.0.2", "127.0.0.2:7946", "127.0.0.2:7946");
     chosen("-i 10.9.9.9", "0.0.0.0:7946", "10.9.9.9:7946");
+    chosen("-i 127.0.0.2:8000", "127.0.0.2:8000", "127.0.0.2:8000");
+    chosen("-i lo", "127.0.0.1:7946", "127.0.0.1:7946");
+    chosen("-i 127.0.0.0/8", "127.0.0.1:7946", "127.0.0.1:7946");
     assert_undetermined("0.0.0.0", "no IPv4 address that other hosts can reach");
 
     let any = "0.0.0.0:7946";
@@ -196,11 +201,44 @@ fn run_and_check_choose_the_same_addresses() {
     chosen("0.0.0.0 -a self.test -a 10.2.0.9", any, "10.2.0.5:7946");
     chosen("0.0.0.0 -a 10.3.0.9 --join 10.1.0.9", any, "10.1.0.5:7946");
     chosen("0.0.0.0:9 --advertise eth1", "0.0.0.0:9", "10.2.0.5:9");
+    chosen("0.0.0.0 -a 10.1.0.9 -a 10.2.0.5", any, "10.2.0.5:7946");
+    assert_undetermined("0.0.0.0 -a 10.1.0.5 -a 10.2.0.5", both);
+    chosen("10.2.0.5 -i 10.0.0.0/8", "10.2.0.5:7946", "10.2.0.5:7946");
+    let (_, report) = outcome("-a 10.1.0.9 --check");
+    assert!(report.contains("a wildcard such as 0.0.0.0"), "{report}");
     chosen("-i 10.1.0.0/16", any, "10.1.0.5:7946");
     wait_until(TIMEOUT, "the second interface is up", || {
         (outcome("0.0.0.0 --check").0 == Some(6)).then_some(())
     });
     assert_undetermined("0.0.0.0 -a 127.0.0.1:8000", both);
+}
+
+#[test]
+fn saved_peers_select_the_address_if_no_seed_has_a_route() {
+    if !is_isolated("addresses::saved_peers_select_the_address_if_no_seed_has_a_route") {
+        return;
+    }
+    let directory = directory("saved-routes");
+    replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
+    run(&interface("eth0", "10.1.0.5/24"));
+    run(&interface("docker0", "172.17.0.1/16"));
+    std::env::set_current_dir(&directory).expect("this process runs only this test");
+    let save = |peers: &[&str]| {
+        let state = serde_json::json!({ "members": peers });
+        fs::write("state", state.to_string()).expect("a file");
+    };
+    for (seeds, advertised) in [
+        ("", "10.1.0.5:7946"),
+        ("-a gone.test", "10.1.0.5:7946"),
+        ("-a 172.17.0.9", "172.17.0.1:7946"),
+    ] {
+        save(&["127.0.0.1:8000", "10.9.0.9:7946", "10.1.0.9:7946"]);
+        let line = format!("0.0.0.0 --state state {seeds}");
+        assert_chosen(&directory, &line, "0.0.0.0:7946", advertised);
+    }
+    save(&["10.1.0.9:7946", "172.17.0.9:7946"]);
+    let (code, report) = outcome("0.0.0.0 --state state -a gone.test --check");
+    assert!(code == Some(0) && report.contains("would wait"), "{report}");
 }
 
 #[test]
@@ -212,7 +250,7 @@ fn agent_waits_for_a_route_to_a_seed() {
     let hosts = replace_etc(&directory, "hosts", "");
     replace_etc(&directory, "resolv.conf", "nameserver 127.0.0.1\n");
     let start_waiting = |seed: &str| {
-        let mut command = agent(&format!("0.0.0.0 -a {seed}"));
+        let mut command = agent(&format!("0.0.0.0 -a {seed} --http 127.0.0.1"));
         let mut child = KillOnDrop(command.stderr(Stdio::piped()).spawn().expect("it starts"));
         let log = Lines::new(child.0.stderr.take().expect("piped"));
         wait_for_text(
@@ -227,10 +265,18 @@ fn agent_waits_for_a_route_to_a_seed() {
         outcome("0.0.0.0 -a seed.test --tags /nonexistent").0,
         Some(9)
     );
+    assert_eq!(outcome("0.0.0.0 -a seed.test --http nowhere").0, Some(3));
 
     let (child, log) = start_waiting("10.1.0.9");
+    let connect = || {
+        TcpStream::connect("127.0.0.1:7947")
+            .map(drop)
+            .map_err(|error| error.kind())
+    };
+    assert_eq!(connect(), Err(ErrorKind::ConnectionRefused));
     run(&interface("eth0", "10.1.0.5/24"));
     wait_for_text(|| log.snapshot(), " as 10.1.0.5:7946");
+    assert_eq!(connect(), Ok(()));
     drop(child);
 
     let (child, log) = start_waiting("seed.test");

@@ -34,6 +34,8 @@ use crate::{NodeConfig, NodeId, Seed};
 /// | | `10.0.0.5` or `fd00::5` | the wildcard of that IP family | that address |
 /// | | `eth0` or `10.0.0.0/8` | the wildcard of that IP family | the matching local address |
 ///
+/// Without `bind`, a node that advertises a loopback address listens only on that address.
+///
 /// ```
 /// # use foca_runtime::Addresses;
 /// let addrs = Addresses::new().bind("0.0.0.0")?.seeds(["seed.example.org"])?;
@@ -47,6 +49,7 @@ pub struct Addresses {
     advertise: Option<Advertise>,
     seeds: Vec<Seed>,
     seed_names: Vec<String>,
+    route_hints: Vec<SocketAddr>,
     resolver: Resolver,
     route_timeout: Option<Duration>,
     transports: Transports,
@@ -108,6 +111,14 @@ impl Addresses {
         self
     }
 
+    /// Adds addresses, such as the peers of an earlier run, whose routes select the advertised
+    /// address while no seed has a route. They are not contacted, and are ignored if their routes
+    /// start at different local addresses.
+    pub fn route_hints(mut self, addrs: impl IntoIterator<Item = SocketAddr>) -> Self {
+        self.route_hints.extend(addrs);
+        self
+    }
+
     /// Replaces the system resolver, like [`NodeConfig::resolver`].
     pub fn resolver(
         mut self,
@@ -150,18 +161,25 @@ impl Addresses {
             (Some(bind), _) => return Ok(bind),
             (None, None) => return Ok((Ipv4Addr::LOCALHOST, PORT_DEFAULT).into()),
             (None, Some(Advertise::Addr(addr))) => (addr.ip(), addr.port()),
-            (None, Some(Advertise::Local(Selector::Subnet { ip, .. }))) => (*ip, 0),
+            (None, Some(Advertise::Local(subnet @ Selector::Subnet { ip, .. }))) => {
+                match ip.is_loopback() {
+                    true => (subnet.select(Some(*ip))?, 0),
+                    false => (*ip, 0),
+                }
+            }
             (None, Some(Advertise::Local(selector))) => {
                 let seed = self.seeds.iter().find_map(Seed::addr);
                 (selector.select(seed.map(|seed| seed.ip()))?, 0)
             }
         };
-        let wildcard = match ip {
+        let ip = match ip {
+            // No other host can use such a member, so its port stays closed to them.
+            _ if ip.to_canonical().is_loopback() => ip,
             IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
             IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
         };
         let port = if port == 0 { PORT_DEFAULT } else { port };
-        Ok(SocketAddr::new(wildcard, port))
+        Ok(SocketAddr::new(ip, port))
     }
 
     /// Validates the addresses for a socket bound to `bound`, without waiting. Returns the address
@@ -175,7 +193,16 @@ impl Addresses {
         let named = match &self.advertise {
             Some(Advertise::Addr(addr)) => Some(*addr),
             Some(Advertise::Local(selector)) => {
-                Some(SocketAddr::new(selector.select(Some(bound.ip()))?, 0))
+                let ip = match selector.select(Some(bound.ip())) {
+                    // The socket receives on only one of the candidates.
+                    Err(AddressError::Ambiguous(candidates))
+                        if candidates.iter().any(|addr| addr.ip == bound.ip()) =>
+                    {
+                        bound.ip()
+                    }
+                    outcome => outcome?,
+                };
+                Some(SocketAddr::new(ip, 0))
             }
             None => None,
         };
@@ -215,6 +242,7 @@ impl Addresses {
                 .map(Seed::to_string)
                 .chain(self.seed_names.iter().cloned())
                 .collect(),
+            hints: self.route_hints.clone(),
             timeout: self.route_timeout,
         };
         let ip = detection.run(self.resolver.clone()).await?;
@@ -239,6 +267,7 @@ impl fmt::Debug for Addresses {
             .field("advertise", &self.advertise)
             .field("seeds", &self.seeds)
             .field("seed_names", &self.seed_names)
+            .field("route_hints", &self.route_hints)
             .field("transports", &self.transports)
             .finish_non_exhaustive()
     }

@@ -31,6 +31,7 @@ pub(super) struct Detection {
     pub(super) bound: SocketAddr,
     pub(super) addrs: Vec<SocketAddr>,
     pub(super) names: Vec<String>,
+    pub(super) hints: Vec<SocketAddr>,
     pub(super) timeout: Option<Duration>,
 }
 
@@ -103,11 +104,21 @@ impl Detection {
         // Many hosts resolve their own name to loopback.
         seeds.retain(|seed| !seed.ip().to_canonical().is_loopback());
         let mut sources = BTreeSet::new();
-        for seed in seeds {
-            match source_ip(self.bound.ip(), seed) {
+        for seed in &seeds {
+            match source_ip(self.bound.ip(), *seed) {
                 Ok(ip) => drop(sources.insert(ip)),
                 Err(error) => failed(seed.to_string(), error),
             }
+        }
+        // Peers that share the seed list expect this host at the address that the list names.
+        let is_seed = |ip: &IpAddr| seeds.iter().any(|seed| seed.ip() == *ip);
+        if sources.iter().any(is_seed) {
+            sources.retain(is_seed);
+        }
+        if sources.is_empty()
+            && let Some(ip) = self.hinted_source()
+        {
+            return Ok(ip);
         }
         match (sources.first(), first_error) {
             (Some(ip), _) if sources.len() == 1 => Ok(*ip),
@@ -119,6 +130,15 @@ impl Detection {
             (None, Some(error)) => Err(error),
             (None, None) => Selector::External.select(Some(self.bound.ip())),
         }
+    }
+
+    /// Returns the source address of the routes to the hints, if there is exactly one. A conflict
+    /// is not an error, because hints can be stale.
+    fn hinted_source(&self) -> Option<IpAddr> {
+        let hints = self.hints.iter();
+        let mut sources = hints.filter_map(|hint| source_ip(self.bound.ip(), *hint).ok());
+        let first = sources.next()?;
+        sources.all(|ip| ip == first).then_some(first)
     }
 }
 
