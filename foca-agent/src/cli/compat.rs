@@ -66,7 +66,8 @@ pub enum Command {
 #[command(after_help = RUN_EXAMPLES)]
 pub struct RunOptions {
     /// Address to bind, as IP or IP:PORT. The port defaults to 7946, and 0 picks a free one.
-    /// `auto` is 127.0.0.1, or with -i the wildcard address of the same IP family.
+    /// `auto` is 127.0.0.1, or with -i the wildcard address of the same IP family. A loopback
+    /// address in -i is bound itself.
     #[arg(value_name = "BIND_ADDR", default_value = "auto")]
     pub bind_addr: String,
 

@@ -63,7 +63,8 @@ def join(
     Args:
         addr: the address to bind, as ``"IP"`` or ``"IP:PORT"``. The port defaults to 7946, and with
             port 0 the OS assigns one. ``"auto"`` means ``"127.0.0.1"``, or, if ``advertise`` is
-            set, the wildcard address of the advertised IP family.
+            set, the wildcard address of the advertised IP family. A loopback ``advertise`` is
+            bound itself.
         seeds: members to join through, as ``"HOST"`` or ``"HOST:PORT"``. One reachable seed is
             enough. Seeds are retried until they are members, and host names are resolved on each
             attempt, so nodes can start in any order. The list may include this node.
