@@ -66,3 +66,29 @@ except KeyboardInterrupt:
     assert "without a route to a seed" in program.stdout.readline()
     program.send_signal(signal.SIGINT)
     assert program.wait(20) == 7
+
+
+def test_advertised_address_is_used(host: Callable[[str], Program]) -> None:
+    program = host("""
+with blocking.join("0.0.0.0:0", advertise="127.0.0.1:0") as node:
+    assert node.addr.startswith("127.0.0.1:")
+    assert not node.addr.endswith(":0")
+""")
+    assert program.wait(20) == 0
+
+
+def test_unencrypted_cluster_logs_a_warning(host: Callable[[str], Program]) -> None:
+    program = host("""
+from logging.handlers import BufferingHandler
+
+log = BufferingHandler(100)
+logging.getLogger().addHandler(log)
+with join():
+    pass
+assert log.buffer == []
+with blocking.join("0.0.0.0:0", advertise="192.0.2.5:7000"):
+    while not log.buffer:
+        time.sleep(0.01)
+assert log.buffer[0].getMessage().startswith("nothing is encrypted or authenticated")
+""")
+    assert program.wait(20) == 0

@@ -55,12 +55,6 @@ def test_port_in_use_is_an_os_error() -> None:
         assert error.value.filename == node.addr
 
 
-def test_advertised_address_is_used() -> None:
-    with blocking.join("0.0.0.0:0", advertise="127.0.0.1:0") as node:
-        assert node.addr.startswith("127.0.0.1:")
-        assert not node.addr.endswith(":0")
-
-
 @pytest.mark.parametrize("timeout", [-1, float("nan"), float("inf")])
 def test_invalid_timeouts_are_rejected(timeout: float) -> None:
     with blocking.join(ANY) as node, pytest.raises(ValueError, match="number of seconds"):

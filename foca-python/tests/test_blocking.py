@@ -82,16 +82,6 @@ def test_failed_join_is_logged_on_both_sides(caplog: pytest.LogCaptureFixture) -
         assert f" from {bank.addr}: " in lines("no answer for")[0]
 
 
-def test_unencrypted_cluster_logs_a_warning(caplog: pytest.LogCaptureFixture) -> None:
-    with join():
-        pass
-    assert caplog.records == []
-    with blocking.join("0.0.0.0:0", advertise="192.0.2.5:7000"):
-        while not caplog.records:
-            time.sleep(0.01)
-    assert caplog.records[0].message.startswith("nothing is encrypted or authenticated")
-
-
 def test_ctrl_c_interrupts_a_wait_and_leaves_gracefully(python: Callable[..., Program]) -> None:
     with join() as node:
         changes = started(node)
