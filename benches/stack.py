@@ -73,7 +73,7 @@ def cold_start(args: Args) -> Samples:
     members = min(args.members, SIMULATED_MEMBERS_MAX)
     for seed in range(1, args.runs + 1):
         output = subprocess.check_output([args.node, "cold-start", str(members), str(seed)])
-        yield f"{members:,} simulated members start within 1 s: all have all tags, s", float(output)
+        yield f"{members:,} simulated members start together: all have all tags, s", float(output)
 
 
 # One real member beside the load generator.
@@ -121,27 +121,24 @@ def single_agent(args: Args, has_files: bool = False) -> Iterator[FocaAgent]:
 
 
 def wait_for_tags(args: Args, agent: FocaAgent) -> bool:
-    # Polls counters, because listing 10,000 members would slow the agent down.
-    def has_all() -> bool:
+    """Wait until the agent lists all members with their tags, and return whether it did in time."""
+
+    # Listing 10,000 members slows the agent down, so it starts only when the counters allow for a
+    # complete list. They prove nothing, because a value that is fetched twice counts twice.
+    def may_have_all() -> bool:
         if agent.process.poll() is not None:
             raise SystemExit(f"the agent exited:\n{agent.read_log()}")
         metrics = agent.metrics()
         active = sum(metrics.get(f'foca_members{{state="{s}"}}', 0) for s in ["alive", "suspect"])
         return active > args.members and metrics["foca_meta_values_learnt_total"] >= args.members
 
-    return poll(has_all, 0.05)
+    return poll(lambda: may_have_all() and lists_all(args, agent), 0.05)
 
 
-def check_view(args: Args, agent: FocaAgent) -> None:
-    """Fail unless the agent lists all members with their tags, because its cost would be wrong."""
-
-    def is_complete() -> bool:
-        members = json.loads(agent.get("/v1/members"))["members"]
-        tagged = [m for m in members if m["state"] == "alive" and "zone" in m["tags"]]
-        return len(tagged) == args.members + 1
-
-    if not poll(is_complete, 0.5):
-        raise SystemExit("the agent does not list all members with their tags")
+def lists_all(args: Args, agent: FocaAgent) -> bool:
+    members = json.loads(agent.get("/v1/members"))["members"]
+    tagged = [m for m in members if m["state"] == "alive" and "zone" in m["tags"]]
+    return len(tagged) == args.members + 1
 
 
 @contextlib.contextmanager
@@ -152,7 +149,9 @@ def joined_agent(args: Args, has_files: bool = False) -> Iterator[tuple[FocaAgen
             raise SystemExit(f"the agent did not get all tags in {TIMEOUT_SECONDS} s")
         time.sleep(args.settle)
         yield agent, load
-        check_view(args, agent)
+        # An agent that has lost members or tags would seem cheaper than it is.
+        if not poll(lambda: lists_all(args, agent), 0.5):
+            raise SystemExit("the agent does not list all members with their tags")
 
 
 @contextlib.contextmanager
@@ -180,8 +179,6 @@ def join(args: Args) -> Samples:
         with load_generator(args), single_agent(args) as agent:
             start = time.monotonic()
             seconds = time.monotonic() - start if wait_for_tags(args, agent) else math.inf
-            if seconds < math.inf:
-                check_view(args, agent)
         yield f"an agent joins {args.members:,}: it has all tags, s", seconds
 
 
@@ -221,8 +218,9 @@ def ring(args: Args) -> Samples:
         stack_node(args, "ring", args.members, REAL_ADDR) as (node, request_times),
         rolling_restart(args, load),
     ):
-        for seconds in request_times.split():
-            yield f"`view.cached_ring(…)` per request at {args.members:,}, ms", float(seconds) * 1000
+        for method, times in zip(["ring", "cached_ring"], request_times.split(";"), strict=True):
+            for seconds in map(float, times.split()):
+                yield f"`view.{method}(…)` per request at {args.members:,}, ms", seconds * 1000
         for _ in range(args.runs):
             percent, _written = usage(node, args.seconds)
             yield f"keeping a ring current during {args.restarts} restarts/s, % of a core", percent

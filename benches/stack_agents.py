@@ -113,7 +113,7 @@ class SerfAgent(Agent):
         with output:
             for line in output:
                 if event := SERF_EVENT.search(line.decode()):
-                    now = datetime.datetime.now(datetime.UTC).isoformat()
+                    now = datetime.datetime.now(datetime.timezone.utc).isoformat()
                     addr = f"127.0.0.1:{FIRST_PORT + int(event[2])}"
                     self.log.write(f"{now} INFO member {SERF_STATES[event[1]]} {addr}\n".encode())
 

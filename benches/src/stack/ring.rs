@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use foca_runtime_tokio::{Handle, NodeId, Ring, View, bind, spawn};
+use foca_runtime_tokio::{Handle, MemberView, NodeId, Ring, View, bind, spawn};
 
 use crate::stack::{load_addr, tagged_config};
 
@@ -13,8 +13,8 @@ use crate::stack::{load_addr, tagged_config};
 const REQUESTS: usize = 50;
 
 /// Joins the load generator and waits for all tags. Then prints one line with the seconds that each
-/// of several requests took to get the ring and look up a key, and from then on keeps a ring
-/// current.
+/// of several requests took to get the ring and look up a key: first with [`View::ring`], and
+/// after a semicolon with [`View::cached_ring`]. From then on it keeps a ring current.
 ///
 /// # Errors
 ///
@@ -37,29 +37,38 @@ pub fn keep_ring(members: usize, addr: SocketAddr) -> io::Result<()> {
         }
 
         let mut updates = node.watch();
-        let mut current = ring(&node.view());
-        let mut times = Vec::new();
-        for request in 0..REQUESTS {
-            times.push(time_request(&node, request).as_secs_f64().to_string());
-            tokio::task::yield_now().await;
-        }
-        println!("{}", times.join(" "));
+        let mut current = cached_ring(&node.view());
+        let plain = time_requests(&node, |view| view.ring(is_cache)).await;
+        let cached = time_requests(&node, cached_ring).await;
+        println!("{plain};{cached}");
 
         while let Some(update) = updates.next().await {
             black_box(current.owners("key", 2));
-            current = ring(&update.view);
+            current = cached_ring(&update.view);
         }
         Err(io::Error::other("the node stopped"))
     })
 }
 
-fn time_request(node: &Handle, request: usize) -> Duration {
-    let key = format!("key-{request}");
-    let start = Instant::now();
-    black_box(ring(&node.view()).owners(key.as_str(), 2));
-    start.elapsed()
+/// Returns the seconds that each request took, separated by spaces. The first build of the ring is
+/// not timed.
+async fn time_requests(node: &Handle, ring: fn(&View) -> Ring) -> String {
+    black_box(ring(&node.view()));
+    let mut times = Vec::new();
+    for request in 0..REQUESTS {
+        let key = format!("key-{request}");
+        let start = Instant::now();
+        black_box(ring(&node.view()).owners(key.as_str(), 2));
+        times.push(start.elapsed().as_secs_f64().to_string());
+        tokio::task::yield_now().await;
+    }
+    times.join(" ")
 }
 
-fn ring(view: &View) -> Ring {
-    view.cached_ring("caches", |member| member.tag("role") == "cache")
+fn cached_ring(view: &View) -> Ring {
+    view.cached_ring("caches", is_cache)
+}
+
+fn is_cache(member: &MemberView) -> bool {
+    member.tag("role") == "cache"
 }
