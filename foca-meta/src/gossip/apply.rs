@@ -77,6 +77,9 @@ impl<I: Identity> Meta<I> {
             // membership update may take another gossip interval to get here.
             foca.merge(now, [Member::alive(owner)]);
         }
+        if !is_gossip && !is_change {
+            self.reset_anti_entropy_backoff(now, foca);
+        }
     }
 
     /// Stores a received event and queues it for gossip. Delivers it to the application unless it

@@ -169,7 +169,7 @@ impl<I: Identity> Meta<I> {
         let mut targets: Vec<I> = Vec::new();
         if take(&mut self.gossip_pacer.is_immediate) {
             // Forwarding to random peers alone misses one member in seventeen, which would have to
-            // wait for a later round. Every member is the successor of another one.
+            // wait for a later round. Every member with a value is another one's successor.
             let is_supported = |id: &&I| foca.is_extended(id) != Some(false);
             targets.extend(self.successor().filter(is_supported).cloned());
         }

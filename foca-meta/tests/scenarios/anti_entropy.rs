@@ -98,6 +98,40 @@ fn pulls_for_members_without_metadata_back_off() {
     }
 }
 
+/// Rule: META-4
+#[test]
+fn churn_among_members_without_metadata_does_not_reset_the_backoff() {
+    const OBSERVERS: u16 = 10;
+    const CHANGES: u16 = 12;
+    let without_metadata = |n, now| Host::with(n, 1, &Config::lan(), None, now);
+    let rounds = |network: &crate::support::Hosts| {
+        let hosts = network.machines();
+        let metas = hosts.filter_map(|(_, host)| host.meta.as_ref());
+        metas.map(|meta| meta.stats().comparisons).sum::<u64>() / u64::from(OBSERVERS)
+    };
+    let mut network = cluster(OBSERVERS, 5);
+    let host = without_metadata(99, network.now());
+    join(&mut network, host, 0);
+    network.run_for(seconds(60));
+
+    let start = rounds(&network);
+    network.run_for(seconds(10) * CHANGES.into());
+    let quiet = rounds(&network) - start;
+    for n in 100..100 + CHANGES / 2 {
+        let host = without_metadata(n, network.now());
+        join(&mut network, host, 0);
+        network.run_for(seconds(10));
+        network.remove(&addr(n));
+        network.run_for(seconds(10));
+    }
+    // A join is worth one round, in case the new member has a value.
+    let churning = rounds(&network) - start - quiet;
+    assert!(
+        churning <= quiet + u64::from(CHANGES),
+        "{churning} rounds, {quiet} when quiet"
+    );
+}
+
 /// A value that is not gossiped, because its owner is not known yet, is pulled.
 ///
 /// Rule: META-5
