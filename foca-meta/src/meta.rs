@@ -75,7 +75,7 @@ pub struct Meta<I: Identity> {
     /// The number of active members whose metadata was unknown when the latest anti-entropy round
     /// started.
     pub(crate) missing_values: usize,
-    /// Number of anti-entropy rounds since `missing_values` changed. The delay between rounds
+    /// Number of anti-entropy rounds since one brought a missing value. The delay between rounds
     /// doubles with each.
     pub(crate) idle_rounds: u32,
     /// The earliest time for the next cleanup of metadata whose owner is not a known member.
@@ -284,7 +284,6 @@ impl<I: Identity> Meta<I> {
             self.gossip(now, foca);
         }
         if self.pulls.due() <= now && self.pulls.handle_timeout(now) {
-            self.idle_rounds = 0;
             self.expedite_anti_entropy(now);
         }
         if self.flush.as_ref().is_some_and(|flush| flush.due <= now) {
