@@ -72,7 +72,8 @@ impl<T: Types> Machine<T> {
     /// timeout.
     ///
     /// Each notification counts against the limit on replies to `from`. Beyond that limit, a
-    /// suspect keeps the normal timeout and learns of the suspicion from a later datagram.
+    /// suspect keeps the normal timeout, or an extension by `pause_tolerance` that is already
+    /// running, and learns of the suspicion from a later datagram.
     fn request_refutation(
         &mut self,
         now: Instant,
@@ -86,11 +87,17 @@ impl<T: Types> Machine<T> {
         let known = &self.members[slot].member;
         let is_suspect = known.state == State::Suspect && known.incarnation == incarnation;
         let end = now + self.config.probe_period.saturating_mul(PERIODS_TO_REFUTE);
-        let has_reason = is_suspect && (is_new || self.members.is_suspected_beyond(slot, end));
-        if is_suspect {
+        if !is_suspect {
+            return;
+        }
+        // The deadline of an extended suspicion is only that of its next `Ping`.
+        let is_extended = self.members.suspicions.is_extended(slot);
+        let has_reason = is_new || is_extended || self.members.is_suspected_beyond(slot, end);
+        let may_notify = has_reason && self.may_reply(now, from, COST_HIGH);
+        if may_notify || !is_extended {
             self.waive_tolerance(slot, end);
         }
-        if !has_reason || !self.may_reply(now, from, COST_HIGH) {
+        if !may_notify {
             return;
         }
         self.members.end_suspicion_by(slot, end);

@@ -139,6 +139,29 @@ fn unnotified_suspect_has_full_timeout() {
     }
 }
 
+/// Rule: SUS-15
+#[test]
+fn unnotified_suspect_keeps_its_running_tolerance() {
+    let config = Config::lan().with(|settings| settings.pause_tolerance = seconds(600));
+    let config = config.expect("valid config");
+    let mut fixture = Fixture::new(&config, 30);
+    let suspects: Vec<_> = (2..22).map(|n| member(n, 0, Suspect)).collect();
+    assert_eq!(fixture.deliver_with(1, Message::Gossip, &suspects), Ok(()));
+    fixture.advance_acking(seconds(60));
+    fixture.drain_sent();
+    let sent = deliver_records(
+        &mut fixture,
+        (2..22).map(|n| tombstone(id(n), 0, Down, 50)).collect(),
+    );
+    let notified = receivers(&sent, |message| *message == Message::Gossip);
+    assert!((1..20).contains(&notified.len()), "{notified:?}");
+    fixture.advance_acking(config.probe_period * 2);
+    for n in 2..22 {
+        let expected = if notified.contains(&n) { Down } else { Suspect };
+        assert_eq!(fixture.state(n), Some(expected), "{n}");
+    }
+}
+
 /// A datagram with many tombstones must not trigger one notification for each.
 /// Rule: RCV-12
 #[test]
