@@ -88,7 +88,8 @@ impl WriterTask {
 
 /// A file to write, abstracted for tests.
 trait Target {
-    /// Brings the file up to date, and returns its size in bytes, or zero after an error.
+    /// Brings the file up to date, and returns the bytes written: zero if it already was, or after
+    /// an error.
     fn write(&mut self) -> impl Future<Output = usize> + Send;
 
     /// Returns whether the last [`write`](Self::write) succeeded and the file is still intact.
@@ -145,6 +146,8 @@ struct Inner {
     contents: Box<dyn FnMut() -> String + Send>,
     /// The contents last written, or `None` after an error.
     written: Option<String>,
+    /// The size of the latest write, or zero if it was skipped or failed.
+    last_write_bytes: usize,
     has_failed: bool,
 }
 
@@ -159,6 +162,7 @@ impl Writer {
             file,
             contents: Box::new(contents),
             written: None,
+            last_write_bytes: 0,
             has_failed: false,
         };
         Self {
@@ -182,8 +186,7 @@ impl Target for Writer {
     async fn write(&mut self) -> usize {
         // The error is logged, and the next check of the file retries.
         let _ = self.flush().await;
-        let inner = self.inner.lock().await;
-        inner.written.as_ref().map_or(0, String::len)
+        self.inner.lock().await.last_write_bytes
     }
 
     async fn is_intact(&self) -> bool {
@@ -207,6 +210,7 @@ impl Inner {
 
     fn write(&mut self, kind: Kind) -> io::Result<()> {
         let contents = (self.contents)();
+        self.last_write_bytes = 0;
         if self.written.as_ref() == Some(&contents) && self.is_intact() {
             return Ok(());
         }
@@ -221,6 +225,7 @@ impl Inner {
         }
         self.has_failed = outcome.is_err();
         self.written = outcome.is_ok().then_some(contents);
+        self.last_write_bytes = self.written.as_ref().map_or(0, String::len);
         outcome
     }
 }
@@ -363,11 +368,15 @@ mod tests {
     async fn unchanged_contents_are_not_written_again() {
         let path = std::env::temp_dir().join(format!("foca-unchanged-{}", std::process::id()));
         let file = AtomicFile::new(&path).unwrap();
-        let writer = Writer::new(Kind::State, file, Duration::ZERO, || "same".to_owned());
-        writer.flush().await.unwrap();
+        let mut writer = Writer::new(Kind::State, file, Duration::ZERO, || "same".to_owned());
+        assert_eq!(writer.write().await, 4);
         // A marker of the same length, which a second write would replace.
         std::fs::write(&path, "mark").unwrap();
-        writer.flush().await.unwrap();
+        assert_eq!(
+            writer.write().await,
+            0,
+            "nothing counts against the rate limit"
+        );
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "mark");
         std::fs::remove_file(&path).unwrap();
     }
