@@ -29,18 +29,34 @@ const BATCHES_PER_FILTER_CHECK: u32 = 40;
 ///
 /// Members with the same event in one update are batched into one run.
 pub(crate) async fn run(runner: &Runner) {
+    tokio::select! {
+        biased;
+        () = check_filters(runner), if !runner.handler.filters.is_empty() => {}
+        () = run_batches(runner) => {}
+    }
+}
+
+/// Warns once about a filter that looks mistyped. Never returns.
+async fn check_filters(runner: &Runner) {
     let mut updates = runner.handle.watch();
-    let mut has_warned = false;
-    let mut next_filter_check = Instant::now();
+    // Updates coalesce during the pause, so the last one is always checked.
+    while let Some(Update { view, .. }) = updates.next().await {
+        if runner.handler.warn_about_filters(&view) {
+            break;
+        }
+        tokio::time::sleep(batch_interval(view.len()) * BATCHES_PER_FILTER_CHECK).await;
+    }
+    drop(updates);
+    std::future::pending().await
+}
+
+async fn run_batches(runner: &Runner) {
+    let mut updates = runner.handle.watch();
     // No queue is needed, because updates coalesce while the command runs.
     let mut next = updates.next().await;
     while let Some(update) = next {
         let start = Instant::now();
         let interval = batch_interval(update.view.len());
-        if !has_warned && start >= next_filter_check {
-            has_warned = runner.handler.warn_about_filters(&update.view);
-            next_filter_check = start + interval * BATCHES_PER_FILTER_CHECK;
-        }
         let events = events(&runner.handler, &update);
         if let Some((_, me)) = events.iter().find(|(_, member)| member.is_me) {
             runner.set_me(me);
