@@ -7,7 +7,7 @@ use foca_runtime::MemberView;
 
 /// Maximum size of the patterns in one filter, and in all filters of one HTTP request. It bounds
 /// the time that matching takes.
-pub(crate) const PATTERNS_BYTES_MAX: usize = 512;
+const PATTERNS_BYTES_MAX: usize = 512;
 
 /// A condition on one of a member's tags: `role=web`, `role!=web`, `role~web,db*` or `role!~db*`.
 ///
@@ -96,6 +96,22 @@ impl Filter {
     pub fn read(text: &str) -> Result<Self, String> {
         text.parse()
             .map_err(|error| format!("invalid filter {text:?}: {error}"))
+    }
+
+    /// Checks that the patterns of all `filters` of one request stay within 512 bytes, which bounds
+    /// the time that matching takes.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message that names the limit.
+    pub fn check_total(filters: &[Self]) -> Result<(), String> {
+        let patterns = filters.iter().filter(|filter| filter.is_pattern);
+        match patterns.map(|filter| filter.value.len()).sum::<usize>() > PATTERNS_BYTES_MAX {
+            true => Err(format!(
+                "the patterns together exceed {PATTERNS_BYTES_MAX} bytes"
+            )),
+            false => Ok(()),
+        }
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use http::Uri;
 
-use crate::filter::PATTERNS_BYTES_MAX;
 use crate::{Filter, Problem};
 
 pub(crate) struct Params {
@@ -27,11 +26,7 @@ impl Params {
                 query.others.insert(key.into_owned(), value.into_owned());
             }
         }
-        let patterns = query.filters.iter().filter(|filter| filter.is_pattern());
-        if patterns.map(|filter| filter.value().len()).sum::<usize>() > PATTERNS_BYTES_MAX {
-            let message = format!("the patterns together exceed {PATTERNS_BYTES_MAX} bytes");
-            return Err(Problem::bad_filter(message));
-        }
+        Filter::check_total(&query.filters).map_err(Problem::bad_filter)?;
         Ok(query)
     }
 

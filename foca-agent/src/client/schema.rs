@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::daemon::status::ActiveTuning;
 use crate::util::names::called;
 
 /// The response of `GET /v1/info`.
@@ -24,6 +25,8 @@ pub(crate) struct Info {
     pub(crate) stalled: u64,
     #[serde(default)]
     pub(crate) handlers: Vec<HandlerStatus>,
+    /// Absent in responses from 0.1.0 agents.
+    pub(crate) tuning: Option<ActiveTuning>,
 }
 
 /// The number of members in each state.

@@ -66,9 +66,12 @@ fn describe(info: &Info, now: f64) -> String {
         count => format!("this process stalled {}\n", times(count)),
     };
     let handlers: String = info.handlers.iter().filter_map(describe_handler).collect();
+    let tuning = info.tuning.as_ref();
+    let tuning = tuning.map_or_else(String::new, |tuning| tuning.describe().join(", ") + "\n");
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
-         members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n{stalled}{handlers}",
+         members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n{stalled}{handlers}\
+         {tuning}",
         info.addr,
         info.version,
         age(now - info.started)

@@ -6,11 +6,18 @@ use crate::Failure;
 use crate::cli::client_args::JoinOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
-use crate::control::join::{JoinResponse, JoinStatus, SeedReport};
+use crate::control::join::{JoinResponse, JoinStatus, SeedReport, normalize};
 
 pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
+    let agent = Agent::find(&options.client)?;
+    // The agent checks too, but only this check yields the exit codes of `run`.
+    if let Ok(own) = agent.info()?.addr.parse() {
+        for seed in &options.seeds {
+            normalize(seed, own)?;
+        }
+    }
     let body = json!({"seeds": options.seeds}).to_string();
-    let text = Agent::find(&options.client)?.request_text("POST /v1/join", &body)?;
+    let text = agent.request_text("POST /v1/join", &body)?;
     let JoinResponse { seeds } = parse(&text)?;
     match options.client.json {
         true => print_json(&text)?,
@@ -18,6 +25,11 @@ pub(crate) fn join(options: &JoinOptions) -> Result<(), Failure> {
     }
     match seeds.iter().any(|seed| seed.status == JoinStatus::Joined) {
         true => Ok(()),
+        false if seeds.iter().all(|seed| seed.status == JoinStatus::Local) => {
+            Err(Failure::Running(
+                "an agent cannot join itself; pass the address of another member".to_owned(),
+            ))
+        }
         false => Err(Failure::Running(
             "no seed responded; the agent keeps retrying".to_owned(),
         )),

@@ -41,6 +41,10 @@ static PERMITS: Semaphore = Semaphore::const_new(32);
 /// Size of the receive buffer for a member's response.
 const RECV_BUFFER_BYTES: usize = 2_048;
 
+/// A further cause of a missing response if members may respond over TCP.
+const TCP_HINT: &str = "; or a firewall blocks its connection back to a random port of this host, \
+    which `foca-agent keys` without addresses does not need";
+
 /// The key that a datagram is sealed with, or `None` for plaintext.
 type SealedWith = Option<KeyId>;
 
@@ -75,7 +79,12 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
         for report in task.await.map_err(runtime_failure)? {
             lines += 1;
             incomplete += usize::from(!report.is_ready(&keys));
-            put(&format!("{report}\n"))?;
+            let is_silent = report.accepts.is_empty() && report.problem.is_none();
+            let hint = match is_silent && options.transport != Transports::Udp {
+                true => TCP_HINT,
+                false => "",
+            };
+            put(&format!("{report}{hint}\n"))?;
         }
     }
     match incomplete {

@@ -1,6 +1,7 @@
 //! `foca-agent keys` without addresses: the keys of all members, and the progress of a rotation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -9,11 +10,13 @@ use serde_json::json;
 use crate::Failure;
 use crate::cli::client_args::ClientOptions;
 use crate::client::connection::Agent;
-use crate::client::output::{print_json, print_text};
+use crate::client::output::{print_json, print_text, warn};
 use crate::client::responses::Query;
 use crate::client::schema::Response;
+use crate::keyring::policy::cluster_tag;
 use crate::keyring::report::{KEYS, Keys, PLAINTEXT};
-use crate::util::names::{few, members, printable};
+use crate::keyring::source::Source;
+use crate::util::names::{called, few, members, printable};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -35,8 +38,12 @@ struct Progress {
     next: Option<String>,
 }
 
-pub(crate) fn cluster_keys(options: &ClientOptions) -> Result<(), Failure> {
+pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Result<(), Failure> {
     let agent = Agent::find(options)?;
+    let info = agent.info()?;
+    let expected = expect
+        .map(|path| key_ids(path, &info.cluster))
+        .transpose()?;
     let query = Query {
         name: KEYS,
         payload: "",
@@ -50,20 +57,18 @@ pub(crate) fn cluster_keys(options: &ClientOptions) -> Result<(), Failure> {
     })?;
     rows.sort_by(|a, b| a.name.cmp(&b.name));
     let known: Vec<&Keys> = rows.iter().filter_map(|row| row.keys.as_ref()).collect();
-    let Progress { summary, next } = progress(&known);
-    let unknown = rows.iter().filter(|row| row.keys.is_none());
-    let info = agent.info()?;
-    let next = if known.len() < rows.len() {
-        let names = few(unknown.map(|row| printable(&row.name)), ", ");
-        Err(format!(
-            "the keys of {} are unknown: {names}",
-            members(rows.len() - known.len())
-        ))
-    } else if let Some(reason) = info.not_ready.or(info.unanswered) {
-        Err(format!("the agent may not know all members: {reason}"))
-    } else {
-        next.ok_or_else(|| "the members have different keys".to_owned())
-    };
+    let Progress { mut summary, next } = progress(&known);
+    if next.is_some() && known.len() < rows.len() {
+        summary += ", on these members only";
+    }
+    let mut problems = problems(&rows, next.is_some(), expected.as_deref());
+    if let Some(reason) = info.not_ready.or(info.unanswered) {
+        problems.push(format!("the agent may not know all members: {reason}"));
+    }
+    let next = next
+        .filter(|_| problems.is_empty())
+        .ok_or_else(|| problems.join("; "));
+    warn_about_left_members(&agent)?;
     if options.json {
         let report = json!({"members": rows, "summary": summary, "safe": next.is_ok()});
         print_json(&format!("{report}\n"))?;
@@ -81,6 +86,68 @@ pub(crate) fn cluster_keys(options: &ClientOptions) -> Result<(), Failure> {
     }
     next.map(drop)
         .map_err(|reason| Failure::Running(format!("not safe to continue: {reason}")))
+}
+
+/// Returns the IDs of the secrets in a file, in its order.
+fn key_ids(path: &Path, cluster: &str) -> Result<Vec<String>, Failure> {
+    let cluster = cluster_tag(Some(cluster).filter(|name| !name.is_empty()));
+    let keys = Source::File(path.to_owned()).read(cluster)?.keys(cluster);
+    let keys = keys.map_err(|error| Failure::Secret(error.to_string()))?;
+    Ok(keys.iter().map(|key| key.id().to_string()).collect())
+}
+
+/// Returns the reasons not to continue, each with the members that it concerns.
+fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec<String> {
+    let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    let mut unexpected = Vec::new();
+    let mut unknown = Vec::new();
+    for row in rows {
+        let name = printable(&row.name);
+        let Some(keys) = &row.keys else {
+            unknown.push(name);
+            continue;
+        };
+        let accepts = BTreeSet::from_iter(&keys.accepts);
+        let is_expected = |ids: &[String]| {
+            ids.first() == Some(&keys.sends) && accepts == BTreeSet::from_iter(ids)
+        };
+        if !expected.is_none_or(is_expected) {
+            unexpected.push(name.clone());
+        }
+        groups.entry((&keys.sends, accepts)).or_default().push(name);
+    }
+    let mut problems = Vec::new();
+    if !unexpected.is_empty() {
+        let names = few(&unexpected, ", ");
+        problems.push(format!("the expected keys are not in use on {names}"));
+    } else if !is_complete && !groups.is_empty() {
+        let groups = few(groups.values().map(|names| few(names, ", ")), " versus ");
+        problems.push(format!("the members have different keys: {groups}"));
+    }
+    if !unknown.is_empty() {
+        let count = members(unknown.len());
+        problems.push(format!(
+            "the keys of {count} are unknown: {}",
+            few(&unknown, ", ")
+        ));
+    }
+    problems
+}
+
+/// Warns about the members that left, because a query skips them.
+fn warn_about_left_members(agent: &Agent) -> Result<(), Failure> {
+    let mut left = agent.all_members()?;
+    left.retain(|member| member.state == "left");
+    if !left.is_empty() {
+        let names = left
+            .iter()
+            .map(|member| printable(called(&member.name, &member.addr)));
+        warn(format_args!(
+            "members that left were not asked, and need the current secrets before they return: {}",
+            few(names, ", ")
+        ));
+    }
+    Ok(())
 }
 
 impl Row {
@@ -204,6 +271,21 @@ mod tests {
             accepts,
             newest: letters.chars().find(char::is_ascii_uppercase).map(id),
         }
+    }
+
+    #[test]
+    fn lagging_and_unknown_members_are_both_named() {
+        let rows =
+            [("db", Some("a")), ("old", None), ("web", Some("aB"))].map(|(name, letters)| Row {
+                name: name.to_owned(),
+                addr: String::new(),
+                keys: letters.map(keys),
+                error: None,
+            });
+        let unknown = "the keys of 1 member are unknown: old";
+        let different = "the members have different keys: db versus web";
+        assert_eq!(problems(&rows, false, None), [different, unknown]);
+        assert_eq!(problems(&rows[1..], true, None), [unknown]);
     }
 
     #[test]

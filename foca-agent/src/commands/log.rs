@@ -8,7 +8,7 @@ use base64ct::{Base64, Encoding as _};
 use foca_runtime_tokio::text::sanitize_lines;
 
 use crate::Failure;
-use crate::cli::client_args::LogOptions;
+use crate::cli::client_args::{EVENT_TYPES, LogOptions, resolve_alias};
 use crate::client::connection::{Agent, parse};
 use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
@@ -70,8 +70,13 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
         } else {
             "no such event"
         };
+        let mut words = options.selectors.iter().map(|word| resolve_alias(word));
+        let tip = words.find(|word| EVENT_TYPES.contains(word));
+        let tip = tip.map_or_else(String::new, |word| {
+            format!("; did you mean `--type {word}`?")
+        });
         note(format!(
-            "{what} happened to {}{when}",
+            "{what} happened to {}{when}{tip}",
             options.selectors.join(" ")
         ));
     }

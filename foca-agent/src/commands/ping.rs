@@ -7,7 +7,7 @@ use crate::cli::client_args::PingOptions;
 use crate::client::connection::Agent;
 use crate::client::output::{print_json, print_text};
 use crate::client::responses::Query;
-use crate::client::schema::Response;
+use crate::client::schema::{Info, Response};
 use crate::daemon::status::{STATUS, Status};
 use crate::util::names::{members, printable};
 
@@ -26,14 +26,14 @@ pub(crate) fn ping(options: &PingOptions) -> Result<(), Failure> {
     let print = |line: &str, response: &Response| match options.client.json {
         true => print_json(&format!("{line}\n")),
         false => {
-            let summary = describe(response, &own.view);
+            let summary = describe(response, &own);
             print_text(&format!("{}: {summary}\n", response.member.label()))
         }
     };
     query.send(&agent, print)?.check()
 }
 
-fn describe(response: &Response, view: &str) -> String {
+fn describe(response: &Response, own: &Info) -> String {
     let Some(text) = &response.output else {
         return response.message.clone().unwrap_or_default();
     };
@@ -41,12 +41,23 @@ fn describe(response: &Response, view: &str) -> String {
     let Ok(status) = serde_json::from_str::<Status>(text) else {
         return format!("{time:.1} ms, invalid response");
     };
-    let view = match status.view == view {
+    let view = match status.view == own.view {
         true => "same view".to_owned(),
         false => format!("other view: {}", members(status.members)),
     };
+    let mut differences = String::new();
+    if let Some((theirs, ours)) = status.tuning.as_ref().zip(own.tuning.as_ref()) {
+        let ours = ours.describe();
+        for setting in theirs
+            .describe()
+            .iter()
+            .filter(|setting| !ours.contains(setting))
+        {
+            differences.extend([", other ", setting]);
+        }
+    }
     format!(
-        "{time:.1} ms, version {}, {view}",
+        "{time:.1} ms, version {}, {view}{differences}",
         printable(&status.version)
     )
 }

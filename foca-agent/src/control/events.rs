@@ -172,7 +172,10 @@ fn forget_matching(
     let roster: Vec<_> = handle.view().roster().collect();
     let tags = roster.iter().map(|member| member.iter_tags());
     // Stricter than a query, because forgetting every departed member would hide real crashes.
-    if let Some(finding) = check_filters(&filters, tags.clone()).first() {
+    if let Some(finding) = check_filters(&filters, tags.clone())
+        .iter()
+        .find(|finding| finding.is_error() || finding.widens())
+    {
         return Err(bad_request("bad_filter", finding.to_string()));
     }
     let has_state = |member: State| match state {

@@ -16,6 +16,12 @@ const COMPARED_BYTES_MAX: usize = 128;
 /// Quotes and pattern syntax of other tools, which filters take literally.
 const PUNCTUATION: &str = "\"'“”‘’()[]{}^$=~ \u{fffd}";
 
+/// Characters that are literal in a pattern, but suggest a regular expression or a second filter.
+const FOREIGN_SYNTAX: [char; 9] = ['?', '[', ']', '^', '$', '|', '+', '\\', '~'];
+
+/// Most items of a list that are compared with every value in the cluster.
+const COMPARED_ITEMS_MAX: usize = 8;
+
 /// The tag for draining a host. Usually no member has it, so a filter on it is not a typo.
 const DRAIN_KEY: &str = "drain";
 
@@ -38,12 +44,26 @@ enum Cause {
     UnknownKey,
     /// The value resembles this existing value, which is normal for `name!=web3`.
     SimilarValue(String),
+    /// The key contains `~`, so the argument probably holds two filters.
+    TwoFilters,
+    /// This pattern matches no member, and uses the syntax of another tool.
+    ForeignPattern(String),
+    /// This pattern matches no member, which is normal for `name!~web3`.
+    UnusedPattern(String),
 }
 
 impl Finding {
     /// Returns whether a query with this filter is rejected, rather than run with a warning.
     pub(crate) const fn is_error(&self) -> bool {
-        !matches!(self.cause, Cause::UnknownKey | Cause::SimilarValue(_))
+        !matches!(
+            self.cause,
+            Cause::UnknownKey | Cause::SimilarValue(_) | Cause::UnusedPattern(_)
+        )
+    }
+
+    /// Returns whether the mistake selects too many members, rather than too few.
+    pub(crate) fn widens(&self) -> bool {
+        self.filter.accepts(|_| "")
     }
 }
 
@@ -51,11 +71,7 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = self.filter.key();
         let filter = self.filter.to_string();
-        let verb = if self.filter.accepts(|_| "") {
-            "excludes"
-        } else {
-            "matches"
-        };
+        let verb = if self.widens() { "excludes" } else { "matches" };
         if self.filter.is_pattern() && self.filter.value().contains(',') {
             write!(f, "a part of ")?;
         }
@@ -76,6 +92,16 @@ impl fmt::Display for Finding {
             ),
             Cause::UnknownKey => write!(f, "no member has the tag {key:?}"),
             Cause::SimilarValue(known) => write!(f, "did you mean the value {known:?}?"),
+            Cause::TwoFilters => write!(
+                f,
+                "no member has the tag {key:?}; pass each filter as a separate argument"
+            ),
+            Cause::ForeignPattern(glob) => write!(
+                f,
+                "in {glob:?} only `*` is a wildcard; separate patterns with commas, and pass each \
+                 filter as a separate argument"
+            ),
+            Cause::UnusedPattern(glob) => write!(f, "no value matches {glob:?}"),
         }
     }
 }
@@ -116,22 +142,31 @@ pub(crate) fn explain_no_match<'a>(
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
 ) -> String {
     let findings = check_handler_filters(filters, members);
-    let is_syntax =
-        |finding: &&Finding| matches!(finding.cause, Cause::State | Cause::DecoratedValue(_));
+    let is_syntax = |finding: &&Finding| {
+        matches!(
+            finding.cause,
+            Cause::State | Cause::DecoratedValue(_) | Cause::TwoFilters | Cause::ForeignPattern(_)
+        )
+    };
     findings
         .iter()
         .find(is_syntax)
         .map_or_else(|| message.to_owned(), ToString::to_string)
 }
 
-/// Returns the filters that seem to select every member by mistake, given the tags of all members.
+/// Returns the filters that seem to select every member or skip some by mistake, given the tags of
+/// all members.
 pub(crate) fn check_filters<'a>(
     filters: &[Filter],
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
 ) -> Vec<Finding> {
-    let mut findings = check_handler_filters(filters, members);
+    let mut findings = check_handler_filters(filters, members.clone());
+    let has_match = |filter: &Filter| {
+        let mut tags = members.clone().flatten();
+        tags.any(|(key, value)| key == filter.key() && filter.accepts(|_| value))
+    };
     // A command whose filter requires a tag fails by itself if no member has it.
-    findings.retain(|finding| finding.filter.accepts(|_| ""));
+    findings.retain(|finding| finding.widens() || has_match(&finding.filter));
     findings
 }
 
@@ -165,6 +200,9 @@ fn diagnose<'a>(
         if key.eq_ignore_ascii_case("state") {
             return Some(Cause::State);
         }
+        if key.contains('~') {
+            return Some(Cause::TwoFilters);
+        }
         let keys: BTreeSet<&str> = members.flatten().map(|(key, _)| key).collect();
         return match keys
             .into_iter()
@@ -178,20 +216,38 @@ fn diagnose<'a>(
     if value.is_empty() || values.contains(value) {
         return None;
     }
-    let is_unused = |glob: &&str| !values.iter().any(|known| glob_matches(glob, known));
+    let is_unused = |glob: &&str| {
+        let filter = format!("key~{glob}").parse::<Filter>();
+        !filter.is_ok_and(|filter| values.iter().any(|known| filter.accepts(|_| known)))
+    };
     let unused: Vec<&str> = match filter.is_pattern() {
         true => value.split(',').map(str::trim).filter(is_unused).collect(),
         false => vec![value],
     };
     let find = |is_like: fn(&str, &str) -> bool| {
-        let is_meant = |known: &&&str| unused.iter().any(|typed| is_like(typed, known));
+        let is_meant = |known: &&&str| {
+            unused
+                .iter()
+                .take(COMPARED_ITEMS_MAX)
+                .any(|typed| is_like(typed, known))
+        };
         values
             .iter()
             .find(is_meant)
             .map(|known| (*known).to_owned())
     };
-    let decorated = find(is_decorated).map(Cause::DecoratedValue);
-    decorated.or_else(|| find(is_near_miss).map(Cause::SimilarValue))
+    let patterns = || {
+        unused
+            .iter()
+            .filter(|_| filter.is_pattern())
+            .map(|glob| (*glob).to_owned())
+    };
+    let foreign = || patterns().find(|glob| glob.contains(FOREIGN_SYNTAX));
+    find(is_decorated)
+        .map(Cause::DecoratedValue)
+        .or_else(|| foreign().map(Cause::ForeignPattern))
+        .or_else(|| find(is_near_miss).map(Cause::SimilarValue))
+        .or_else(|| patterns().next().map(Cause::UnusedPattern))
 }
 
 /// Returns whether two words differ only in case, punctuation and one edit (two in long words).
@@ -217,7 +273,7 @@ fn is_decorated(typed: &str, known: &str) -> bool {
     let typed = sanitize(typed).to_lowercase();
     let known = known.to_lowercase();
     // Spaces are legal in a value, so they separate items only if another filter follows.
-    let has_second_filter = typed.contains('=');
+    let has_second_filter = typed.contains(['=', '~']);
     let items = typed.split(|char| matches!(char, ',' | '|') || char == ' ' && has_second_filter);
     items.chain([&*typed]).any(|item| {
         let glob = to_glob(item);
@@ -307,7 +363,10 @@ mod tests {
                 finding.to_string().contains(&format!("mean {meant:?}?")),
                 "{finding}"
             );
-            assert!(check(meant).is_none(), "{meant}");
+            let unused = meant
+                .contains("cache")
+                .then(|| Cause::UnusedPattern("cache".to_owned()));
+            assert_eq!(check(meant).map(|finding| finding.cause), unused, "{meant}");
         }
         assert!(check("rol!~db*").expect("a misspelt key").is_error());
         assert!(!check("role!~db,wbe").expect("a near miss").is_error());
@@ -330,6 +389,37 @@ mod tests {
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn two_filters_in_one_argument_and_foreign_patterns_are_errors() {
+        for filter in [
+            "role~web drain=",
+            "role~web,drain=",
+            "role~web dc!=a",
+            "role!~db dc~a",
+            "role!~cache dc~a",
+            "role!~w[a-z]*",
+            "role!~w??",
+            "role!~^w",
+        ] {
+            assert!(check(filter).expect(filter).is_error(), "{filter}");
+        }
+    }
+
+    #[test]
+    fn unused_patterns_warn() {
+        for filter in ["role!~cache*", "role~web,bd", "role~web,cache"] {
+            assert!(!check(filter).expect(filter).is_error(), "{filter}");
+        }
+        assert!(check("role~web,d*").is_none() && check("role~cache").is_none());
+    }
+
+    #[test]
+    fn patterns_of_a_request_share_one_limit() {
+        let parse =
+            |count| crate::control::query::parse_filters(&vec!["role~web,db*a".to_owned(); count]);
+        assert!(parse(64).is_ok() && parse(65).is_err());
     }
 
     #[test]

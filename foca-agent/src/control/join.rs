@@ -8,7 +8,7 @@ use foca_runtime_tokio::{Handle, NodeId, SeedStatus};
 use http::Response;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::control::lifecycle::stopping;
 use crate::control::request::{bad_request, parse_body};
@@ -17,6 +17,9 @@ use crate::{Failure, srv};
 
 /// How long a request waits for its seeds to respond.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Most seeds that requests can bring an agent to, because it retries each until it stops.
+const SEEDS_MAX: usize = 256;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -56,6 +59,7 @@ pub(crate) async fn post_join(handle: &Handle, body: &[u8]) -> Result<Response<B
         .map(|text| normalize(text, own))
         .collect();
     let seeds = seeds.map_err(|failure| bad_request("bad_seed", failure.to_string()))?;
+    check_count(handle, &seeds)?;
     for seed in &seeds {
         let added = match seed.parse::<SocketAddr>() {
             Ok(addr) => handle.add_seeds([addr]),
@@ -76,8 +80,23 @@ pub(crate) async fn post_join(handle: &Handle, body: &[u8]) -> Result<Response<B
     }
 }
 
+fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
+    let known = handle.seeds();
+    let is_new = |seed: &&String| !known.iter().any(|(other, _)| other == *seed);
+    let added = seeds.iter().filter(is_new).count();
+    if added == 0 || known.len() + added <= SEEDS_MAX {
+        return Ok(());
+    }
+    let message = format!(
+        "the agent has {} seeds, and accepts at most {SEEDS_MAX}; a restart removes added seeds",
+        known.len()
+    );
+    warn!("rejected a join: {message}");
+    Err(bad_request("too_many_seeds", message))
+}
+
 /// Validates a seed for a node at `own`, and returns it as [`Handle::seeds`] spells it.
-fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
+pub(crate) fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
     if text.starts_with(srv::PREFIX) {
         return srv::check("ADDR", text).map(|()| text.to_owned());
     }
@@ -104,4 +123,18 @@ fn reports(handle: &Handle, seeds: &[String]) -> Vec<SeedReport> {
         },
     };
     seeds.iter().map(report).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::daemon::node::alone;
+
+    #[tokio::test]
+    async fn seeds_are_limited() {
+        let handle = alone();
+        let seeds = Vec::from_iter((0..=SEEDS_MAX).map(|number| format!("seed{number}:1")));
+        assert!(check_count(&handle, &seeds[1..]).is_ok());
+        assert!(check_count(&handle, &seeds).is_err());
+    }
 }

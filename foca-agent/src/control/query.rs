@@ -151,10 +151,10 @@ impl QueryRequest {
 }
 
 pub(crate) fn parse_filters(filters: &[String]) -> Result<Vec<Filter>, Problem> {
+    let filters: Result<Vec<_>, _> = filters.iter().map(|text| Filter::read(text)).collect();
     filters
-        .iter()
-        .map(|text| Filter::read(text).map_err(|problem| bad_request("bad_filter", problem)))
-        .collect()
+        .and_then(|filters| Filter::check_total(&filters).map(|()| filters))
+        .map_err(|problem| bad_request("bad_filter", problem))
 }
 
 /// A streaming HTTP body that yields each member's response as it arrives.

@@ -2,6 +2,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use foca_runtime_tokio::Secret;
 use tokio::task::spawn_blocking;
 use tokio::{join, select};
 use tracing::{error, info, warn};
@@ -64,19 +65,10 @@ impl Reloader {
                 report: Mutex::default(),
             };
             self.notifier.reloading(&self.context.handle);
-            if self.options.config.is_some() {
-                self.reload_options(&log).await;
+            match clients.is_empty() {
+                true => self.reload_valid_files(&log).await,
+                false => self.reload_all_or_nothing(&log).await,
             }
-            // Under `nohup`, SIGHUP reloads only files named on the command line.
-            let skips_secret =
-                clients.is_empty() && self.hangups.is_nohup() && self.options.secret_file.is_none();
-            let secret = async {
-                if !skips_secret {
-                    read_secret(&mut self.rotation, &self.options, &log).await;
-                }
-            };
-            // Concurrently, because either file can be a pipe that blocks forever.
-            join!(secret, read_tags(&self.context.tags, &self.options, &log));
             self.notifier.reloaded(&self.context.handle);
             for client in clients {
                 // The client may have timed out.
@@ -85,7 +77,39 @@ impl Reloader {
         }
     }
 
+    /// Applies each valid file, because nobody waits to be told that a signal had no effect.
+    async fn reload_valid_files(&mut self, log: &ReloadLog) {
+        self.reload_options(log).await;
+        // Under `nohup`, SIGHUP reloads only files named on the command line.
+        let skips_secret = self.hangups.is_nohup() && self.options.secret_file.is_none();
+        let secret = async {
+            if !skips_secret {
+                let secret = read_secret(self.rotation.as_ref(), &self.options, log).await;
+                apply_secret(self.rotation.as_mut(), secret, log);
+            }
+        };
+        // Concurrently, because either file can be a pipe that blocks forever.
+        join!(secret, read_tags(&self.context.tags, &self.options, log));
+    }
+
+    /// Changes nothing unless all files are valid.
+    async fn reload_all_or_nothing(&mut self, log: &ReloadLog) {
+        let previous = self.options.clone();
+        self.reload_options(log).await;
+        let secret = read_secret(self.rotation.as_ref(), &self.options, log).await;
+        if !log.has_failed() {
+            read_tags(&self.context.tags, &self.options, log).await;
+        }
+        match log.has_failed() {
+            true => self.options = previous,
+            false => apply_secret(self.rotation.as_mut(), secret, log),
+        }
+    }
+
     async fn reload_options(&mut self, log: &ReloadLog) {
+        if self.options.config.is_none() {
+            return;
+        }
         // The file can be a pipe, which must not block the thread that drives the node.
         let read = spawn_blocking(read_options).await;
         match read.unwrap_or_else(|error| Err(error.to_string())) {
@@ -122,6 +146,10 @@ struct ReloadLog {
 impl ReloadLog {
     fn report(&self) -> MutexGuard<'_, ReloadReport> {
         self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn has_failed(&self) -> bool {
+        !self.report().errors.is_empty()
     }
 
     fn info(&self, message: String) {
@@ -161,16 +189,34 @@ fn validate(options: &AgentOptions) -> Result<(), Failure> {
     check_distinct_paths(options)
 }
 
-async fn read_secret(rotation: &mut Option<Rotation>, options: &AgentOptions, log: &ReloadLog) {
+async fn read_secret(
+    rotation: Option<&Rotation>,
+    options: &AgentOptions,
+    log: &ReloadLog,
+) -> Option<(Source, Secret)> {
     let source = Source::find(options.secret_file.as_deref());
     match (rotation, source) {
-        (Some(rotation), Some(source)) => match rotation.reload(source).await {
-            Ok(keys) => log.info(keys),
+        (Some(rotation), Some(source)) => match rotation.read(source.clone()).await {
+            Ok(secret) => return Some((source, secret)),
             Err(failure) => log.error(format!("keeping the current secret: {failure}")),
         },
         (None, None) => log.info("no secret to reload".to_owned()),
         (Some(_), None) | (None, Some(_)) => {
             log.warn("enabling or disabling encryption requires a restart".to_owned());
+        }
+    }
+    None
+}
+
+fn apply_secret(
+    rotation: Option<&mut Rotation>,
+    secret: Option<(Source, Secret)>,
+    log: &ReloadLog,
+) {
+    if let Some((rotation, (source, secret))) = rotation.zip(secret) {
+        match rotation.apply(source, secret) {
+            Ok(keys) => log.info(keys),
+            Err(failure) => log.error(format!("keeping the current secret: {failure}")),
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use foca_runtime_tokio::Handle;
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
+use foca_runtime_tokio::{Handle, Transports};
 use serde::{Deserialize, Serialize};
 
 /// Name of the built-in query that every agent responds to with its [`Status`].
@@ -24,6 +24,44 @@ pub(crate) struct Status {
     pub(crate) stalls: u64,
     /// Peers that failed this agent's probes, most recent first.
     pub(crate) silent: Vec<UnresponsivePeer>,
+    /// Absent in responses from 0.1.0 agents.
+    pub(crate) tuning: Option<ActiveTuning>,
+}
+
+/// The settings in effect that should be the same on all members. Times are in seconds.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct ActiveTuning {
+    transport: String,
+    probe_interval: f64,
+    pause_tolerance: f64,
+    datagram_size: usize,
+}
+
+impl ActiveTuning {
+    pub(crate) fn new(handle: &Handle, transports: Transports) -> Self {
+        let config = handle.config();
+        Self {
+            transport: transports.to_string(),
+            probe_interval: config.probe_period.as_secs_f64(),
+            pause_tolerance: config.pause_tolerance.as_secs_f64(),
+            datagram_size: config.datagram_bytes_max,
+        }
+    }
+
+    /// Returns each setting as text, such as `transport tcp`.
+    #[cfg(unix)]
+    pub(crate) fn describe(&self) -> [String; 4] {
+        [
+            format!(
+                "transport {}",
+                crate::util::names::printable(&self.transport)
+            ),
+            format!("probe interval {}s", self.probe_interval),
+            format!("pause tolerance {}s", self.pause_tolerance),
+            format!("datagram size {}", self.datagram_size),
+        ]
+    }
 }
 
 /// A peer that failed an agent's probes.
@@ -53,7 +91,7 @@ impl From<UnresponsivePeer> for WirePeer {
 }
 
 impl Status {
-    pub(crate) fn capture(handle: &Handle) -> Self {
+    pub(crate) fn capture(handle: &Handle, tuning: ActiveTuning) -> Self {
         let view = handle.view();
         let failures = handle.probe_failures();
         let silent = failures.iter().map(|member| {
@@ -70,6 +108,7 @@ impl Status {
             members: view.len(),
             stalls: handle.driver_stats().stalls,
             silent: merge_by_addr(silent),
+            tuning: Some(tuning),
         }
     }
 

@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::listeners::StatusServices;
+use crate::daemon::status::ActiveTuning;
 use crate::daemon::tasks::Tasks;
 use crate::persist::writer::DelayedWrites;
 use metrics::{HandlerInfo, metrics};
@@ -34,10 +35,11 @@ use user_events::{QUEUE_CAPACITY, RunningHandler};
 #[derive(Clone)]
 pub(crate) struct Handlers(Arc<[RunningHandler]>);
 
-/// The fields that handlers add to `/v1/info`.
+/// The fields that the agent adds to `/v1/info`.
 #[derive(Serialize)]
 struct Info {
     handlers: Vec<HandlerInfo>,
+    tuning: ActiveTuning,
 }
 
 impl Handlers {
@@ -85,16 +87,17 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Adds the counters of handlers and files to the HTTP API. Only the control socket shows the
-    /// handlers' commands.
+    /// Adds the tuning and the counters of handlers and files to the HTTP API. Only the control
+    /// socket shows the handlers' commands.
     pub(crate) fn extend_services(
         &self,
         service: &StatusService,
         files: &DelayedWrites,
+        tuning: &ActiveTuning,
     ) -> StatusServices {
         StatusServices {
-            public: self.extend(service, files.clone(), |_| None),
-            private: self.extend(service, files.clone(), |handler| {
+            public: self.extend(service, files.clone(), tuning.clone(), |_| None),
+            private: self.extend(service, files.clone(), tuning.clone(), |handler| {
                 Some(handler.command.clone())
             }),
         }
@@ -104,6 +107,7 @@ impl Handlers {
         &self,
         service: &StatusService,
         files: DelayedWrites,
+        tuning: ActiveTuning,
         command: fn(&Handler) -> Option<String>,
     ) -> StatusService {
         let handlers = self.clone();
@@ -115,6 +119,7 @@ impl Handlers {
                     runner.counters.info(number, handler, command(handler))
                 })
                 .collect(),
+            tuning: tuning.clone(),
         };
         let handlers = self.clone();
         let metrics = move || {

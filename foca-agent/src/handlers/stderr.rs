@@ -1,10 +1,33 @@
 //! The stderr of a failed query handler, which follows its stdout in the response.
 
+use std::time::Duration;
+
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize_lines;
+use foca_runtime_tokio::{Handle, NodeId};
 
-/// Precedes stderr. It is readable, because version 0.1.0 and applications show the whole response.
+use crate::daemon::status::{STATUS, Status};
+
+/// Precedes stderr.
 const SEPARATOR: &str = "\n--- stderr ---\n";
+
+/// Room for stderr in a response whose stdout is truncated anyway.
+pub(crate) const STDERR_BYTES_RESERVED: usize = 256;
+
+/// Longest wait for the status of a query's sender.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns whether `sender` separates stderr from stdout. Version 0.1.0 and applications would take
+/// both for stdout. Uses at most half of the time `remaining` for the response.
+pub(crate) async fn accepts_stderr(handle: &Handle, sender: &NodeId, remaining: Duration) -> bool {
+    let timeout = STATUS_TIMEOUT.min(remaining / 2);
+    let response = handle.query(sender, STATUS, b"", timeout).await;
+    let status = response
+        .ok()
+        .and_then(|json| serde_json::from_slice::<Status>(&json).ok());
+    // Every agent that reports its tuning also separates stderr.
+    status.is_some_and(|status| status.tuning.is_some())
+}
 
 /// Appends as much of the end of `stderr` as fits in a response.
 pub(crate) fn append_stderr(mut response: Vec<u8>, stderr: &[u8]) -> Vec<u8> {

@@ -6,13 +6,13 @@ use foca_http::Body;
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
 use foca_runtime_tokio::{NamedEvent, NodeId, Query};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::daemon::tasks::spawn;
 use crate::handlers::process::Outcome;
 use crate::handlers::runner::Runner;
 use crate::handlers::spec::{QUERY, USER, is_user_name};
-use crate::handlers::stderr::append_stderr;
+use crate::handlers::stderr::{STDERR_BYTES_RESERVED, accepts_stderr, append_stderr};
 
 /// Capacity of each handler's user event queue. Further events are dropped.
 pub(crate) const QUEUE_CAPACITY: usize = 64;
@@ -82,16 +82,17 @@ pub(crate) fn dispatch_query(handlers: &[RunningHandler], query: Query) {
         .find(|runner| runner.handler.subscribes_to_name(QUERY, &query.name));
     let runner = named.or_else(|| candidates.find(|runner| runner.handler.subscribes_to(QUERY)));
     if let Some(runner) = runner.cloned() {
+        let deadline = Instant::now() + query.within;
         spawn(async move {
             // Stop waiting for a slot once the sender has timed out.
             if let Ok(Ok(_permit)) = timeout(query.within, runner.query_slots.acquire()).await {
-                respond(&runner, query).await;
+                respond(&runner, query, deadline).await;
             }
         });
     }
 }
 
-async fn respond(runner: &Runner, mut query: Query) {
+async fn respond(runner: &Runner, mut query: Query, deadline: Instant) {
     let payload = payload(std::mem::take(&mut query.payload));
     let variables = [
         ("SERF_EVENT", QUERY),
@@ -101,21 +102,31 @@ async fn respond(runner: &Runner, mut query: Query) {
     ];
     let output = runner.run_query(&variables, payload).await;
     let mut text = output.stdout;
+    let remaining = deadline.saturating_duration_since(Instant::now());
+    let sends_stderr = output.outcome != Outcome::Succeeded
+        && !output.stderr.is_empty()
+        && accepts_stderr(&runner.handle, &query.from, remaining).await;
+    let stderr: &[u8] = if sends_stderr { &output.stderr } else { &[] };
     if output.outcome == Outcome::TimedOut {
-        query.fail(1, append_stderr("handler timed out".into(), &output.stderr));
+        query.fail(1, append_stderr("handler timed out".into(), stderr));
     } else if text.len() > RESPONSE_BYTES_MAX {
         // Respond with a failure, so that the sender cannot mistake this for the full output.
-        text.truncate(RESPONSE_BYTES_MAX - TRUNCATION_NOTICE.len());
+        let reserved = if sends_stderr {
+            STDERR_BYTES_RESERVED
+        } else {
+            0
+        };
+        text.truncate(RESPONSE_BYTES_MAX - TRUNCATION_NOTICE.len() - reserved);
         text.pop_if(|last| *last == b'\n');
         text.extend(TRUNCATION_NOTICE.as_bytes());
-        query.fail(1, text);
+        query.fail(1, append_stderr(text, stderr));
     } else if output.outcome == Outcome::Succeeded {
         // This cannot fail, because the length was checked above.
         let _ = query.respond(text);
     } else {
         query.fail(
             output.code.try_into().unwrap_or(u8::MAX),
-            append_stderr(text, &output.stderr),
+            append_stderr(text, stderr),
         );
     }
 }
@@ -157,6 +168,34 @@ mod tests {
         let info = serde_json::to_value(runner.counters.info(1, &runner.handler, None));
         assert_eq!(info.expect("an object")["dropped"], 3);
         assert_eq!(events.len(), QUEUE_CAPACITY);
+    }
+
+    #[tokio::test]
+    async fn older_senders_get_no_stderr() {
+        let handle = alone();
+        let handler = parse_handler("query=echo out; echo reason >&2; exit 2").expect("valid");
+        let (queue, _events) = mpsc::channel(1);
+        let runner = Arc::new(Runner::new(handler, &handle, None));
+        let handlers = [RunningHandler { runner, queue }];
+        let mut queries = handle.queries();
+        // An application declines the status query.
+        for status in [None, Some(r#"{"version":"0.1.0"}"#)] {
+            let me = handle.identity();
+            let serve = async {
+                dispatch_query(&handlers, queries.next().await.expect("the user query"));
+                let query = queries.next().await.expect("the status query");
+                if let Some(status) = status {
+                    query.respond(status).expect("a short response");
+                }
+            };
+            let ask = handle.query(&me, "check", b"", Duration::from_secs(20));
+            let (result, ()) = tokio::join!(ask, with_timeout(serve));
+            let text = b"out\n".to_vec();
+            assert_eq!(
+                result,
+                Err(foca_runtime_tokio::QueryError::Failed { code: 2, text })
+            );
+        }
     }
 
     #[tokio::test]

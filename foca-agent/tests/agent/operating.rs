@@ -55,6 +55,18 @@ fn members_join_are_found_and_leave() {
     assert_eq!(web.wait_for_exit(TIMEOUT).0, Some(0));
     db.wait_for_file(&[db.addr, cache.addr]);
     assert_eq!(names(&socket, "members --state down,left"), "web1");
+    assert_eq!(names(&socket, "members --state failed,leave"), "web1");
+    assert_eq!(
+        cli(&socket, "log --type join"),
+        cli(&socket, "log --type up")
+    );
+    assert!(
+        cli_output(&socket, "log failed")
+            .2
+            .contains("`--type down`")
+    );
+    let (_, _, warning) = cli_output(&socket, "keys");
+    assert!(warning.contains("before they return: web1\n"), "{warning}");
     let list: Value =
         serde_json::from_str(&cli(&socket, "members --state left --json").1).expect("JSON");
     assert_eq!(list["members"].as_array().map(Vec::len), Some(1));
@@ -68,14 +80,17 @@ fn members_join_are_found_and_leave() {
 #[test]
 fn join_fails_if_no_seed_responds() {
     let cluster = TestCluster::new("join-fails");
-    let (_agent, socket) = cluster.start("a", &[]);
+    let (agent, socket) = cluster.start("a", &[]);
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a socket");
     let addr = silent.local_addr().expect("an address");
     let (code, text, error) = cli_output(&socket, &format!("join {addr}"));
     assert!(text.starts_with(&format!("{addr}: no answer")), "{text}");
     assert!(code == 1 && error.contains("no seed responded"), "{error}");
     let (code, error) = cli(&socket, "join 127.0.0.1:0");
-    assert!(code == 1 && error.contains("port 0"), "{error}");
+    assert!(code == 5 && error.contains("port 0"), "{code} {error}");
+    assert_eq!(cli(&socket, "join 127.0.0.1:80033").0, 3);
+    let (code, _, error) = cli_output(&socket, &format!("join {}", agent.addr));
+    assert!(code == 1 && error.contains("cannot join itself"), "{error}");
 }
 
 #[test]
@@ -100,6 +115,60 @@ fn reload_reports_errors_and_restarts() {
         assert!(code == 1 && error.contains(problem), "{error}");
         assert_eq!(names(&socket, "members zone=b"), "a");
     }
+}
+
+#[test]
+fn failed_reload_changes_nothing() {
+    let cluster = TestCluster::new("reload-atomic");
+    let directory = directory("reload-atomic-files");
+    let [secret, tags] = ["secret", "tags"].map(|name| directory.join(name));
+    let write = |key: &str, tag: &str| {
+        fs::write(&secret, key.repeat(64)).expect("a file");
+        fs::write(&tags, tag).expect("a file");
+    };
+    write("1", "zone=a");
+    let [secret, tags] = [&secret, &tags].map(|path| path.to_str().expect("UTF-8"));
+    let (_agent, socket) = cluster.start("a", &["--secret-file", secret, "--tags", tags]);
+    let state = || ["tags", "keys"].map(|command| cli_output(&socket, command).1);
+    let before = state();
+    for (key, tag) in [("", "zone=b"), ("2", "zone")] {
+        write(key, tag);
+        assert_eq!(cli(&socket, "reload").0, 1);
+        assert_eq!(state(), before);
+    }
+}
+
+#[test]
+fn info_shows_the_tuning_and_ping_its_differences() {
+    let cluster = TestCluster::new("tuning-shown");
+    let (_a, socket) = cluster.start("a", &["--transport", "udp,tcp"]);
+    let (b, _) = cluster.start("b", &["--pause-tolerance", "10s"]);
+    assert_eq!(cli(&socket, &format!("join {}", b.addr)).0, 0);
+    assert_eq!(cli(&socket, "wait b --timeout 20s").0, 0);
+    let (_, info) = cli(&socket, "info");
+    assert!(
+        info.contains("\ntransport udp,tcp, probe interval "),
+        "{info}"
+    );
+    let info: Value = serde_json::from_str(&cli(&socket, "info --json").1).expect("JSON");
+    assert_eq!(info["tuning"]["datagram_size"], 1_232);
+    let (_, ping) = cli(&socket, "ping b");
+    assert!(
+        ping.ends_with(", other transport udp, other pause tolerance 10s\n"),
+        "{ping}"
+    );
+    let (_, ping) = cli(&socket, "ping a");
+    assert!(ping.ends_with(" same view\n"), "{ping}");
+}
+
+#[test]
+fn long_stdout_leaves_room_for_stderr() {
+    let cluster = TestCluster::new("long-stdout");
+    let handler = "query=seq 2000; echo the reason >&2; exit 1";
+    let (_agent, socket) = cluster.start("a", &["--plaintext", "send", "--handler", handler]);
+    let (_, text, error) = cli_output(&socket, "query big");
+    assert!(text.contains("a: (response truncated"), "{text}");
+    assert!(error.starts_with("a: the reason\n"), "{error}");
 }
 
 #[test]
@@ -147,11 +216,15 @@ fn keys_follows_a_rotation_over_tcp() {
         (3, new, "reported: one key"),
     ] {
         fs::write(&a_file, &secrets).expect("a file");
+        let expect = format!("keys --expect {}", a_file.display());
+        let (code, _, error) = cli_output(&a_socket, &expect);
+        assert!(code == 1 && error.contains("not in use on a, b"), "{error}");
         assert_eq!(cli(&a_socket, "reload").0, 0);
         check(1, &format!("reported: step {step} is in progress"));
         fs::write(&b_file, &secrets).expect("a file");
         assert_eq!(cli(&b_socket, "reload").0, 0);
         check(0, complete);
+        assert_eq!(cli(&a_socket, &expect).0, 0);
     }
     fs::write(&a_file, "short").expect("a file");
     let (code, error) = cli(&a_socket, "reload");
