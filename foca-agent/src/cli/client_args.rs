@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 
 use crate::tags::parse::parse_tag;
 use crate::util::time::parse_time;
@@ -12,7 +13,7 @@ const FILTER_HELP: &str = "Select members by name, address or tag: role=web, rol
     an unset tag, role~web,db for alternatives, and 'name~web*' or 'name!~web*' for patterns";
 
 /// The types of the events in the agent's history.
-const EVENT_TYPES: [&str; 12] = [
+pub(crate) const EVENT_TYPES: [&str; 12] = [
     "up",
     "suspect",
     "refuted",
@@ -26,6 +27,24 @@ const EVENT_TYPES: [&str; 12] = [
     "accused",
     "stalled",
 ];
+
+/// The names that serf and handlers use for states and event types, each with ours.
+const ALIASES: [(&str, &str); 3] = [("failed", "down"), ("join", "up"), ("leave", "left")];
+
+/// Returns our name for a state or event type.
+pub(crate) fn resolve_alias(word: &str) -> &str {
+    let entry = ALIASES.iter().find(|(alias, _)| *alias == word);
+    entry.map_or(word, |(_, name)| name)
+}
+
+/// Returns a parser for one of `names` or its alias.
+fn one_of(names: &[&'static str]) -> impl TypedValueParser<Value = String> + use<> {
+    let values = names.iter().map(|name| {
+        let aliases = ALIASES.iter().filter(|(_, ours)| ours == name);
+        PossibleValue::new(name).aliases(aliases.map(|(alias, _)| *alias))
+    });
+    PossibleValuesParser::new(values).map(|word| resolve_alias(&word).to_owned())
+}
 
 // Options shared by all client commands. A doc comment would replace each command's description.
 #[derive(Args, Clone, Debug)]
@@ -50,7 +69,8 @@ pub(crate) struct MembersOptions {
     pub(crate) all: bool,
 
     /// List only members in one of these comma-separated states.
-    #[arg(long, value_delimiter = ',', value_parser = ["alive", "suspect", "down", "left"])]
+    #[arg(long, value_delimiter = ',')]
+    #[arg(value_parser = one_of(&["alive", "suspect", "down", "left"]))]
     pub(crate) state: Vec<String>,
 
     #[command(flatten)]
@@ -63,7 +83,8 @@ pub(crate) struct LogOptions {
     pub(crate) selectors: Vec<String>,
 
     /// Show only events of these comma-separated types.
-    #[arg(long = "type", value_name = "TYPE", value_delimiter = ',', value_parser = EVENT_TYPES)]
+    #[arg(long = "type", value_name = "TYPE", value_delimiter = ',')]
+    #[arg(value_parser = one_of(&EVENT_TYPES))]
     pub(crate) types: Vec<String>,
 
     /// Show only events newer than this, such as 10m, 2h or 1d.
@@ -153,7 +174,7 @@ pub(crate) struct ForgetOptions {
     pub(crate) selectors: Vec<String>,
 
     /// Forget all members in this state that match the filters.
-    #[arg(long, value_name = "STATE", value_parser = ["down", "left"])]
+    #[arg(long, value_name = "STATE", value_parser = one_of(&["down", "left"]))]
     pub(crate) state: Option<String>,
 
     #[command(flatten)]

@@ -77,7 +77,7 @@ fn execute(action: Action) -> Result<(), Failure> {
         Action::Reload(options) => commands::reload::reload(&options),
         #[cfg(unix)]
         Action::Keys(options) if options.members.is_empty() => {
-            commands::keys_cluster::cluster_keys(&options.client)
+            commands::keys_cluster::cluster_keys(&options.client, options.expect.as_deref())
         }
         #[cfg(not(unix))]
         Action::Client(_) => Err(crate::cli::unix_only::client_failure()),

@@ -6,7 +6,7 @@ use foca_runtime_tokio::{AnyEvent, Handle, NamedEvent, NodeId, Queries, Query, U
 use tokio::time::Instant;
 
 use crate::daemon::forget::forget;
-use crate::daemon::status::{STATUS, Status};
+use crate::daemon::status::{ActiveTuning, STATUS, Status};
 use crate::keyring::report::{KEYS, KeyReporter};
 
 /// Prefix of query and event names reserved for the agent. Commands and handlers cannot use it.
@@ -22,6 +22,7 @@ pub(crate) struct Dispatcher {
     events: UserEvents<NodeId, AnyEvent>,
     status: Option<CachedStatus>,
     keys: KeyReporter,
+    tuning: ActiveTuning,
 }
 
 /// A response to the status query, which is reused until it expires.
@@ -32,13 +33,14 @@ struct CachedStatus {
 
 impl Dispatcher {
     /// Subscribes to queries and events, so that none is missed before [`Self::run`].
-    pub(crate) fn new(handle: &Handle, keys: KeyReporter) -> Self {
+    pub(crate) fn new(handle: &Handle, keys: KeyReporter, tuning: ActiveTuning) -> Self {
         Self {
             handle: handle.clone(),
             queries: handle.queries(),
             events: handle.user_events(),
             status: None,
             keys,
+            tuning,
         }
     }
 
@@ -82,7 +84,7 @@ impl Dispatcher {
         let now = Instant::now();
         let status = self.status.take_if(|status| now < status.expiry);
         let status = status.unwrap_or_else(|| CachedStatus {
-            json: Status::capture(&self.handle).into_json(),
+            json: Status::capture(&self.handle, self.tuning.clone()).into_json(),
             expiry: now + STATUS_TTL,
         });
         // If the response is too large, the runtime notifies the sender.
@@ -111,7 +113,10 @@ mod tests {
             }
         };
         let on_event = move |from, _, event| sender.send((from, event)).expect("a reader");
-        tokio::spawn(Dispatcher::new(&handle, KeyReporter::default()).run(on_query, on_event));
+        tokio::spawn(
+            Dispatcher::new(&handle, KeyReporter::default(), ActiveTuning::default())
+                .run(on_query, on_event),
+        );
 
         let timeout = Duration::from_secs(20);
         let ask = |name| handle.query(&me, name, b"", timeout);

@@ -11,6 +11,7 @@ use crate::daemon::listeners::Listeners;
 use crate::daemon::reload::Reloader;
 use crate::daemon::requests::Requests;
 use crate::daemon::signals::Hangups;
+use crate::daemon::status::ActiveTuning;
 use crate::daemon::systemd::Notifier;
 use crate::daemon::tasks::Tasks;
 #[cfg(unix)]
@@ -47,7 +48,8 @@ impl Services {
             tasks.spawn(rotation.watch());
         }
         let keys = rotation.as_ref().map(|rotation| rotation.reporter.clone());
-        let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default());
+        let tuning = ActiveTuning::new(&context.handle, context.options.transport);
+        let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default(), tuning.clone());
         let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);
         let delayed_writes = DelayedWrites::default();
@@ -58,7 +60,7 @@ impl Services {
         let status = {
             let socket = listeners.control_path();
             let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
-            let status = handlers.extend_services(&service, &delayed_writes);
+            let status = handlers.extend_services(&service, &delayed_writes, &tuning);
             tasks.spawn(handlers.dispatch(dispatcher));
             status
         };
@@ -66,7 +68,8 @@ impl Services {
         let status = {
             tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
             let delayed_writes = delayed_writes.clone();
-            let service = service.with_extension(|| (), move || delayed_writes.metrics());
+            let info = move || serde_json::json!({"tuning": tuning});
+            let service = service.with_extension(info, move || delayed_writes.metrics());
             crate::daemon::listeners::StatusServices {
                 public: service.clone(),
                 private: service,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use foca_runtime_tokio::{ClusterTag, Handle, KeyId};
+use foca_runtime_tokio::{ClusterTag, Handle, KeyId, Secret};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval_at};
 use tracing::{info, warn};
@@ -35,23 +35,22 @@ impl Rotation {
         watch(self.handle.clone(), self.allowed_plaintext)
     }
 
-    /// Reloads the secret from `source` and describes the keys. A failure changes nothing.
-    pub(crate) async fn reload(&mut self, source: Source) -> Result<String, Failure> {
-        let old_keys = self.handle.keys();
-        let before = self.describe();
-        let handle = self.handle.clone();
-        let new_source = source.clone();
+    /// Reads the secret from `source`, without using it yet.
+    pub(crate) async fn read(&self, source: Source) -> Result<Secret, Failure> {
         let cluster = self.cluster;
         // Key derivation is slow and must not block the thread that drives the node.
-        let changed = spawn_blocking(move || {
-            let secret = new_source.read(cluster)?;
-            handle
-                .set_secret(secret)
-                .map_err(|error| Failure::Secret(error.to_string()))
-        });
-        changed
+        spawn_blocking(move || source.read(cluster))
             .await
-            .map_err(|error| Failure::Running(error.to_string()))??;
+            .map_err(|error| Failure::Running(error.to_string()))?
+    }
+
+    /// Switches to a secret read from `source`, and describes the keys. A failure changes nothing.
+    pub(crate) fn apply(&mut self, source: Source, secret: Secret) -> Result<String, Failure> {
+        let old_keys = self.handle.keys();
+        let before = self.describe();
+        self.handle
+            .set_secret(secret)
+            .map_err(|error| Failure::Secret(error.to_string()))?;
         self.source = source;
         self.reporter.record_reload(&old_keys, &self.handle.keys());
         Ok(match self.describe() {

@@ -92,7 +92,8 @@ fn keys_works_over_tcp_and_names_a_mismatch() {
     };
     let a = start(&directory, "a", "127.0.0.1:0", "tcp", &[]);
     assert!(keys(&a, "tcp", &secret).contains("accepts"));
-    assert!(keys(&a, "tcp", &other_secret).contains("no answer: another secret"));
+    let report = keys(&a, "tcp", &other_secret);
+    assert!(report.contains("no answer: another secret") && report.contains("connection back"));
     // This agent responds over TCP, whichever transport the request took.
     let b = start(&directory, "b", "127.0.0.1:0", "tcp,udp", &[]);
     assert!(keys(&b, "udp,tcp", &secret).contains("accepts"));
