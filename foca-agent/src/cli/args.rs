@@ -404,7 +404,7 @@ pub(crate) struct KeysOptions {
     #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) transport: Transports,
 
-    /// Also fail unless every member has exactly the secrets in this file, and sends with the first.
+    /// Also fail unless every member accepts just the secrets in this file, and uses the first.
     #[cfg(unix)]
     #[arg(long, value_name = "FILE")]
     #[arg(conflicts_with_all = ["members", "secret_file", "cluster", "transport"])]

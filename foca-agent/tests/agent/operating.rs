@@ -87,7 +87,7 @@ fn join_fails_if_no_seed_responds() {
     assert!(text.starts_with(&format!("{addr}: no answer")), "{text}");
     assert!(code == 1 && error.contains("no seed responded"), "{error}");
     let (code, error) = cli(&socket, "join 127.0.0.1:0");
-    assert!(code == 5 && error.contains("port 0"), "{code} {error}");
+    assert!(code == 3 && error.contains("port 0"), "{error}");
     assert_eq!(cli(&socket, "join 127.0.0.1:80033").0, 3);
     let (code, _, error) = cli_output(&socket, &format!("join {}", agent.addr));
     assert!(code == 1 && error.contains("cannot join itself"), "{error}");
