@@ -2,14 +2,14 @@
 
 mod bench_node;
 #[cfg(feature = "peers")]
-mod chitchat;
+mod chitchat_adapter;
+mod foca2_adapter;
 mod identity;
 mod implementation;
 #[cfg(feature = "peers")]
-mod kinship;
+mod kinship_adapter;
 mod metadata;
 mod ours;
-mod published;
 pub mod report;
 pub mod stack;
 pub mod workload;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
-use crate::growth::give_back;
+use crate::vec_capacity::give_back;
 
 /// Elements per chunk. Smaller chunks waste less space; larger ones keep the chunk list short.
 const CHUNK_LEN: usize = 512;

@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use crate::growth::{give_back, make_room, make_room_for};
+use crate::vec_capacity::{give_back, make_room, make_room_for};
 
 const NONE: u32 = u32::MAX;
 

@@ -10,8 +10,8 @@
 use alloc::vec::Vec;
 
 use crate::chunks::Chunks;
-use crate::growth::make_room_for;
 use crate::sort::sort;
+use crate::vec_capacity::make_room_for;
 
 /// A member's position in the digest tree, and the digest of its record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

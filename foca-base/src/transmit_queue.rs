@@ -9,7 +9,7 @@
 use alloc::vec::Vec;
 
 use crate::chunks::Chunks;
-use crate::growth::make_room;
+use crate::vec_capacity::make_room;
 
 /// Maximum number of oversized entries skipped while filling one datagram.
 const SKIPS_MAX: u32 = 8;

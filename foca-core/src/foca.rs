@@ -6,7 +6,7 @@ use core::fmt;
 
 use crate::broadcast::Accepted;
 use crate::detector::sent_datagrams::SentDatagrams;
-use crate::engine::machine::Machine;
+use crate::engine::state_machine::Machine;
 use crate::error::Unsent;
 use crate::log::trace;
 use crate::membership::update_source::Source;

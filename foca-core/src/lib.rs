@@ -40,12 +40,12 @@ pub use broadcast::{Accepted, Broadcasts, NoBroadcasts, Verdict};
 pub use codec::Codec;
 pub use config::confirmation::Check;
 pub use config::damping::Damping;
-pub use config::decay::Decay;
 pub use config::detector::{Detector, LocalHealth, MissedNacks};
 pub use config::error::ConfigError;
 pub use config::pace::Pace;
 pub use config::scaled::Scaled;
 pub use config::settings::{Accept, Config, Periodic, Rules, Settings, Wire};
+pub use config::suspicion_decay::Decay;
 #[cfg(feature = "extensions")]
 pub use engine::inbox::Extension;
 pub use engine::timers::Timer;

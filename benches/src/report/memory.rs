@@ -6,9 +6,9 @@ use super::table::{Table, digits, judge, thousands};
 use super::{Effort, Rows};
 use crate::Implementation;
 use crate::bench_node::{BenchNode, Message, Mode};
+use crate::foca2_adapter::Published;
 use crate::identity::{BenchIdentity as _, Id, StringId, others};
 use crate::ours::Ours;
-use crate::published::Published;
 use crate::workload::{Work, time};
 
 /// Smallest cluster size considered when searching for the highest heap usage per member.

@@ -44,7 +44,7 @@ pub(super) fn section(effort: Effort) -> String {
         ));
         #[cfg(feature = "peers")]
         {
-            let results = crate::chitchat::chitchat(*nodes);
+            let results = crate::chitchat_adapter::chitchat(*nodes);
             let name = "chitchat 0.13";
             table.row(cells(*nodes, "1 % a second", name, &results, judge([])));
         }

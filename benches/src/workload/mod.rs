@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 
 use crate::Implementation;
 use crate::bench_node::{BenchNode, SendCounter, Traffic};
+use crate::foca2_adapter::Published;
 #[cfg(feature = "peers")]
-use crate::kinship::Kinship;
+use crate::kinship_adapter::Kinship;
 use crate::ours::Ours;
-use crate::published::Published;
 
 /// Number of member records in a full datagram if incarnations are below 128, so that each record
 /// takes ten bytes.

@@ -6,8 +6,8 @@
 
 use core::time::Duration;
 
-use crate::config::decay::Decay;
 use crate::config::settings::{Accept, Config, Rules, Wire};
+use crate::config::suspicion_decay::Decay;
 use crate::{Check, Damping};
 
 impl Config {

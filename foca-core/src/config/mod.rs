@@ -2,7 +2,6 @@
 
 pub(crate) mod confirmation;
 pub(crate) mod damping;
-pub(crate) mod decay;
 pub(crate) mod detector;
 pub(crate) mod effective;
 pub(crate) mod error;
@@ -11,3 +10,4 @@ pub(crate) mod pace;
 pub(crate) mod presets;
 pub(crate) mod scaled;
 pub(crate) mod settings;
+pub(crate) mod suspicion_decay;

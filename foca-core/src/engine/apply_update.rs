@@ -4,7 +4,7 @@
 //! change records without going through here.
 
 use crate::config::settings::Wire;
-use crate::engine::machine::{Machine, Types};
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::table::Slot;
 use crate::membership::update_source::{Context, Source};
 use crate::wire::accuser::Accuser;

@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::Payload;
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::gossip::broadcasts::LENGTH_BYTES;
-use crate::gossip::leave_notices::LeaveNotices;
+use crate::gossip::leave_recipients::LeaveNotices;
 use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::membership::update_source::Source;
 use crate::wire::addressing::EnvelopeBytes;

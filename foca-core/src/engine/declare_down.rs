@@ -1,7 +1,7 @@
 //! Expiry of suspicions and tombstones.
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::SizeLimit;
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::membership::table::Slot;
 use crate::membership::update_source::Source;

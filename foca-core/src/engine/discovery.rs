@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::config::settings::Periodic;
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::SizeLimit;
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::membership::table::DRAWS_EXTRA_MAX;
 use crate::{Identity, Instant, Message, State};

@@ -7,9 +7,9 @@ use alloc::boxed::Box;
 
 use crate::config::settings::Wire;
 use crate::engine::inbox::{Extended, Extension, MARK};
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::table::Slot;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};

@@ -1,8 +1,8 @@
 //! Gossip rounds: periodic, immediate for urgent updates, and paused while there is nothing to
 //! send.
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{Outgoing, Payload};
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::{Broadcasts, Instant, Message, State, Status};
 

@@ -6,8 +6,8 @@
 //! because only it knows the seeds.
 
 use crate::config::settings::Wire;
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::updates::Written;
 use crate::wire::accuser::Accuser;
 use crate::wire::native;

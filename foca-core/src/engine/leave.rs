@@ -6,10 +6,10 @@
 use core::time::Duration;
 
 use crate::config::settings::Wire;
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::Payload;
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
-use crate::gossip::leave_notices::LeaveNotices;
+use crate::gossip::leave_recipients::LeaveNotices;
 use crate::{Event, Identity, Instant, Message, Opened, Reject, Rules, Status};
 
 /// Maximum number of leave notices sent at once. They are sent in batches, so that notifying a

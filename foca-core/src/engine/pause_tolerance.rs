@@ -4,8 +4,8 @@
 //! errors. So a suspicion that times out is extended, unless there is more evidence than silence.
 //! Nothing about this is on the wire: peers learn of that evidence from the resulting `Down`.
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::SizeLimit;
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::suspicion::Tolerance;
 use crate::membership::table::Slot;
 use crate::{Instant, Message};

@@ -5,7 +5,7 @@
 //! still time out too, and the suspect can still refute.
 
 use crate::detector::probe_state::{NO_PROBE, Outstanding, Stage};
-use crate::engine::machine::{Machine, Types};
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::membership::reply_limit::COST_HIGH;
 use crate::{Instant, Member, State};

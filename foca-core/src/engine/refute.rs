@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 
 use crate::config::settings::Wire;
-use crate::engine::machine::{Machine, Types};
+use crate::engine::state_machine::{Machine, Types};
 use crate::log::{debug, warn};
 use crate::membership::local_member::incarnation_max;
 use crate::membership::precedence::Order;

@@ -8,7 +8,7 @@ use core::time::Duration;
 use crate::config::scaled::scale;
 use crate::config::settings::Wire;
 use crate::detector::relayed_probes::RelayedProbe;
-use crate::engine::machine::{Machine, Types};
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_LOW;
 use crate::membership::table::Slot;
 use crate::{Identity, Instant, Message};

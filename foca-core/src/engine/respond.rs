@@ -1,9 +1,9 @@
 //! Replies to members, subject to per-peer rate limits and the anti-amplification limit.
 
 use crate::config::settings::Wire;
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{AMPLIFICATION_FACTOR, Outgoing, Payload, SizeLimit};
 use crate::engine::receive::{Packet, SenderInfo};
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::precedence::Order;
 use crate::membership::reply_limit::{COST_HIGH, COST_LOW};
 use crate::membership::table::Slot;

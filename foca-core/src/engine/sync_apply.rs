@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::Payload;
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::membership::update_source::Source;

@@ -3,9 +3,9 @@
 
 use core::time::Duration;
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::Payload;
 use crate::engine::payload::FEED_MEMBERS_MAX;
+use crate::engine::state_machine::{Machine, Types};
 use crate::engine::timers::Timer;
 use crate::membership::table::Slot;
 use crate::sync::query::QueryKind;

@@ -2,7 +2,7 @@
 //! responses.
 
 use crate::Instant;
-use crate::engine::machine::{Machine, Types};
+use crate::engine::state_machine::{Machine, Types};
 use crate::sync::query::QueryKind;
 use crate::wire::anti_entropy::{Entry, write_all, write_split};
 use foca_base::bytes::Writer;

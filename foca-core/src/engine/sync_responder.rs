@@ -4,8 +4,8 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::config::settings::Wire;
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{Outgoing, Payload, SizeLimit};
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_LOW;
 use crate::membership::table::{Slot, key_of, slot_of};
 use crate::sync::request::{Request, Response, is_quick};

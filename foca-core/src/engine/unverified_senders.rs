@@ -3,9 +3,9 @@
 //! No state is kept for an unverified sender. It receives at most [`AMPLIFICATION_FACTOR`] times
 //! the bytes that it sent, because its address may be spoofed.
 
-use crate::engine::machine::{Machine, Types};
 use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
+use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_HIGH;
 use crate::membership::table::Slot;
 use crate::{Header, Identity, Instant, Message};

@@ -3,8 +3,8 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use foca_base::growth::make_room;
 use foca_base::transmit_queue::{Take, Ticket, TransmitQueue};
+use foca_base::vec_capacity::make_room;
 
 /// Size of a broadcast's length prefix.
 pub(crate) const LENGTH_BYTES: usize = 2;

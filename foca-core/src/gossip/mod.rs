@@ -4,5 +4,5 @@
 pub(crate) mod broadcasts;
 pub(crate) mod discovery;
 pub(crate) mod dissemination;
-pub(crate) mod leave_notices;
+pub(crate) mod leave_recipients;
 pub(crate) mod pacer;

@@ -9,11 +9,11 @@ use core::ops::Index;
 
 use crate::{Identity, Member};
 use foca_base::chunks::Chunks;
-use foca_base::growth::{give_back, make_room};
 use foca_base::keyed_hash::Keyed;
 use foca_base::random::Random;
 use foca_base::random_order::Draw;
 use foca_base::transmit_queue::Ticket;
+use foca_base::vec_capacity::{give_back, make_room};
 use hashbrown::HashTable;
 
 /// Index of a record in the member table, stable until the record is removed.

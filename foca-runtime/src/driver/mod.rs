@@ -2,10 +2,10 @@
 
 pub(crate) mod election;
 pub(crate) mod event_queue;
-pub(crate) mod leave;
 pub(crate) mod pending_queries;
 pub(crate) mod poll;
 pub(crate) mod shared;
+pub(crate) mod shutdown_deadline;
 pub(crate) mod start;
 pub(crate) mod start_error;
 pub(crate) mod stats;

@@ -9,8 +9,8 @@ use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
 use foca_meta::{FlushError, UserEvent};
 
 use crate::driver::event_queue::EventQueue;
-use crate::driver::leave::flush_deadline;
 use crate::driver::pending_queries::PendingQueries;
+use crate::driver::shutdown_deadline::flush_deadline;
 use crate::driver::stats::DriverStats;
 use crate::driver::watchdog::Watchdog;
 use crate::election::stability::Stability;

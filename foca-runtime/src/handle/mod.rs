@@ -3,7 +3,7 @@
 pub(crate) mod health;
 pub(crate) mod leader;
 pub(crate) mod metadata;
-pub(crate) mod prometheus;
+pub(crate) mod metrics;
 pub(crate) mod query;
 mod seeds;
 pub(crate) mod views;
@@ -22,8 +22,8 @@ use foca_core::{
 
 use crate::crypto::error::SecretError;
 use crate::driver::event_queue::EventQueue;
-use crate::driver::leave::{FLUSH_PERIODS, LeaveError};
 use crate::driver::shared::{Phase, Shared};
+use crate::driver::shutdown_deadline::{FLUSH_PERIODS, LeaveError};
 use crate::driver::stats::DriverStats;
 use crate::{Addressable, Ended, Events, NodeId, Readiness, Secret};
 

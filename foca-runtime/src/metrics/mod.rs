@@ -3,10 +3,10 @@
 //! [`Handle::prometheus`](crate::Handle::prometheus) renders all counters. For other metrics
 //! libraries, [`Stats`], [`DriverStats`] and [`MetaStats`] list theirs by name with `iter()`.
 
-pub(crate) mod prometheus;
+pub(crate) mod text_format;
 
 pub use foca_core::{Metric, Reading, Rejects, Stats};
 pub use foca_meta::MetaStats;
 
 pub use crate::driver::stats::DriverStats;
-pub use crate::metrics::prometheus::{MetricKind, PrometheusWriter};
+pub use crate::metrics::text_format::{MetricKind, PrometheusWriter};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::metrics::prometheus::{MetricKind, PrometheusWriter};
+use crate::metrics::text_format::{MetricKind, PrometheusWriter};
 
 /// One time series, in the order of [`FAMILIES`].
 #[derive(Clone, Copy)]

@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use crate::io::socket::Io;
-use crate::testing::shell::{PATIENCE, Shell, with_timeout};
+use crate::testing::executor::{PATIENCE, Shell, with_timeout};
 
 /// Number of datagrams sent to each port.
 const DATAGRAMS: u8 = 50;

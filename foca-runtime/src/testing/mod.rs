@@ -15,20 +15,20 @@
 //! wrap it in one that translates between the two through a table that the shell fills in `bind`.
 
 mod broadcast_log;
+mod executor;
 mod icmp;
 pub mod memory;
 mod scenarios;
-mod shell;
 pub mod streams;
 
 pub use broadcast_log::Heard;
+pub use executor::{PATIENCE, Running, Shell, next_event, run, within};
 pub use icmp::refused_datagrams_are_reported;
 pub use scenarios::{
     broadcasts_arrive, closed_ports_are_survived, commands_come_from_plain_threads,
     crashes_are_detected, garbage_is_counted_and_harmless, late_names, members_meet_and_part,
     metadata_and_events_arrive, ports_in_use_are_errors,
 };
-pub use shell::{PATIENCE, Running, Shell, next_event, run, within};
 
 /// Generates a `#[test]` for each conformance scenario, run on the given
 /// [`Shell`](crate::testing::Shell).

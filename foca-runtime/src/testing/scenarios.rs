@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use foca_core::{Accepted, Event, Status};
 
-use crate::testing::shell::{
+use crate::testing::executor::{
     Running, Shell, bind_any, next_event, run, run_with, with_timeout, within,
 };
 

@@ -9,7 +9,7 @@ use crate::engine::inbox::{Extension, Inbox};
 use crate::engine::outbox::{Outbox, Outgoing, Payload, SizeLimit};
 use crate::engine::timers::{Schedule, Timer};
 use crate::gossip::dissemination::Dissemination;
-use crate::gossip::leave_notices::LeaveNotices;
+use crate::gossip::leave_recipients::LeaveNotices;
 use crate::membership::local_member::LocalMember;
 use crate::membership::members::Members;
 use crate::sync::session::AntiEntropy;
