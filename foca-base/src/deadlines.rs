@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use crate::vec_capacity::{give_back, make_room, make_room_for};
+use crate::vec_capacity::{reserve, reserve_one, shrink_if_sparse};
 
 const NONE: u32 = u32::MAX;
 
@@ -44,15 +44,15 @@ impl<T: Copy + Ord> Deadlines<T> {
 
     /// Returns the earliest deadline and its key. Ties go to the lowest key.
     pub fn earliest(&self) -> Option<(T, u32)> {
-        let [memory, other] = Kind::ALL.map(|kind| self.earliest_of(kind));
-        match (memory, other) {
-            (Some(memory), Some(other)) => Some(memory.min(other)),
-            (memory, other) => memory.or(other),
+        let [expiry, other] = Kind::ALL.map(|kind| self.earliest_of(kind));
+        match (expiry, other) {
+            (Some(expiry), Some(other)) => Some(expiry.min(other)),
+            (expiry, other) => expiry.or(other),
         }
     }
 
     /// Returns the earliest tombstone expiry and its key.
-    pub fn earliest_memory(&self) -> Option<(T, u32)> {
+    pub fn earliest_expiry(&self) -> Option<(T, u32)> {
         self.earliest_of(Kind::Expiry)
     }
 
@@ -87,7 +87,7 @@ impl<T: Copy + Ord> Deadlines<T> {
     }
 
     /// Sets a tombstone expiry, replacing any deadline of `key`.
-    pub fn set_memory(&mut self, key: u32, at: T) {
+    pub fn set_expiry(&mut self, key: u32, at: T) {
         self.set_kind(Kind::Expiry, key, at);
     }
 
@@ -109,11 +109,11 @@ impl<T: Copy + Ord> Deadlines<T> {
     /// Appends a key that has no deadline to a heap.
     fn add(&mut self, kind: Kind, key: u32, at: T) -> usize {
         if let Some(more) = (key as usize + 1).checked_sub(self.positions.len()) {
-            make_room_for(&mut self.positions, more);
+            reserve(&mut self.positions, more);
             self.positions.resize(self.positions.len() + more, NONE);
         }
         let heap = &mut self.heaps[kind as usize];
-        make_room(heap);
+        reserve_one(heap);
         heap.push((at, key));
         let position = heap.len() - 1;
         self.peak = self.peak.max(self.len());
@@ -133,7 +133,7 @@ impl<T: Copy + Ord> Deadlines<T> {
         if position < self.heaps[kind as usize].len() {
             self.sift(kind, position);
         }
-        give_back(&mut self.heaps[kind as usize]);
+        shrink_if_sparse(&mut self.heaps[kind as usize]);
         if self.len() == 0 {
             // The next insertion may reallocate the whole index, so free it only after a burst that
             // amortizes this.
@@ -199,19 +199,19 @@ mod tests {
                     scan.remove(&key);
                 } else {
                     let at = random.below(50);
-                    let is_memory = random.below(2) == 0;
-                    if is_memory {
-                        index.set_memory(key, at)
+                    let is_expiry = random.below(2) == 0;
+                    if is_expiry {
+                        index.set_expiry(key, at)
                     } else {
                         index.set(key, at)
                     }
-                    scan.insert(key, (at, is_memory));
+                    scan.insert(key, (at, is_expiry));
                 }
                 let all = scan.iter().map(|(key, (at, _))| (*at, *key));
                 assert_eq!(index.earliest(), all.min());
-                let memories = scan.iter().filter(|(_, (_, is_memory))| *is_memory);
-                let memories = memories.map(|(key, (at, _))| (*at, *key));
-                assert_eq!(index.earliest_memory(), memories.min());
+                let expiries = scan.iter().filter(|(_, (_, is_expiry))| *is_expiry);
+                let expiries = expiries.map(|(key, (at, _))| (*at, *key));
+                assert_eq!(index.earliest_expiry(), expiries.min());
                 assert_eq!(index.at(key), scan.get(&key).map(|(at, _)| *at));
             }
             for _ in 0..scan.len() {
