@@ -70,8 +70,8 @@ fn describe(info: &Info, now: f64) -> String {
     let tuning = tuning.map_or_else(String::new, |tuning| tuning.describe().join(", ") + "\n");
     format!(
         "{name}{}, in {cluster}, version {}, for {}\n{ready}\n\
-         members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n{stalled}{handlers}\
-         {tuning}",
+         members: {alive} alive, {suspect} suspected, {down} down, {left} left\n{sealed}\n\
+         {tuning}{stalled}{handlers}",
         info.addr,
         info.version,
         age(now - info.started)
