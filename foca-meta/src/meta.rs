@@ -75,8 +75,10 @@ pub struct Meta<I: Identity> {
     /// The number of active members whose metadata was unknown when the latest anti-entropy round
     /// started.
     pub(crate) missing_values: usize,
-    /// Number of anti-entropy rounds since one brought a missing value. The delay between rounds
-    /// doubles with each.
+    /// Whether a member's first value has arrived since the latest anti-entropy round started.
+    pub(crate) has_new_value: bool,
+    /// Number of anti-entropy rounds since new values changed `missing_values`. The delay between
+    /// rounds doubles with each.
     pub(crate) idle_rounds: u32,
     /// The earliest time for the next cleanup of metadata whose owner is not a known member.
     pub(crate) prune_at: Instant,
@@ -126,6 +128,7 @@ impl<I: Identity> Meta<I> {
             anti_entropy_interval_max: Duration::MAX,
             last_in_sync: None,
             missing_values: 0,
+            has_new_value: false,
             idle_rounds: 0,
             prune_at: Instant::ZERO,
             peerless_attempts: 0,

@@ -19,9 +19,6 @@ const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 /// metadata.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 
-/// Anti-entropy rounds per probe period while values are missing, before backoff.
-const ROUNDS_PER_PERIOD_MAX: u32 = 4;
-
 /// Maximum number of missing values reported in response to one datagram.
 ///
 /// The report takes twelve datagrams, which fit into any socket receive buffer. A member that lacks
@@ -53,21 +50,6 @@ impl<I: Identity> Meta<I> {
     fn count_missing_values<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> usize {
         let values = self.store.visible().saturating_sub(self.events.len());
         (foca.members().len() + 1).saturating_sub(values)
-    }
-
-    /// Resets the backoff between anti-entropy rounds, because one has brought a missing value.
-    pub(crate) fn reset_anti_entropy_backoff<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        foca: &Foca<I, C, B>,
-    ) {
-        // Reschedule only for the first value of a round.
-        let is_first = core::mem::take(&mut self.idle_rounds) > 0;
-        if is_first && self.count_missing_values(foca) > 0 {
-            let min_delay = foca.config().probe_period / ROUNDS_PER_PERIOD_MAX;
-            let soon = now + self.random.around(min_delay);
-            self.anti_entropy_at = self.anti_entropy_at.min(soon);
-        }
     }
 
     /// Brings the next anti-entropy round forward if this one has brought many values, all that it
@@ -123,10 +105,15 @@ impl<I: Identity> Meta<I> {
         let peer = Peer::unsolicited(id);
         self.outbox.push(&peer, Message::RootDigest);
         self.request_clock(&peer);
-        // Members without a value may publish none, so back off until a round brings one.
-        self.missing_values = self.count_missing_values(foca);
-        let min_delay = foca.config().probe_period / ROUNDS_PER_PERIOD_MAX;
-        let delay = match self.missing_values > 0 {
+        // Members without a value may publish none, so back off unless values are arriving. Their
+        // number alone also changes when such members join or leave.
+        let missing = self.count_missing_values(foca);
+        let has_changed = core::mem::replace(&mut self.missing_values, missing) != missing;
+        if core::mem::take(&mut self.has_new_value) && has_changed {
+            self.idle_rounds = 0;
+        }
+        let min_delay = foca.config().probe_period / 4;
+        let delay = match missing > 0 {
             true => interval.min(min_delay.saturating_mul(1 << self.idle_rounds.min(20))),
             false => interval,
         };

@@ -65,6 +65,7 @@ impl<I: Identity> Meta<I> {
             item.rounds_left = 0;
         }
         self.stats.values_learnt += 1;
+        self.has_new_value |= !is_change;
         if is_change {
             self.local.on_change(item.bytes.len());
         }
@@ -76,9 +77,6 @@ impl<I: Identity> Meta<I> {
             // The sender offers only values of active members, so the owner has restarted. The
             // membership update may take another gossip interval to get here.
             foca.merge(now, [Member::alive(owner)]);
-        }
-        if !is_gossip && !is_change {
-            self.reset_anti_entropy_backoff(now, foca);
         }
     }
 
