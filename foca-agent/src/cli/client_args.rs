@@ -28,10 +28,11 @@ pub(crate) const EVENT_TYPES: [&str; 12] = [
     "stalled",
 ];
 
-/// The names that serf and handlers use for states and event types, each with ours.
+/// Aliases for member states and event types, as pairs of the name in serf and handlers and the
+/// name in the HTTP API.
 const ALIASES: [(&str, &str); 3] = [("failed", "down"), ("join", "up"), ("leave", "left")];
 
-/// Returns our name for a state or event type.
+/// Returns the HTTP API's name for a member state or event type, which may be given by its alias.
 pub(crate) fn resolve_alias(word: &str) -> &str {
     let entry = ALIASES.iter().find(|(alias, _)| *alias == word);
     entry.map_or(word, |(_, name)| name)

@@ -21,8 +21,8 @@ const CONFIG_FILE_BYTES_MAX: u64 = 64 * 1_024;
 /// Options that are only valid on the command line.
 const COMMAND_LINE_ONLY: [&str; 3] = ["config", "check", "help"];
 
-/// Options that are an error under `[tag]`, because they are implausible as tags. The same goes for
-/// all options with a hyphen.
+/// Option names that are rejected under `[tag]`, because they are more likely misplaced options
+/// than tags. Option names that contain a hyphen are rejected there too.
 const NOT_TAGS: [&str; 3] = [BIND, "announce", "plaintext"];
 
 /// Option names that are also common tag keys, and so cause no warning under `[tag]`.
@@ -87,8 +87,8 @@ impl Diagnostic {
     }
 }
 
-/// Reads a config file. `given` are the matches of `run` on the command line, and `command`
-/// validates each key.
+/// Reads a config file. `given` holds the `run` arguments from the command line, which override the
+/// file. `command` is the clap definition that validates each key.
 pub(crate) fn read(
     path: &Path,
     given: &ArgMatches,

@@ -19,8 +19,9 @@ use crate::keyring::source::new_secret;
 use crate::logging::{log_as, log_if_asked, log_warnings};
 use crate::{Failure, demo};
 
-/// Keep-alive of idle threads in tokio's blocking pool. It is shorter than the interval of the
-/// periodic file checks: each check wakes the longest-idle thread, so otherwise none would exit.
+/// How long an idle thread stays in tokio's blocking pool. It must be shorter than the interval of
+/// the periodic file checks, because each check wakes the longest-idle thread and would keep all
+/// threads alive.
 const BLOCKING_THREAD_KEEP_ALIVE: Duration = Duration::from_millis(500);
 
 /// Runs `foca-agent` with the arguments of the current process, and returns its exit code.
@@ -98,7 +99,8 @@ fn execute(action: Action) -> Result<(), Failure> {
     }
 }
 
-/// The agent has few sockets, and tokio's default buffer of 1,024 events would take 12 kB.
+/// Maximum number of I/O events that tokio handles per tick. The agent has few sockets, and the
+/// default buffer of 1,024 events would take 12 kB.
 const IO_EVENTS_PER_TICK: usize = 64;
 
 fn block_on(

@@ -189,7 +189,7 @@ impl Read for TimeoutReader {
     }
 }
 
-/// Replaces "Resource temporarily unavailable", which is how a socket reports its timeout.
+/// Rewords a socket timeout, which the OS reports as "Resource temporarily unavailable".
 fn explain_timeout(error: io::Error, timeout: Duration) -> io::Error {
     if error.kind() != ErrorKind::WouldBlock {
         return error;

@@ -30,7 +30,7 @@ pub(crate) struct ProbeFailure {
 }
 
 impl FailureReports {
-    /// Returns the members that failed to probe `addr`, most recent first.
+    /// Returns the members whose probes of `addr` went unanswered, most recent failure first.
     pub(crate) fn to(&self, addr: &str) -> Vec<ProbeFailure> {
         let mut failures: Vec<ProbeFailure> = self
             .all_failures()
@@ -41,15 +41,15 @@ impl FailureReports {
         failures
     }
 
-    /// Returns the members that `addr` failed to probe, most recent first.
+    /// Returns the members that did not respond to probes from `addr`, most recent failure first.
     pub(crate) fn from(&self, addr: &str) -> Vec<ProbeFailure> {
         let own = self.all_failures().filter(|(from, _)| *from == addr);
         own.map(|(_, silent)| self.failure(&silent.addr.to_string(), silent))
             .collect()
     }
 
-    /// Returns the names of the alive members that only `addr` recently failed to probe. Such
-    /// failures suggest that the fault is at `addr`.
+    /// Returns the names of the alive members that recently missed probes from `addr` but from no
+    /// other member. Such failures suggest that the fault is at `addr`.
     pub(crate) fn unreachable_only_from(&self, addr: &str) -> Vec<String> {
         // Ignore departed members and failures from before a restart. Often only one peer fails to
         // probe a crashed member, because the others stop probing once they are notified.

@@ -25,7 +25,7 @@ pub(crate) struct Info {
     pub(crate) stalled: u64,
     #[serde(default)]
     pub(crate) handlers: Vec<HandlerStatus>,
-    /// Absent in responses from 0.1.0 agents.
+    /// The agent's transport and protocol settings. Absent in responses from 0.1.0 agents.
     pub(crate) tuning: Option<ActiveTuning>,
 }
 
@@ -136,7 +136,7 @@ pub(crate) struct Target {
 #[derive(Deserialize)]
 pub(crate) struct ForgetResponse {
     pub(crate) listed: bool,
-    /// Absent in responses from 0.1.0 agents.
+    /// The members that were forgotten. Absent in responses from 0.1.0 agents.
     #[serde(default)]
     pub(crate) members: Vec<MemberRef>,
 }

@@ -17,7 +17,8 @@ pub(crate) struct Selector<'a> {
 }
 
 impl<'a> Selector<'a> {
-    /// Separates filters from names. A name may contain `~`, so `agent` is asked about such words.
+    /// Splits arguments into tag filters and member names. An argument with `~` can be either, so
+    /// it is looked up in the member list of `agent`.
     pub(crate) fn parse(args: &'a [String], agent: &Agent) -> Result<Self, Failure> {
         let members = match args
             .iter()
@@ -85,7 +86,8 @@ impl<'a> Selector<'a> {
     }
 }
 
-/// Rejects an unquoted `role!= db`, which would select the member `db` instead of excluding it.
+/// Rejects `role!= db` passed as two arguments, which would select the member named `db` instead of
+/// excluding the role.
 pub(crate) fn reject_split_filter(args: &[String], members: &[Member]) -> Result<(), Failure> {
     for (arg, next) in args.iter().zip(args.iter().skip(1)) {
         if let Some(key) = arg.strip_suffix("!=")

@@ -93,14 +93,16 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     put(&text)
 }
 
-/// Only warns, because a configuration may be checked on another host than the one that uses it.
+/// Warns if `addr` is not an address of this host. That is not an error, because the configuration
+/// may be meant for another host.
 fn warn_if_not_local(addr: SocketAddr) {
     if !is_local(addr) {
         warn!("cannot bind to {addr}: this host has no such address");
     }
 }
 
-/// Probes with an ephemeral port, which cannot collide with a running agent.
+/// Returns whether this host has the IP address of `addr`. The test binds an ephemeral port, so
+/// that it cannot collide with a running agent.
 fn is_local(mut addr: SocketAddr) -> bool {
     addr.set_port(0);
     !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)

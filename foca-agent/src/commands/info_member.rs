@@ -31,14 +31,14 @@ pub(crate) struct Diagnosis {
     agent_started: f64,
     /// Number of problem events for the member in the local agent's history, by event name.
     last_hour: BTreeMap<String, u64>,
-    /// Peers that failed to probe the member.
+    /// Peers whose probes the diagnosed member did not answer.
     no_answer_to: Vec<ProbeFailure>,
-    /// Peers that the member failed to probe.
+    /// Peers that did not answer the diagnosed member's probes.
     no_answer_from: Vec<ProbeFailure>,
     /// Number of process stalls that the member reported, if it responded.
     stalls: Option<u64>,
-    /// Peers in `no_answer_to` that may be at fault themselves, each with the members that only
-    /// this peer failed to probe.
+    /// Peers in `no_answer_to` that may be at fault themselves. Each maps to the members that
+    /// missed probes from that peer and from no other.
     look_at: BTreeMap<String, Vec<String>>,
     /// Other members that did not report their status.
     unknown: Vec<String>,
@@ -102,8 +102,8 @@ fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> 
     }
 }
 
-/// Queries the status of all members into `statuses`. Returns the names of those that did not
-/// report one, except `addr` and members that are down.
+/// Queries the status of all members, and stores the responses in `statuses`. Returns the names of
+/// the members that reported no status, omitting `addr` and members that are down.
 fn collect_statuses(
     agent: &Agent,
     addr: &str,

@@ -41,15 +41,16 @@ static PERMITS: Semaphore = Semaphore::const_new(32);
 /// Size of the receive buffer for a member's response.
 const RECV_BUFFER_BYTES: usize = 2_048;
 
-/// A further cause of a missing response if members may respond over TCP.
+/// Appended to the error for a missing response if members may respond over TCP, which a firewall
+/// can block.
 const TCP_HINT: &str = "; or a firewall blocks its connection back to a random port of this host, \
     which `foca-agent keys` without addresses does not need";
 
 /// The key that a datagram is sealed with, or `None` for plaintext.
 type SealedWith = Option<KeyId>;
 
-/// Prints the keys that each member accepts and uses. Fails unless every member accepts all
-/// configured keys and seals with none but the first.
+/// Prints the keys that each member accepts and uses. Succeeds only if every member accepts all
+/// configured keys and encrypts only with the first.
 pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     let source = Source::find(options.secret_file.as_deref());
     let source = source.ok_or_else(|| Failure::Secret("--secret-file is missing".to_owned()))?;
@@ -207,7 +208,7 @@ impl KeyReport {
         self.accepts.is_empty() && self.problem.as_ref().is_some_and(is_absent)
     }
 
-    /// Returns whether the member accepts all `keys` and seals with none but the first.
+    /// Returns whether the member accepts all `keys` and encrypts only with the first.
     fn is_ready(&self, keys: &[SealingKey]) -> bool {
         let first = keys.first().map(SealingKey::id);
         keys.iter()
@@ -282,7 +283,7 @@ impl Channel {
     }
 }
 
-/// Drives the sockets as a node's driver would, until a datagram arrives or ours is refused.
+/// Polls the sockets until a datagram arrives, or the destination refuses the one that was sent.
 fn poll_response(
     sockets: &mut TokioSockets,
     cx: &mut Context<'_>,

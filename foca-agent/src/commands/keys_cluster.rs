@@ -31,10 +31,10 @@ struct Row {
     error: Option<String>,
 }
 
-/// How far a rotation has come.
+/// The progress of a key rotation across the cluster.
 struct Progress {
     summary: String,
-    /// The next step, if all members have completed this one.
+    /// The next step of the key rotation, if all members have completed the current one.
     next: Option<String>,
 }
 
@@ -96,7 +96,8 @@ fn key_ids(path: &Path, cluster: &str) -> Result<Vec<String>, Failure> {
     Ok(keys.iter().map(|key| key.id().to_string()).collect())
 }
 
-/// Returns the reasons not to continue, each with the members that it concerns.
+/// Returns the problems that make the next step of a key rotation unsafe, each with the affected
+/// members.
 fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec<String> {
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
     let mut unexpected = Vec::new();
@@ -134,7 +135,8 @@ fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec
     problems
 }
 
-/// Warns about the members that left, because a query skips them.
+/// Warns that members that have left were not queried, and need the current secrets before they
+/// return.
 fn warn_about_left_members(agent: &Agent) -> Result<(), Failure> {
     let mut left = agent.all_members()?;
     left.retain(|member| member.state == "left");
@@ -216,7 +218,8 @@ fn progress(all: &[&Keys]) -> Progress {
     }
 }
 
-/// Names the step of a cluster in which all members have these `keys`.
+/// Describes which step of a key rotation, or of enabling encryption, is complete when all members
+/// report these `keys`.
 fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
     let sends = &keys.sends;
     let others = keys.accepts.iter().filter(|id| *id != sends);
@@ -258,8 +261,8 @@ fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
 mod tests {
     use super::*;
 
-    /// Parses one letter per accepted key. The first is sent, a capital is the newest, and `-` is
-    /// plaintext.
+    /// Builds a key report from one letter per accepted key. The first letter is the sending key, a
+    /// capital marks the newest key, and `-` is plaintext.
     fn keys(letters: &str) -> Keys {
         let id = |letter: char| match letter {
             '-' => PLAINTEXT.to_owned(),

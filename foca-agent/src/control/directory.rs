@@ -73,7 +73,8 @@ impl Directory {
         Some(Self::trusted(Path::new(&parent).join("foca")))
     }
 
-    /// Prefers `/tmp` to `TMPDIR`, which can differ between a service and a shell of the same user.
+    /// Returns the candidate socket directories for temporary files. `/tmp` comes before `TMPDIR`,
+    /// which can differ between a service and a shell of the same user.
     fn temporary() -> impl Iterator<Item = Self> {
         let common = PathBuf::from("/tmp");
         let own = Some(env::temp_dir()).filter(|own| own.is_absolute() && *own != common);
@@ -103,7 +104,7 @@ impl Directory {
         Ok(access(nearest, AccessFlags::W_OK | AccessFlags::X_OK)?)
     }
 
-    /// Fails if the directory must be private, and is missing or open to other users.
+    /// Checks that a directory that must be private exists and is closed to other users.
     pub(crate) fn verify(&self) -> io::Result<()> {
         let Some(uid) = self.private_to else {
             return Ok(());

@@ -45,7 +45,7 @@ struct EmptyResponse {}
 
 #[derive(Serialize)]
 struct ForgetResponse {
-    /// Whether this agent's roster contained any of the members.
+    /// Whether this agent's member list contained any of the members to forget.
     listed: bool,
     /// The number of members removed from this agent's roster.
     forgotten: usize,

@@ -19,7 +19,8 @@ const PUNCTUATION: &str = "\"'“”‘’()[]{}^$=~ \u{fffd}";
 /// Characters that are literal in a pattern, but suggest a regular expression or a second filter.
 const FOREIGN_SYNTAX: [char; 9] = ['?', '[', ']', '^', '$', '|', '+', '\\', '~'];
 
-/// Most items of a list that are compared with every value in the cluster.
+/// Maximum number of items in a filter's comma-separated list that are compared with every tag
+/// value in the cluster.
 const COMPARED_ITEMS_MAX: usize = 8;
 
 /// The tag for draining a host. Usually no member has it, so a filter on it is not a typo.
@@ -38,17 +39,19 @@ enum Cause {
     State,
     /// The key is probably a typo of this existing key.
     MisspeltKey(String),
-    /// The value is this existing value in another case, in quotes, in a list or as a pattern.
+    /// The filter's value is a variant of this existing tag value: in different letter case,
+    /// quoted, in a list or written as a pattern.
     DecoratedValue(String),
-    /// No member has the key, which is normal for `drain!=kernel`.
+    /// No member has a tag with the filter's key. That can be intended, as in `drain!=kernel`.
     UnknownKey,
-    /// The value resembles this existing value, which is normal for `name!=web3`.
+    /// The filter's value resembles this existing tag value. That can be intended, as in
+    /// `name!=web3`.
     SimilarValue(String),
     /// The key contains `~`, so the argument probably holds two filters.
     TwoFilters,
     /// This pattern matches no member, and uses the syntax of another tool.
     ForeignPattern(String),
-    /// This pattern matches no member, which is normal for `name!~web3`.
+    /// This pattern matches no member. That can be intended, as in `name!~web3`.
     UnusedPattern(String),
 }
 
@@ -134,8 +137,8 @@ fn glob_matches(globs: &str, value: &str) -> bool {
     filter.is_ok_and(|filter| filter.is_pattern() && filter.accepts(|_| value))
 }
 
-/// Returns the error message for filters that match no member, with the correct syntax if one of
-/// them uses that of another tool.
+/// Returns the error message for filters that match no member. If a filter is written in another
+/// tool's syntax, the message shows the correct form.
 pub(crate) fn explain_no_match<'a>(
     message: &str,
     filters: &[Filter],
@@ -170,7 +173,8 @@ pub(crate) fn check_filters<'a>(
     findings
 }
 
-/// Also returns the filters that seem to select no member, which would silence a handler.
+/// Returns the filters of a handler that look mistaken. This includes filters that seem to select
+/// no member, because the handler would then never run.
 pub(crate) fn check_handler_filters<'a>(
     filters: &[Filter],
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,

@@ -18,7 +18,8 @@ use crate::{Failure, srv};
 /// How long a request waits for its seeds to respond.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Most seeds that requests can bring an agent to, because it retries each until it stops.
+/// Maximum number of seeds that an agent may have after a join request. It is limited because the
+/// agent retries every seed for as long as it runs.
 const SEEDS_MAX: usize = 256;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -40,7 +41,7 @@ pub(crate) struct SeedReport {
     pub(crate) status: JoinStatus,
 }
 
-/// What the agent has found at a seed.
+/// The outcome of contacting a seed.
 #[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum JoinStatus {

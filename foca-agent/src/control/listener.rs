@@ -17,13 +17,15 @@ use crate::control::socket::Socket;
 /// Idle time after which the socket file is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Accepts connections on the control socket. Open connections survive a restore.
+/// A listener for the control socket. Open connections are unaffected when it recreates a deleted
+/// socket file.
 pub(crate) struct Listener(Mutex<State>);
 
 struct State {
     control: Control,
     listener: UnixListener,
-    /// Whether the last restore failed, so that an outage is logged once.
+    /// Whether the most recent attempt to recreate the socket file failed, so that an outage is
+    /// logged once.
     is_failing: bool,
 }
 

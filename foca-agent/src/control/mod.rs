@@ -32,7 +32,8 @@ pub(crate) use socket::connect;
 /// The value of `--control` that disables the socket.
 const DISABLED: &str = "none";
 
-/// Leaves 32 for short requests while 16 queries and 16 event subscriptions are open.
+/// Maximum number of connections to the control socket. It leaves 32 for short requests while 16
+/// queries and 16 event subscriptions are open.
 const CONNECTIONS_MAX: usize = 64;
 const BODY_BYTES_MAX: usize = 65_536;
 
@@ -71,10 +72,10 @@ impl Control {
         })
     }
 
-    /// Checks that the `--control` path is usable without binding it, and warns if there is
-    /// neither such a path nor a usable default directory.
+    /// Checks that the `--control` path is usable, without binding it. Without that option, warns
+    /// if no default directory is usable.
     ///
-    /// An agent that still listens there is not an error, because a configuration is usually
+    /// An agent that still listens on the path is not an error, because a configuration is usually
     /// checked before a restart.
     pub(crate) fn check(options: &AgentOptions) -> Result<(), Failure> {
         match &options.control {

@@ -23,8 +23,8 @@ use crate::control::request::{bad_request, check_name, parse_body, unknown_membe
 use crate::handlers::stderr::split_stderr;
 use crate::util::names::{NO_FILTER_MATCH, matches_member, truncated, unknown_current_member};
 
-/// Concurrent requests per query. Keeps the total of all queries below the runtime's limit on
-/// outgoing queries.
+/// Maximum number of members whose responses one query awaits at a time. It keeps the total of all
+/// queries below the runtime's limit on outgoing queries.
 const IN_FLIGHT_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
@@ -219,7 +219,7 @@ struct Line<'a> {
     member: MemberRef,
     #[serde(flatten)]
     common: &'a Common,
-    /// Absent in a dry run.
+    /// The member's response, which is absent in a dry run.
     #[serde(flatten)]
     reply: Option<Reply>,
 }

@@ -80,8 +80,8 @@ async fn set_tags(own: &LocalTags, body: &[u8]) -> Result<Response<Body>, Proble
     Ok(response)
 }
 
-/// Flushes the state file. A failure does not undo the change, because a host with a broken disk
-/// is one that operators need to drain.
+/// Flushes the state file after a tag change. A failure does not undo the change, because operators
+/// must be able to drain a host whose disk is broken.
 async fn save(own: &LocalTags) -> Result<(), Problem> {
     let Some(state) = &own.state else {
         return Ok(());

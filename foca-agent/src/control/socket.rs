@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, UnixAddr};
 
-/// Grants access to the owner and the group.
+/// File mode of the control socket, which grants access to the owner and the group.
 const MODE: u32 = 0o660;
 
 /// The socket's file name in the staging directory, until its permissions are set.
@@ -22,7 +22,8 @@ const STAGING_NAME: &str = "s";
 /// The size of `sun_path`, less its terminator.
 const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
-/// Timeout of the connection attempt that detects a stale socket. Only a full backlog blocks.
+/// Timeout of the connection attempt that detects a stale socket. The attempt blocks only if the
+/// listener's backlog is full.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// A listening socket, whose file is removed on drop.

@@ -19,7 +19,7 @@ pub(crate) struct Addresses {
     inner: foca_runtime_tokio::Addresses,
     /// The address to bind, or the socket's local address once it is bound.
     local: SocketAddr,
-    /// Excludes this node once the socket is bound.
+    /// The seeds other than SRV names. This node's own address is removed once the socket is bound.
     seeds: Vec<Seed>,
     srv_seeds: Vec<String>,
 }
@@ -102,7 +102,7 @@ impl Addresses {
     }
 
     /// Returns the advertised address of the bound socket. If it depends on the route to a seed,
-    /// this waits until a seed or one of the `saved_peers` has one.
+    /// this waits until there is a route to a seed or to one of the `saved_peers`.
     pub(crate) async fn advertised(
         &self,
         saved_peers: &[SocketAddr],

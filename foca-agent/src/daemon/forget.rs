@@ -13,9 +13,10 @@ use crate::util::names::{name, with_name};
 /// Name of the event that forgets the departed members at an address, up to a generation. Its
 /// payload is `ADDR#GENERATION`.
 ///
-/// Version 0.1.0 knows only this event, so [`FORGET_MEMBERS`] is accompanied by copies of the form
-/// `ADDR#+GENERATION`, which that version parses as the same number. Later versions ignore the
-/// copies, because other members may have departed at that address.
+/// Version 0.1.0 does not know [`FORGET_MEMBERS`], so the members in that event are also sent as
+/// copies in this one, with the payload `ADDR#+GENERATION`. Version 0.1.0 parses the number despite
+/// the `+`. Later versions ignore such copies, which could also remove other members that departed
+/// at the same address.
 const FORGET: &str = "_forget";
 
 /// Name of the event that forgets members by name. Its payload is a JSON list of
@@ -31,8 +32,8 @@ const PAYLOAD_BYTES_MAX: usize = 900;
 #[cfg(unix)]
 const ENTRIES_BYTES_MAX: usize = 56 * PAYLOAD_BYTES_MAX;
 
-/// Maximum number of members in one command for which copies for version 0.1.0 are sent. Each copy
-/// is a separate event.
+/// Maximum number of members in a `forget` command that is also sent in the format of version
+/// 0.1.0. That format takes one event per member, so larger commands omit it.
 #[cfg(unix)]
 const COPIES_MAX: usize = 16;
 
@@ -43,8 +44,8 @@ pub(crate) fn address_event(id: &NodeId) -> NamedEvent {
 
 /// Returns the events that make all agents forget `members`.
 ///
-/// The events list members rather than a filter, because one that arrives late must not hide a
-/// crash that happened since.
+/// The events list members rather than a filter, because a filter that arrives late could also
+/// match a member that has crashed since, and hide that crash.
 #[cfg(unix)]
 pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
     let entry_bytes_max = (ENTRIES_BYTES_MAX / members.len().max(1)).min(PAYLOAD_BYTES_MAX);

@@ -14,9 +14,9 @@ use crate::daemon::tasks::Tasks;
 
 /// The HTTP API, as each listener serves it.
 pub(crate) struct StatusServices {
-    /// For `--http`, which any host may reach.
+    /// The API served on `--http`, which any host may reach.
     pub(crate) public: StatusService,
-    /// For the control socket. It includes the commands of handlers.
+    /// The API served on the control socket, which also shows the command lines of handlers.
     #[cfg_attr(not(unix), expect(dead_code, reason = "there is no control socket"))]
     pub(crate) private: StatusService,
 }

@@ -33,7 +33,7 @@ pub(crate) struct Reloader {
     options: AgentOptions,
     hangups: Hangups,
     notifier: Notifier,
-    /// `None` without a secret.
+    /// The key rotation state, or `None` if the agent has no secret.
     rotation: Option<Rotation>,
 }
 
@@ -77,7 +77,8 @@ impl Reloader {
         }
     }
 
-    /// Applies each valid file, because nobody waits to be told that a signal had no effect.
+    /// Reloads each file that is valid, even if another is not. A signal uses this mode because its
+    /// sender cannot be told that the reload was rejected.
     async fn reload_valid_files(&mut self, log: &ReloadLog) {
         self.reload_options(log).await;
         // Under `nohup`, SIGHUP reloads only files named on the command line.
@@ -92,7 +93,8 @@ impl Reloader {
         join!(secret, read_tags(&self.context.tags, &self.options, log));
     }
 
-    /// Changes nothing unless all files are valid.
+    /// Reloads the config file, the secret and the tags if all are valid, and otherwise changes
+    /// nothing.
     async fn reload_all_or_nothing(&mut self, log: &ReloadLog) {
         let previous = self.options.clone();
         self.reload_options(log).await;
@@ -179,7 +181,8 @@ fn read_options() -> Result<Box<AgentOptions>, String> {
     Ok(options)
 }
 
-/// Rejects options that a reload does not apply, but with which the next start would fail.
+/// Checks the options that only take effect on restart, and rejects values that would make the next
+/// start fail.
 fn validate(options: &AgentOptions) -> Result<(), Failure> {
     let addresses = Addresses::parse(&options.run)?;
     if let Some(text) = &options.http {

@@ -35,7 +35,8 @@ pub(crate) struct LeaveReport {
 /// The pending requests of one agent.
 pub(crate) struct Requests {
     reload: Notify,
-    /// At most one per connection to the control socket.
+    /// The clients that wait for the result of a reload, at most one per connection to the control
+    /// socket.
     reload_clients: Mutex<Vec<oneshot::Sender<ReloadReport>>>,
     leave: Notify,
     left: watch::Sender<Option<LeaveReport>>,

@@ -39,7 +39,7 @@ impl fmt::Display for Signal {
 
 /// A stream of SIGHUPs, each of which is either a reload request or the loss of the terminal.
 pub(crate) struct Hangups {
-    /// `None` if SIGHUP is ignored.
+    /// The SIGHUP listener, or `None` if the signal is ignored.
     #[cfg(unix)]
     signal: Option<tokio::signal::unix::Signal>,
     #[cfg(unix)]
@@ -132,7 +132,7 @@ pub(crate) struct Caught {
 
 /// Returns whether the process ignores `SIGHUP`. Call this before installing a handler.
 ///
-/// `sigaction` would need unsafe code.
+/// It avoids `sigaction`, which would need unsafe code.
 #[cfg(unix)]
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -143,7 +143,8 @@ fn ignores_hangup() -> bool {
         .map_or_else(child_survives_hangup, |mask| mask & 1 == 1)
 }
 
-/// Detects an ignored `SIGHUP` without `/proc`: a child process inherits it.
+/// Returns whether a child process survives `SIGHUP`. Children inherit ignored signals, so this
+/// detects an ignored `SIGHUP` on systems without `/proc`.
 #[cfg(unix)]
 fn child_survives_hangup() -> bool {
     std::process::Command::new("/bin/sh")
@@ -159,7 +160,7 @@ pub(crate) struct Signals {
     interrupt: tokio::signal::unix::Signal,
     #[cfg(unix)]
     terminate: tokio::signal::unix::Signal,
-    /// Ignored under `nohup`.
+    /// The stream of SIGHUPs, which are ignored under `nohup`.
     #[cfg(unix)]
     hangups: Hangups,
     /// If set, SIGHUP stops the agent only when the terminal was closed.

@@ -26,7 +26,8 @@ const EVENTS_WAIT: Duration = Duration::from_millis(500);
 
 /// The identity, tags and state that an agent starts with.
 pub(crate) struct Startup {
-    /// The name is `None` if it comes from the `name` tag, which a reload can change.
+    /// The cluster and agent name that the state file belongs to. The name is `None` if it comes
+    /// from the `name` tag, which a reload can change.
     pub(crate) owner: Owner,
     pub(crate) state: State,
     pub(crate) layers: Layers,

@@ -24,7 +24,7 @@ pub(crate) struct Status {
     pub(crate) stalls: u64,
     /// Peers that failed this agent's probes, most recent first.
     pub(crate) silent: Vec<UnresponsivePeer>,
-    /// Absent in responses from 0.1.0 agents.
+    /// The agent's transport and protocol settings. Absent in responses from 0.1.0 agents.
     pub(crate) tuning: Option<ActiveTuning>,
 }
 

@@ -21,7 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Messages for the service manager, delivered in order.
 struct Outbox {
     socket: socket::Manager,
-    /// At most one message per variable.
+    /// Messages not yet sent to systemd, at most one per variable such as `STATUS`.
     unsent: Mutex<VecDeque<String>>,
     blocked: tokio::sync::Notify,
 }
@@ -61,8 +61,8 @@ impl Outbox {
         }
     }
 
-    /// Retries queued messages. The queue of systemd fills at boot, and without `READY=1` it would
-    /// kill the agent.
+    /// Resends messages that systemd's socket had no room for. That happens at boot, and systemd
+    /// would kill the agent if `READY=1` were lost.
     async fn retry(&self) {
         loop {
             self.blocked.notified().await;

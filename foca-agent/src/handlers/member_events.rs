@@ -11,18 +11,20 @@ use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
 use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
 
-/// Minimum interval between two batches of runs, per member of the cluster. Changes are more
-/// frequent in a large cluster, and starting a process for each would keep a core busy.
+/// Minimum interval between two batches of handler runs, to be multiplied by the cluster size.
+/// Changes are more frequent in a large cluster, and starting a process for each would keep a core
+/// busy.
 const BATCH_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(25);
 
-/// Shortest interval between batches that is worth a wait.
+/// Threshold below which the interval between batches of handler runs is treated as zero.
 const BATCH_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 /// Upper limit of the interval between batches, so that the handler for this agent's own leave runs
 /// before shutdown gives up on it.
 const BATCH_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
-/// Batch intervals between two checks for mistyped filters, which scan all members.
+/// Time between two checks for mistyped filters, as a multiple of the interval between batches of
+/// handler runs. The checks are spaced out because each scans all members.
 const BATCHES_PER_FILTER_CHECK: u32 = 40;
 
 /// Runs the handler for each membership update, up to and including this agent's own leave.

@@ -131,7 +131,8 @@ mod tests {
         assert_eq!(backoff(0), Duration::MAX, "only after a change");
     }
 
-    /// A mismatched secret has the same effect as this unresponsive seed.
+    /// Checks that an isolated agent withholds the member list. The unresponsive seed also stands
+    /// for a seed with a different secret.
     #[tokio::test]
     async fn isolated_agent_withholds_the_list() {
         let unresponsive = UdpSocket::bind("127.0.0.1:0").expect("a free port");

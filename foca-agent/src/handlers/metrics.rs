@@ -20,7 +20,7 @@ struct Totals {
 
 #[derive(Default)]
 struct Inner {
-    /// Indexed by [`Outcome`].
+    /// The number and total duration of runs, indexed by [`Outcome`].
     runs: [Totals; Outcome::ALL.len()],
     last: Option<SystemTime>,
     code: Option<i32>,

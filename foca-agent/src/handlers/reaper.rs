@@ -26,7 +26,8 @@ pub(crate) async fn reap_orphans() {
     use tokio::signal::unix::{SignalKind, signal};
     use tokio::time::sleep;
 
-    /// Time for tokio to reap an awaited child, which hides the zombies behind it.
+    /// How long to wait for tokio to reap a handler's process. Until then `waitid` keeps reporting
+    /// that process instead of other zombies.
     const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
     let mut exits = match signal(SignalKind::child()) {

@@ -8,17 +8,18 @@ use foca_runtime_tokio::{Handle, NodeId};
 
 use crate::daemon::status::{STATUS, Status};
 
-/// Precedes stderr.
+/// The line that separates stdout from stderr in a query response.
 const SEPARATOR: &str = "\n--- stderr ---\n";
 
-/// Room for stderr in a response whose stdout is truncated anyway.
+/// Number of bytes reserved for stderr in a response whose stdout has to be truncated anyway.
 pub(crate) const STDERR_BYTES_RESERVED: usize = 256;
 
 /// Longest wait for the status of a query's sender.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns whether `sender` separates stderr from stdout. Version 0.1.0 and applications would take
-/// both for stdout. Uses at most half of the time `remaining` for the response.
+/// Asks the `sender` of a query whether it can separate stderr from stdout in a response. Version
+/// 0.1.0 agents and other applications would treat both as stdout. Waits at most half of
+/// `remaining`, the time left to respond.
 pub(crate) async fn accepts_stderr(handle: &Handle, sender: &NodeId, remaining: Duration) -> bool {
     let timeout = STATUS_TIMEOUT.min(remaining / 2);
     let response = handle.query(sender, STATUS, b"", timeout).await;

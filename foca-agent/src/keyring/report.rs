@@ -17,8 +17,8 @@ pub(crate) const PLAINTEXT: &str = "plaintext";
 pub(crate) struct Keys {
     pub(crate) accepts: Vec<String>,
     pub(crate) sends: String,
-    /// The key that a reload last added, or else promoted. Steps 1 and 2 of a rotation look alike
-    /// without it.
+    /// The key that a reload most recently added, or else made the sending key. It tells step 1 of
+    /// a rotation (new key accepted) from step 2 (new key used for sending).
     pub(crate) newest: Option<String>,
 }
 

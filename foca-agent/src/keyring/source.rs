@@ -128,7 +128,8 @@ fn create_private(path: &Path) -> io::Result<File> {
 #[cfg(windows)]
 fn create_private(path: &Path) -> io::Result<File> {
     use std::os::windows::fs::OpenOptionsExt as _;
-    /// Full access for those three, by SID because their names are localised.
+    /// Grants of full access to the file's owner, the system and administrators. They are given by
+    /// SID, because account names are localised.
     const GRANTS: [&str; 3] = ["*S-1-3-4:F", "*S-1-5-18:F", "*S-1-5-32-544:F"];
 
     // Without sharing, no process can open the file while it has the inherited permissions.

@@ -236,7 +236,7 @@ fn keep_owner(_: &File, _: &Metadata) -> io::Result<()> {
 }
 
 /// Returns whether an error comes from permissions or a mount rather than from the disk. If so,
-/// overwriting in place may work, and loses nothing if it fails.
+/// overwriting the file in place may still work, and a failed attempt leaves its contents intact.
 fn is_access_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),

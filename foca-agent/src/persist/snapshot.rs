@@ -28,12 +28,13 @@ pub(crate) struct State {
     down: Vec<Down>,
     /// Tag overrides set at runtime.
     pub(crate) tags: Tags,
-    /// Absent in files of earlier versions, which also ignore it.
+    /// The agent that wrote the file. Earlier versions neither write nor read this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     owner: Option<Owner>,
 }
 
-/// The agent that a state file belongs to. It excludes the address, because pods move.
+/// The agent that a state file belongs to. The address is not part of it, because a rescheduled pod
+/// gets a new one.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Owner {
     pub(crate) cluster: Option<String>,
@@ -74,8 +75,9 @@ struct Down {
 }
 
 impl State {
-    /// Assigns a loaded state to `owner`. If it belonged to another agent, drops the peers and
-    /// returns that agent. The tags are kept, so that renaming a host never undrains it.
+    /// Assigns a loaded state to `owner`. If it belonged to another agent, drops the saved peers
+    /// and returns that agent. The tags are kept, so that a renamed host does not lose a tag such
+    /// as `drain`.
     pub(crate) fn claim(&mut self, owner: Owner) -> Option<Owner> {
         let other = self.owner.take().filter(|previous| *previous != owner);
         let keep = if other.is_some() { 0 } else { MEMBERS_MAX };

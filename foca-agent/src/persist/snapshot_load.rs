@@ -13,7 +13,8 @@ use crate::persist::snapshot::{Owner, State};
 use crate::tags::parse::{NAME, Tags, checked};
 use crate::util::text_file;
 
-/// Size limit of a state file. 65 members with 64 KiB of escaped tags each take 25 MiB.
+/// Size limit of a state file. The largest valid file takes 25 MiB: 64 KiB of JSON-escaped tags for
+/// this agent and for each of 64 failed members.
 const STATE_FILE_BYTES_MAX: u64 = 32 * 1_024 * 1_024;
 
 /// The keys that every version writes.
@@ -32,7 +33,7 @@ pub(crate) enum OnDamage {
 #[derive(Debug)]
 enum Contents {
     Valid(State),
-    /// `tags` are the overrides that could be salvaged.
+    /// A damaged state file, with the tag overrides that could be salvaged from it.
     Damaged {
         cause: String,
         tags: Tags,
@@ -46,8 +47,8 @@ enum Contents {
 ///
 /// # Errors
 ///
-/// If the file may be intact but cannot be used. Starting without it would undrain the host, or
-/// overwrite another program's data.
+/// Fails if the file may be intact but cannot be used. Starting without it could lose a tag such as
+/// `drain`, or overwrite another program's data.
 pub(crate) fn load(
     path: Option<&Path>,
     owner: &Owner,
@@ -151,8 +152,8 @@ fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
     }
 }
 
-/// Copies rather than renames, so that salvaged tags survive a start that fails before it has
-/// replaced the file.
+/// Copies a damaged state file to `backup`. The original stays in place, so that its salvageable
+/// tags survive if startup fails before the file is rewritten.
 fn back_up(path: &Path, backup: &Path) -> io::Result<()> {
     // Create a new file, because the old one may be a link to somewhere else.
     let _ = fs::remove_file(backup);

@@ -55,8 +55,8 @@ pub(crate) fn resolve(seed: &str) -> io::Result<Vec<SocketAddr>> {
     }
 }
 
-/// Returns the addresses of all targets that resolve. Priority only decides which targets are
-/// skipped in a long list, because a member contacts all of its seeds.
+/// Returns the addresses of all SRV targets that resolve. A member contacts all of its seeds, so
+/// SRV priority only decides which targets are skipped in a long list.
 fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
     records.retain(|record| record.target != "." && record.port != 0);
     records.sort_by_key(|record| record.priority);
@@ -79,7 +79,8 @@ fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<Socke
     }
 }
 
-/// Warns once per seed, because lookups repeat for as long as the agent runs.
+/// Warns that some targets of an SRV seed were skipped. It warns once per seed, because lookups
+/// repeat for as long as the agent runs.
 fn warn_skipped(seed: &str, used: usize, total: usize) {
     static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);

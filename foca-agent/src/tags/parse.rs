@@ -32,7 +32,7 @@ pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
     checked(key, value).map_err(|problem| format!("{text:?} {problem}"))
 }
 
-/// Trims and validates a tag. The error reads as a predicate, such as "has no key".
+/// Trims and validates a tag. The error is a phrase without a subject, such as "has no key".
 pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), String> {
     validate(key.trim(), value.trim())
 }

@@ -36,7 +36,8 @@ pub(crate) struct Cluster {
 struct Slot {
     addr: SocketAddr,
     process: ProcessState,
-    /// Kept after the member has stopped, so that its last view can be read.
+    /// The member's handle. It is kept after the member has stopped, so that its final view can be
+    /// read.
     handle: Handle,
     member: Option<Member>,
 }
@@ -140,7 +141,8 @@ impl Cluster {
             .map(|(index, _)| index)
     }
 
-    /// Returns whether every running member counts as many active members as are running.
+    /// Returns whether each running member's count of active members equals the number that are
+    /// running.
     pub(crate) fn is_complete(&self) -> bool {
         let others = self.running().count().saturating_sub(1);
         self.running()

@@ -59,7 +59,7 @@ impl EventLoop {
         self.show(&line)
     }
 
-    /// Prints the title in line-by-line mode. A frame always includes it.
+    /// Prints the title if output is line by line. The redrawn display already includes it.
     pub(crate) fn print_title(&self) -> Result<(), Failure> {
         self.show(&heading(&self.timeline))
     }
@@ -69,7 +69,7 @@ impl EventLoop {
         lines.iter().try_for_each(|line| self.terminal.print(line))
     }
 
-    /// Prints the member table in line-by-line mode. A frame always includes it.
+    /// Prints the member table if output is line by line. The redrawn display already includes it.
     pub(crate) fn print_table(&mut self) -> Result<(), Failure> {
         if !matches!(self.terminal, Terminal::Plain) {
             return Ok(());
@@ -89,7 +89,8 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Waits until the cluster satisfies a condition, and returns the time since the step's action.
+    /// Waits until the cluster satisfies a condition. Returns the time since the action of the
+    /// current demo step, such as killing a member.
     ///
     /// # Errors
     ///

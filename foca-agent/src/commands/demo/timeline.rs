@@ -88,7 +88,8 @@ impl Timeline {
         self.action_at = Instant::now();
     }
 
-    /// Restarts the clock of the step when a slow action is complete.
+    /// Restarts the time measurement of the current demo step, so that it excludes the time that
+    /// the step's action took.
     pub(crate) fn action_is_done(&mut self) {
         self.action_at = Instant::now();
     }
