@@ -61,7 +61,8 @@ impl Io for SmolIo {
         )
     }
 
-    /// Unix truncates an oversized datagram, whereas Windows returns an error.
+    /// Returns `true` on Unix, which truncates an oversized datagram. Windows returns an error
+    /// instead.
     fn cuts_off(&self) -> bool {
         cfg!(unix)
     }
@@ -79,7 +80,8 @@ impl Io for SmolIo {
         )
     }
 
-    /// Registers no waker, because an ICMP error wakes the task that is pending in `poll_recv`.
+    /// Reads the next ICMP port unreachable error. It registers no waker, because such an error
+    /// wakes the task that is pending in `poll_recv`.
     fn poll_refused(
         &mut self,
         _: &mut Context<'_>,

@@ -17,13 +17,13 @@ use crate::time::TokioTime;
 
 /// A UDP socket, timer and clock backed by tokio. The clock starts when the value is created.
 pub struct TokioIo {
-    /// Used for direct non-blocking I/O, while `reactor`, a duplicate, is used to wait for
-    /// readiness. Tokio's methods rely on cached readiness, so they miss a datagram that arrived
-    /// since the reactor last ran.
+    /// The socket for non-blocking reads and writes. Its duplicate, `reactor`, is only used to wait
+    /// for readiness, because tokio's methods rely on cached readiness and miss a datagram that
+    /// arrived since the reactor last ran.
     socket: std::net::UdpSocket,
     reactor: Arc<UdpSocket>,
-    /// A fresh registration of the socket, held while a send is blocked. After an ICMP error tokio
-    /// reports the original registration as writable forever.
+    /// A new registration of the socket with tokio, held while a send is blocked. The original one
+    /// cannot be used to wait, because after an ICMP error tokio reports it as writable forever.
     writable: Option<UdpSocket>,
     /// Resolves when new ICMP errors are queued on the socket. `None` until the queue is drained.
     icmp_errors: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
@@ -99,7 +99,8 @@ impl Io for TokioIo {
         }
     }
 
-    /// Unix truncates an oversized datagram, whereas Windows returns an error.
+    /// Returns `true` on Unix, which truncates an oversized datagram. Windows returns an error
+    /// instead.
     fn cuts_off(&self) -> bool {
         cfg!(unix)
     }

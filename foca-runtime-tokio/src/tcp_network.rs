@@ -48,8 +48,9 @@ pub fn register(bound: BoundSockets) -> io::Result<TokioSockets> {
 /// A TCP listener backed by tokio, for a [`Tcp`] transport with custom [`Limits`].
 #[derive(Debug)]
 pub struct TokioNetwork {
-    /// Accepts directly, while `reactor`, a duplicate, is used to wait. Tokio's methods rely on
-    /// cached readiness, so they miss a connection that arrived since the reactor last ran.
+    /// The listener that accepts connections. Its duplicate, `reactor`, is only used to wait for
+    /// readiness, because tokio's methods rely on cached readiness and miss a connection that
+    /// arrived since the reactor last ran.
     listener: net::TcpListener,
     reactor: TcpListener,
     addr: SocketAddr,

@@ -60,8 +60,8 @@ impl TimeSource for TokioTime {
         self.sleep.as_mut().poll(cx)
     }
 
-    /// Yields to the reactor. Tokio polls a self-waking task up to 61 times before it checks for
-    /// I/O.
+    /// Yields so that tokio checks for I/O first. A task that only wakes itself is polled up to 61
+    /// times before that check.
     fn give_way(&mut self, cx: &mut Context<'_>) {
         // One poll is enough: it hands the waker to the scheduler.
         let _ = pin!(yield_now()).poll(cx);

@@ -111,9 +111,10 @@ impl Addresses {
         self
     }
 
-    /// Adds addresses, such as the peers of an earlier run, whose routes select the advertised
-    /// address while no seed has a route. They are not contacted, and are ignored if their routes
-    /// start at different local addresses.
+    /// Adds fallback addresses for detecting the advertised address, such as the peers of an
+    /// earlier run. While no seed has a route, the source address of the routes to these is
+    /// advertised. They are never contacted, and are ignored if their routes have different source
+    /// addresses.
     pub fn route_hints(mut self, addrs: impl IntoIterator<Item = SocketAddr>) -> Self {
         self.route_hints.extend(addrs);
         self

@@ -9,7 +9,7 @@ use crate::join::seed::{PORT_DEFAULT, is_numeric, parse_ip};
 /// The configured advertised address.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Advertise {
-    /// Port 0 stands for the bound port.
+    /// An explicit address, in which port 0 stands for the bound port.
     Addr(SocketAddr),
     Local(Selector),
 }
@@ -49,7 +49,8 @@ fn socket_addr(text: &str, default_port: u16) -> Option<SocketAddr> {
     text.parse().ok().or_else(without_port)
 }
 
-/// Blames the port if the text before it is valid, and otherwise describes the expected `form`.
+/// Returns the error for an address that does not parse. It reports an invalid port if the rest is
+/// valid, and otherwise describes the expected `form`.
 fn invalid(text: &str, form: &str) -> AddressError {
     let with_valid_port = text.rsplit_once(':').map(|(ip, _)| format!("{ip}:0"));
     match with_valid_port.is_some_and(|addr| addr.parse::<SocketAddr>().is_ok()) {

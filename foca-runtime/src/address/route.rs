@@ -15,8 +15,8 @@ use crate::join::resolver::{ADDRS_PER_NAME_MAX, Lookup, Resolver, reachable};
 use crate::log_throttle::LOG_INTERVAL;
 use crate::notify::{Watch, Watched};
 
-/// How long an attempt waits for lookups. Slower ones count towards a later attempt, so that one
-/// unresponsive name does not delay startup.
+/// How long one attempt at address detection waits for name lookups, so that one unresponsive name
+/// does not delay startup. Results that arrive later are used by a later attempt.
 const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
 /// Bounds of the exponential backoff between attempts.
@@ -160,7 +160,7 @@ fn source_ip(wildcard: IpAddr, seed: SocketAddr) -> io::Result<IpAddr> {
 struct Timer(Watch<bool>);
 
 impl Timer {
-    /// Returns `None` if the thread cannot be spawned.
+    /// Starts a timer that fires after `duration`. Returns `None` if its thread cannot be spawned.
     fn start(duration: Duration) -> Option<Self> {
         let has_fired = Watched::new(false);
         let timer = Self(has_fired.watch());

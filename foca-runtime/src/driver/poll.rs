@@ -55,7 +55,8 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     /// Datagrams received since timers were last handled. Nonzero only if the driver had to yield
     /// before the socket was empty.
     read_before: usize,
-    /// The node's `datagrams_old` counter after the previous datagram.
+    /// The value of the node's `datagrams_old` counter after the previous datagram, for detecting
+    /// whether the next one increments it.
     datagrams_old: u64,
     /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
@@ -75,7 +76,8 @@ pub(crate) enum Work {
     Done,
     /// A limit was reached, and there is more to do.
     LimitReached,
-    /// The driver must yield before the socket is drained, so timers wait for a later poll.
+    /// The time limit for receiving expired before the socket was drained. The driver yields, and
+    /// handles timers in a later poll.
     TimeUp,
 }
 

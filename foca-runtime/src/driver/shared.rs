@@ -42,7 +42,8 @@ pub(crate) struct LockedState<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) send_error_log: LogThrottle,
     pub(crate) receive_error_log: LogThrottle,
     pub(crate) stall_log: LogThrottle,
-    /// Whether the current outgoing datagram is a leave notice, as all are after leaving.
+    /// Whether the current outgoing datagram is a leave notice. Every datagram is one once the node
+    /// has left.
     is_leave_notice: bool,
     /// The addresses that a leave notice was sent to.
     pub(crate) leave_recipients: BTreeSet<Endpoint<I>>,

@@ -12,8 +12,8 @@ use crate::macros::impl_error;
 /// events and metadata, in probe periods.
 pub(crate) const FLUSH_PERIODS: u32 = 2;
 
-/// Returns until when a leave that must finish within `timeout` may wait for peers to acknowledge
-/// user events and metadata. The last third of `timeout` is reserved for the leave notice.
+/// Returns the deadline for peers to acknowledge user events and metadata, in a graceful leave that
+/// must finish within `timeout`. The final third of `timeout` is reserved for the leave notice.
 pub(crate) fn flush_deadline(now: Instant, timeout: Duration) -> Instant {
     now + timeout / 3 * 2
 }

@@ -31,7 +31,7 @@ impl<U: Io, S: TimeSource> Sockets<U, S> {
     ///
     /// # Errors
     ///
-    /// Returns their errors.
+    /// Returns any error from `udp` or `tcp`.
     pub fn new<T: Transport<Addr = SocketAddr> + Send + 'static>(
         bound: BoundSockets,
         time: S,

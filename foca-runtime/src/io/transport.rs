@@ -97,21 +97,21 @@ pub trait Transport {
         Poll::Pending
     }
 
-    /// Returns whether the source of the datagram that [`poll_recv`](Self::poll_recv) returned last
-    /// is proven. If so, the node rejects the datagram as [`Reject::WrongSender`] unless it names
-    /// that address as its sender.
+    /// Returns whether the transport has authenticated the source of the most recent datagram from
+    /// [`poll_recv`](Self::poll_recv). If so, a datagram that names any other sender is rejected as
+    /// [`Reject::WrongSender`].
     ///
     /// An authenticated peer is still trusted with what it gossips about other members.
     fn is_authenticated(&self) -> bool {
         false
     }
 
-    /// Receives the node's verdict on the datagram that [`poll_recv`](Self::poll_recv) returned
-    /// last, before the next call to it.
+    /// Tells the transport whether the node accepted the most recent datagram from
+    /// [`poll_recv`](Self::poll_recv). It is called before the next `poll_recv`.
     ///
     /// `Ok` means that the datagram was valid for this cluster and its secret, not that its sender
     /// is a member. Members also cause occasional rejections, such as [`Reject::NotForMe`] after a
-    /// restart. A sealed datagram that is too old to check for replay is [`Reject::Replayed`].
+    /// restart. An encrypted datagram that is too old to check for replay is [`Reject::Replayed`].
     fn handle_verdict(&mut self, _now: Instant, _verdict: Result<(), Reject>) {}
 
     /// Returns when [`handle_deadline`](Self::handle_deadline) is next due. The driver asks again
@@ -120,8 +120,8 @@ pub trait Transport {
         None
     }
 
-    /// Handles an expired [`deadline`](Self::deadline), which it must move or clear. The driver
-    /// polls the transport again afterwards.
+    /// Handles an expired [`deadline`](Self::deadline). The implementation must move or clear the
+    /// deadline. The driver polls the transport again afterwards.
     fn handle_deadline(&mut self, _: &mut Context<'_>, _now: Instant) {}
 
     /// Returns whether every queued datagram has been written or discarded. A graceful leave waits
@@ -257,12 +257,14 @@ impl<T: Transport, S: TimeSource> Io<T::Addr> for TransportIo<T, S> {
     }
 }
 
-/// Marks a `WouldBlock` that concerns one peer. From a plain [`Io`], that kind is a local error.
+/// An error payload that marks a `WouldBlock` as congestion of a single peer. An unmarked
+/// `WouldBlock` from an [`Io`] counts as an error of the local host.
 #[derive(Debug)]
 pub(crate) struct PeerBlocked;
 
 impl PeerBlocked {
-    /// Marks an error of [`Transport::poll_send`] if it is a `WouldBlock`.
+    /// Marks a `WouldBlock` from [`Transport::poll_send`] as congestion of a single peer. Other
+    /// errors are returned unchanged.
     pub(crate) fn mark(error: io::Error) -> io::Error {
         match error.kind() == io::ErrorKind::WouldBlock {
             true => io::Error::new(io::ErrorKind::WouldBlock, Self),

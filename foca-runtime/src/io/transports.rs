@@ -10,7 +10,8 @@ use crate::io::icmp::enable_icmp_errors;
 use crate::macros::impl_error;
 use crate::tcp::socket::listen;
 
-/// How many ports are tried for port 0, because one that is free for TCP may be taken for UDP.
+/// Maximum number of ports tried when binding to port 0, because a port that is free for TCP may be
+/// taken for UDP.
 const PORT_ATTEMPTS: usize = 32;
 
 /// The built-in transports of a node. It sends on the first and receives on all, with one port
@@ -26,14 +27,14 @@ const PORT_ATTEMPTS: usize = 32;
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Transports {
-    /// `udp`.
+    /// `udp`: sends and receives on UDP only.
     #[default]
     Udp,
     /// `udp,tcp`: sends on UDP, and also receives on TCP.
     UdpTcp,
     /// `tcp,udp`: sends on TCP, and also receives on UDP.
     TcpUdp,
-    /// `tcp`.
+    /// `tcp`: sends and receives on TCP only.
     Tcp,
 }
 

@@ -20,13 +20,13 @@ use crate::tcp::signal::{Signal, Task};
 /// Maximum size of one read.
 const CHUNK_BYTES: usize = 4_096;
 
-/// The listener and its connections. They take turns, one connection or datagram each, so that a
-/// flood on one cannot starve the others.
+/// The listener and its accepted connections. They are served round-robin, one accept or one
+/// datagram per turn, so that a flood on one cannot starve the others.
 pub(super) struct Inbound<S> {
     connections: Vec<Connection<S>>,
-    /// How many of `connections` are unverified.
+    /// Number of connections that have not delivered a valid datagram yet.
     unverified: usize,
-    /// The same count for each source that has any.
+    /// Number of unverified connections from each IP address that has any.
     unverified_by_source: BTreeMap<IpAddr, usize>,
     listener: Signal,
     accept_resumes_at: Option<Instant>,
@@ -34,10 +34,10 @@ pub(super) struct Inbound<S> {
     accepts: usize,
     /// The index of the connection whose turn is next. The listener follows the last one.
     turn: usize,
-    /// The index of the connection whose datagram awaits a verdict.
+    /// The index of the connection whose most recent datagram the node has yet to accept or reject.
     judged: Option<usize>,
     sweep_at: Instant,
-    /// No timeout expires before this.
+    /// A lower bound on the time at which the next connection timeout expires.
     deadline: Option<Instant>,
     chunk: Vec<u8>,
     limits: Limits,
@@ -49,10 +49,10 @@ struct Connection<S> {
     stream: S,
     from: SocketAddr,
     signal: Signal,
-    /// Bytes that were read but not delivered. It grows with the bytes that arrive, not with the
-    /// length that a frame claims.
+    /// Bytes that were read but not yet delivered as a datagram. The buffer grows with the bytes
+    /// that arrive, not with the length that a frame claims.
     buffer: Vec<u8>,
-    /// Whether the node has accepted one of its datagrams.
+    /// Whether the node has accepted a datagram from this connection.
     is_verified: bool,
     rejects: usize,
     expires_at: Instant,
@@ -143,7 +143,7 @@ impl<S: Stream> Inbound<S> {
         Poll::Pending
     }
 
-    /// Gives the remaining connections their turn, until one has a datagram.
+    /// Reads the connections that have not had their turn yet, until one yields a datagram.
     fn read_remaining(&mut self, out: &mut [u8]) -> Option<(usize, SocketAddr)> {
         while let Some(connection) = self.connections.get_mut(self.turn) {
             let polled = match connection.signal.take() {
@@ -164,8 +164,8 @@ impl<S: Stream> Inbound<S> {
         None
     }
 
-    /// Accepts one connection. It never waits for room, because members' dials would then queue up
-    /// behind idle connections.
+    /// Accepts one connection, even at the connection limit. Waiting for a free slot would leave
+    /// members' connection attempts queued behind idle connections.
     fn accept(&mut self, network: &mut impl Network<Stream = S>, now: Instant) {
         let Poll::Ready(accepted) = network.poll_accept(&mut self.listener.context()) else {
             return;
@@ -275,8 +275,8 @@ impl<S: Stream> Inbound<S> {
         (self.unverified > self.limits.unverified_max).then(|| self.unverified_victim())?
     }
 
-    /// Returns the oldest unverified connection of the source that has the most, so that a flood
-    /// from one host displaces only its own connections.
+    /// Returns the oldest unverified connection from the IP address that has the most of them, so
+    /// that a flood from one host displaces only its own connections.
     fn unverified_victim(&self) -> Option<usize> {
         let connections = self.connections.iter().enumerate();
         connections

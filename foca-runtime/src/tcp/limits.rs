@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-/// How long a dial may take before a second one starts beside it, because the operating system
-/// repeats a lost SYN only after a second. The second one is replaced at doubling intervals.
+/// How long a connection attempt may take before a second one starts in parallel, because the
+/// operating system repeats a lost SYN only after a second. The second attempt is restarted at
+/// doubling intervals.
 pub const REDIAL_DELAY: Duration = Duration::from_millis(100);
 
-/// How often a peer is dialled again if it closes the connection before a queued datagram is
+/// Maximum number of reconnects to a peer that closes the connection before a queued datagram is
 /// written, as a seed does when many members join at once.
 pub const RECONNECTS_MAX: usize = 3;
 
-/// How long a peer may take no datagram before it is considered stalled. Its connection is then
-/// evicted first, and a graceful leave no longer waits for it.
+/// How long datagrams may be queued for a peer without any being written before the peer is
+/// considered stalled. Its connection is then evicted first, and a graceful leave no longer waits
+/// for it.
 pub const STALL_TIME: Duration = Duration::from_millis(500);
 
 /// How long datagrams wait for a connection, or for room in it, before they are dropped. On Linux,
@@ -28,18 +30,20 @@ pub const INBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 /// How long an accepted connection may take to deliver its first valid datagram.
 pub const VERIFY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Number of rejected datagrams after which a connection without a valid one is closed.
+/// Number of rejected datagrams after which a connection is closed if it has never delivered a
+/// valid one.
 pub const REJECTS_MAX: usize = 16;
 
 /// Maximum number of connections accepted in a row before the driver sends and handles timers.
 pub const ACCEPTS_PER_POLL_MAX: usize = 256;
 
-/// How long accepting pauses after an error that closing a connection cannot cure.
+/// How long accepting connections pauses after an accept error that closing another connection
+/// cannot fix.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Minimum time between two reads of all accepted connections. In between, only those that the
-/// executor reports as ready are read. An ack that arrives this long before its timeout counts even
-/// if the executor has not noticed it.
+/// Minimum time between two sweeps, which read all accepted connections. Between sweeps, only
+/// connections that the executor reports as ready are read. So an ack that arrives at least this
+/// long before its timeout is read in time, even if the executor has not noticed it.
 pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Connection and queue limits of a [`Tcp`](crate::tcp::Tcp) transport.
@@ -51,19 +55,22 @@ pub const SWEEP_INTERVAL: Duration = Duration::from_millis(25);
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Limits {
-    /// Peers with a dialled connection. The least recently used is evicted. 128 by default.
+    /// Maximum number of peers with a dialled connection. Beyond it, the least recently used
+    /// connection is evicted. 128 by default.
     pub outbound_max: usize,
-    /// Accepted connections that have delivered a valid datagram. The least recently used is
-    /// evicted. 256 by default.
+    /// Maximum number of accepted connections that have delivered a valid datagram. Beyond it, the
+    /// least recently used is evicted. 256 by default.
     pub inbound_max: usize,
-    /// Accepted connections that have not. The oldest from the IP address that has the most is
-    /// evicted. A member's new connection is among them until its first datagram arrives. 128 by
-    /// default.
+    /// Maximum number of accepted connections that have not delivered a valid datagram yet, which
+    /// includes every new connection from a member. Beyond it, the oldest from the IP address with
+    /// the most such connections is evicted. 128 by default.
     pub unverified_max: usize,
-    /// Datagrams queued for one connection. Further ones are dropped. 32 by default.
+    /// Maximum number of datagrams queued for one connection. Further ones are dropped. 32 by
+    /// default.
     pub queue_max: usize,
-    /// Datagrams that wait because all dialled connections are busy, as on a seed that many members
-    /// join at once. The newest is served first, and the oldest dropped. 2,048 by default.
+    /// Maximum number of datagrams that wait for a connection because all dialled connections are
+    /// busy, as on a seed that many members join at once. The newest is sent first, and the oldest
+    /// is dropped first. 2,048 by default.
     pub waiting_max: usize,
 }
 

@@ -18,13 +18,15 @@ use crate::tcp::signal::Task;
 pub(super) type Dial<'a, S> = dyn FnMut(SocketAddr) -> io::Result<S> + 'a;
 
 pub(super) struct Outbound<S> {
-    /// Searched linearly, because it has at most `outbound_max` entries.
+    /// The peers with a dialled connection. A linear search suffices, because there are at most
+    /// `outbound_max`.
     peers: Vec<Peer<S>>,
     /// Frames for peers that have no room in `peers` yet, oldest first.
     waiting: VecDeque<Waiting>,
-    /// Frames whose dial was refused. The driver drains it after each batch of sends.
+    /// Frames whose destination refused the connection. The driver drains this queue after each
+    /// batch of sends.
     refused: VecDeque<(Frame, SocketAddr)>,
-    /// No timeout expires before this.
+    /// A lower bound on the time at which the next timeout expires.
     deadline: Option<Instant>,
     limits: Limits,
     task: Task,
@@ -180,7 +182,8 @@ impl<S: Stream> Outbound<S> {
         Ok(())
     }
 
-    /// Removes a peer whose dial has failed. Returns the error, unless it is reported as refused.
+    /// Removes a peer whose dial has failed. If the connection was refused, its frames move to
+    /// `refused` for the driver to read. Any other error is returned.
     fn fail_dial(&mut self, index: usize, error: io::Error) -> io::Result<()> {
         let peer = &mut self.peers[index];
         let to = peer.addr;

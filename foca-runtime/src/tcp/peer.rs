@@ -12,7 +12,7 @@ use crate::tcp::limits::{OUTBOUND_IDLE_TIMEOUT, REDIAL_DELAY, SEND_TIMEOUT, STAL
 use crate::tcp::network::Stream;
 use crate::tcp::signal::Signal;
 
-/// A datagram behind its length.
+/// A datagram prefixed with its length.
 pub(super) struct Frame(Vec<u8>);
 
 impl Frame {
@@ -36,9 +36,10 @@ pub(super) struct Peer<S> {
     pub(super) is_stalled: bool,
     /// Reconnects since a frame was last written.
     pub(super) reconnects: usize,
-    /// The connection, or the first dial. That one is kept, because the path may just be slow.
+    /// The connection, or the first connection attempt. That attempt continues when a second one
+    /// starts, because the path may just be slow.
     stream: Option<S>,
-    /// `None` once connected.
+    /// The second, parallel connection attempt and its schedule. `None` once connected.
     redial: Option<Redial<S>>,
     /// How much of the first frame was written.
     written: usize,
@@ -82,7 +83,7 @@ impl<S: Stream> Peer<S> {
         Ok(())
     }
 
-    /// Replaces the second dial with the result of `dial`, if that is due.
+    /// Starts or restarts the second, parallel connection attempt with `dial`, if it is due.
     pub(super) fn redial(&mut self, now: Instant, dial: impl FnOnce() -> Option<S>) {
         if let Some(redial) = self.redial.as_mut().filter(|redial| redial.next_at <= now) {
             redial.stream = None;
@@ -134,7 +135,7 @@ impl<S: Stream> Peer<S> {
         Poll::Pending
     }
 
-    /// Returns when the connection is closed, unless a frame is written first.
+    /// Returns the time at which the connection times out. Writing a frame postpones it.
     pub(super) fn expires_at(&self) -> Instant {
         match self.queue.is_empty() {
             true => self.active_at + OUTBOUND_IDLE_TIMEOUT,

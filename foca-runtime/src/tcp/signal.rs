@@ -9,7 +9,8 @@ use std::task::{Context, Wake, Waker};
 pub(super) struct Task(Arc<Mutex<Option<Waker>>>);
 
 impl Task {
-    /// Call this before checking any [`Signal`], or a wake-up can be lost.
+    /// Stores the waker of the polling task. Call this before checking any [`Signal`], or a wake-up
+    /// can be lost.
     pub(super) fn register(&self, cx: &Context<'_>) {
         match &mut *self.lock() {
             Some(waker) => waker.clone_from(cx.waker()),
@@ -41,7 +42,7 @@ impl Task {
     }
 }
 
-/// Whether a socket needs to be polled.
+/// A flag that says whether a socket needs to be polled, and the waker that sets it.
 pub(super) struct Signal {
     flag: Arc<Flag>,
     waker: Waker,

@@ -9,8 +9,8 @@ use socket2::{Domain, Socket, Type};
 /// idle connections overflows it, members' dials are dropped too.
 const BACKLOG: i32 = 4_096;
 
-/// Binds a non-blocking listener. Connections of an earlier process in `TIME_WAIT` do not prevent
-/// that.
+/// Binds a non-blocking listener. This succeeds even if an earlier process left connections on the
+/// port in `TIME_WAIT`.
 ///
 /// # Errors
 ///
@@ -56,7 +56,8 @@ fn open(addr: SocketAddr) -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Errors are ignored, because some sandboxes lack these options.
+/// Sets the Linux-specific socket options. Errors are ignored, because some sandboxes lack these
+/// options.
 #[cfg(target_os = "linux")]
 fn set_linux_options(socket: &Socket) {
     use nix::sys::socket::{setsockopt, sockopt};

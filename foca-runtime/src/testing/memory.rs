@@ -175,7 +175,8 @@ impl<A: Clone + Ord> Transport for MemoryTransport<A> {
         }
     }
 
-    /// Registers no waker, because the driver calls this after sending.
+    /// Returns the next datagram whose destination was not bound. It registers no waker, because
+    /// the driver calls this after sending.
     fn poll_refused(
         &mut self,
         _: &mut Context<'_>,

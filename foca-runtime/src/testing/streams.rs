@@ -9,7 +9,8 @@ use std::task::{Context, Poll, Waker};
 
 use crate::tcp::{Network, Stream};
 
-/// A set of listeners. Data arrives at once, and dials complete in [`deliver`](Self::deliver).
+/// An in-memory TCP network. Written data arrives at once, but connection attempts complete only in
+/// [`deliver`](Self::deliver).
 #[derive(Clone, Debug, Default)]
 pub struct Streams(Rc<RefCell<State>>);
 
