@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use foca_runtime::MemberView;
 
-/// Maximum size of the patterns in one filter, and in all filters of one HTTP request. It bounds
-/// the time that matching takes.
+/// Maximum size in bytes of the patterns in one filter, and in all filters of one HTTP request. It
+/// bounds the time that matching takes.
 const PATTERNS_BYTES_MAX: usize = 512;
 
 /// A condition on one of a member's tags: `role=web`, `role!=web`, `role~web,db*` or `role!~db*`.

@@ -19,14 +19,16 @@ const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 /// metadata.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 
-/// Maximum number of missing values reported in response to one datagram.
+/// Maximum number of metadata values that this node reports to a peer as missing, in response to
+/// one datagram.
 ///
-/// The report takes twelve datagrams, which fit into any socket receive buffer. A member that lacks
-/// more gets the rest in later rounds from other peers, so no single peer has to send it all.
+/// That many take twelve datagrams, which fit into any socket receive buffer. A peer that lacks
+/// more gets the rest from other members in later anti-entropy rounds, so no single member has to
+/// send them all.
 const REPORTED_MAX: usize = 1_024;
 
-/// Number of missing values that an anti-entropy round must bring for the next one to follow
-/// without delay.
+/// Minimum number of missing metadata values that an anti-entropy round must fetch for the next
+/// round to start without delay.
 const CATCH_UP_MIN: usize = REPORTED_MAX / 4;
 
 /// Maximum number of stored values and events compared with the listings in one incoming datagram.
@@ -45,15 +47,16 @@ impl<I: Identity> Meta<I> {
         self.anti_entropy_at = self.anti_entropy_at.min(now + RETRY_MIN);
     }
 
-    /// Returns the number of active members, including this one, whose value is missing or that
-    /// publish none.
+    /// Returns the number of active members, including this node, for which no metadata is stored,
+    /// because it has not arrived or they publish none.
     fn count_missing_values<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> usize {
         let values = self.store.visible().saturating_sub(self.events.len());
         (foca.members().len() + 1).saturating_sub(values)
     }
 
-    /// Brings the next anti-entropy round forward if this one has brought many values, all that it
-    /// found have been requested, and more are missing.
+    /// Starts the next anti-entropy round early while this node is catching up: the current round
+    /// has fetched many metadata values, there is room for more requests, and values are still
+    /// missing.
     pub(crate) fn continue_catch_up<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,

@@ -118,8 +118,8 @@ impl<I: Identity> Meta<I> {
         self.show_and_gossip(now, key, foca);
     }
 
-    /// Records an event for deduplication, and removes the one that it evicts from the store.
-    /// Returns `false` if the event is too old.
+    /// Records an event for deduplication. If that evicts an older event, removes the older one
+    /// from the store. Returns `false` if the new event is too old to record.
     pub(crate) fn remember_event(&mut self, time: u32, key: Key) -> bool {
         let Remembered { is_new, evicted } = self.events.remember(time, key);
         if let Some(evicted) = evicted {
@@ -150,7 +150,8 @@ impl<I: Identity> Meta<I> {
         has_room
     }
 
-    /// Returns whether a value was rejected for lack of space and none has been freed since.
+    /// Returns whether a metadata value was rejected for lack of space, and no space has been freed
+    /// since.
     pub(crate) fn is_full(&self) -> bool {
         self.store.bytes() >= self.full_at && !self.store.has_hidden()
     }

@@ -10,9 +10,10 @@ use foca_core::Instant;
 /// In a quiet cluster a new item is therefore forwarded at once, so that each hop takes a few
 /// network delays. In a busy cluster items wait for the next round and share its datagrams.
 pub(crate) struct GossipPacer {
-    /// When the rounds so far would have ended at one per interval.
+    /// The time at which the gossip rounds so far would have ended, had each taken one full
+    /// interval.
     busy_until: Instant,
-    /// Whether the next round forwards a new item without delay.
+    /// Whether the next gossip round forwards a new metadata value or event without delay.
     pub(super) is_immediate: bool,
 }
 
@@ -24,7 +25,8 @@ impl GossipPacer {
         }
     }
 
-    /// Returns how long the next round has to wait. Rounds may run one interval ahead.
+    /// Returns how long the next gossip round has to wait. To allow a short burst, rounds may run
+    /// one interval ahead of the average rate.
     pub(super) fn delay(&self, now: Instant, interval: Duration) -> Duration {
         self.busy_until.duration_since(now).saturating_sub(interval)
     }

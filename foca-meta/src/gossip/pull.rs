@@ -25,16 +25,17 @@ const EXPECTED_MAX: usize = 64;
 /// are being reassembled.
 const LATE_PARTIALS_MAX: usize = EXPECTED_MAX / 2;
 
-/// Metadata that no peer has announced is requested from a random peer only while fewer requests
-/// than this are pending. When many members start together, few peers have the missing values, so
-/// anti-entropy finds them with fewer datagrams.
+/// Number of pending requests at which this node stops asking random peers for unannounced
+/// metadata. When many members start together, few peers have the missing values, so anti-entropy
+/// finds them with fewer datagrams than random requests would.
 const UNANNOUNCED_MAX: usize = 2;
 
 /// Maximum number of consecutive requests for a metadata value or event that bring no new bytes.
 const ATTEMPTS_MAX: u8 = 8;
 
-/// Retries to the peer that has sent part of a value. A random peer may respond with an older
-/// version, which discards that part.
+/// Maximum number of retries to the peer that has sent part of a metadata value. That peer is
+/// preferred because a random one may respond with an older version, which discards the received
+/// part.
 const PARTIAL_RETRIES: u8 = ATTEMPTS_MAX / 2;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -51,18 +52,19 @@ enum Stage {
 pub(crate) struct Pull<I> {
     stage: Stage,
     due: Instant,
-    /// Requests sent since the last fragment arrived.
+    /// Number of requests sent since the most recent fragment arrived.
     attempts: u8,
     /// A peer that has the missing value or event, or `None` to try a random peer.
     from: Option<Peer<I>>,
     /// Whether the missing value or event was announced by gossip rather than found by
     /// anti-entropy.
     pub(crate) is_gossip: bool,
-    /// The fragments received so far, if the metadata value spans several datagrams. Boxed, because
-    /// a joining node has thousands of pulls, and the allocator keeps the memory that they took.
+    /// The fragments received so far, if the metadata value spans several datagrams. Boxed to keep
+    /// this struct small, because a joining node fetches thousands of values and the allocator does
+    /// not release that memory afterwards.
     partial: Option<Box<Partial<I>>>,
-    /// Response datagrams expected for the request in flight. Kept outside `partial`, which may be
-    /// replaced before they arrive.
+    /// Number of response datagrams expected for the request in flight. Kept outside `partial`,
+    /// which may be replaced before they arrive.
     expected: usize,
 }
 

@@ -140,10 +140,12 @@ impl<I: Identity> Meta<I> {
         self.gossip_at = self.gossip_at.min(now + delay);
     }
 
-    /// Returns the owner of the next value after ours, with the keys of all values as a ring.
+    /// Returns this node's successor: the member whose metadata key follows ours in key order,
+    /// wrapping around.
     ///
-    /// It skips the values that are about to be announced, because their owners have them already,
-    /// and a member that has just joined does not know its own successor.
+    /// Members whose metadata is about to be announced for the first time are skipped, because they
+    /// already have that metadata, and a member that has just joined does not know its own
+    /// successor.
     fn successor(&self) -> Option<&I> {
         let from_ours = Range {
             first: position(self.local_key),

@@ -26,8 +26,8 @@ impl<I: Identity> Meta<I> {
         true
     }
 
-    /// Returns the most recent time at which a peer reported the same metadata and events as this
-    /// node had.
+    /// Returns the most recent time at which a peer confirmed that its metadata and events matched
+    /// this node's.
     #[must_use]
     pub const fn last_in_sync(&self) -> Option<Instant> {
         self.last_in_sync
