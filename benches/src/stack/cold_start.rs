@@ -10,13 +10,14 @@ use crate::identity::{BenchIdentity as _, address};
 use crate::metadata::Host;
 use crate::stack::tagged_config;
 
-/// Packet loss of 2 %, because a lost datagram is what delays the last tags.
+/// Simulated packet loss of 2 %. The benchmark needs loss, because lost datagrams are what delays
+/// the last tags to arrive.
 const LOSS_PER_MILLION: u32 = 20_000;
 const TIMEOUT: Duration = Duration::from_secs(180);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Starts all members at once, with the first as their seed, on a lossy LAN. Returns the virtual
-/// time until all have the tags of all, or `None` if that takes over three minutes.
+/// time until every member has the tags of all others, or `None` if that takes over three minutes.
 pub fn cold_start(members: usize, seed: u64) -> Option<Duration> {
     let mut network = Network::new(seed).with_link(Link {
         loss_per_million: LOSS_PER_MILLION,

@@ -12,9 +12,10 @@ use crate::stack::{load_addr, tagged_config};
 /// The number of timed requests.
 const REQUESTS: usize = 50;
 
-/// Joins the load generator and waits for all tags. Then prints one line with the seconds that each
-/// of several requests took to get the ring and look up a key: first with [`View::ring`], and
-/// after a semicolon with [`View::cached_ring`]. From then on it keeps a ring current.
+/// Joins the load generator's cluster, waits for all tags, and times requests that each get the
+/// hash ring and look up a key. Prints the seconds per request on one line: first with
+/// [`View::ring`], and after a semicolon with [`View::cached_ring`]. Then keeps a ring up to date
+/// as members change.
 ///
 /// # Errors
 ///

@@ -4,8 +4,9 @@
 //! all of them. A datagram from the real member, the *peer*, is readdressed to the hub, and the
 //! response gets the original destination as its source.
 //!
-//! On average a member receives what a member sends. So the probes, gossip and anti-entropy that the
-//! hub sends to a random member are *mirrored*: they reach the peer as if that member had sent them.
+//! On average a member receives what a member sends. So the probes, gossip and anti-entropy that
+//! the hub sends to a random member are *mirrored*: they reach the peer as if that member had sent
+//! them.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -24,19 +25,21 @@ use crate::stack::{FIRST_IP, PORT, load_addr, tagged_config};
 /// Virtual time in which the hub finishes gossiping the tags that it starts with.
 const WARM_UP: Duration = Duration::from_secs(600);
 
-/// A rate limit that the hub never reaches, in bytes per second.
+/// A rate limit in bytes per second that is high enough never to throttle the node that responds
+/// for all simulated members.
 const UNLIMITED: NonZeroU32 = NonZeroU32::new(1 << 30).unwrap();
 
 /// The highest valid limit on replies to one member per probe period.
 const REPLIES_MAX: u16 = 60_000;
 
 pub(super) struct Cluster {
-    /// Member 0, which never restarts.
+    /// The node that responds for all simulated members. It is also member 0, which never restarts.
     hub: Node<NodeId, PostcardCodec>,
     members: usize,
     peer: SocketAddr,
     now: Instant,
-    /// Each member's own rate limit for each kind of response, because the hub's are lifted.
+    /// The rate limiter of each simulated member for each kind of response. They replace the limits
+    /// of `hub`, which responds for all members.
     limiters: HashMap<(SocketAddr, u8), TokenBucket>,
     /// The time of the next restart, and the interval between restarts.
     next_restart: Option<(Instant, Duration)>,
@@ -44,7 +47,7 @@ pub(super) struct Cluster {
     downtime: Duration,
     /// Members that have left, with the times at which they return.
     returning: VecDeque<(Instant, usize)>,
-    /// Datagrams for the peer, with their source addresses.
+    /// Datagrams for the real member under test, with their source addresses.
     outbox: VecDeque<(SocketAddr, Vec<u8>)>,
     buffer: Vec<u8>,
 }
@@ -114,7 +117,7 @@ impl Cluster {
         self.drain(load_addr(0));
     }
 
-    /// Handles a datagram that the peer sent to the member with the IP address `to`.
+    /// Handles a datagram that the real member sent to the simulated member at `to`.
     pub(super) fn handle_datagram(&mut self, to: Ipv4Addr, bytes: &[u8]) {
         let to = SocketAddr::from((to, PORT));
         let member = self.record(to).filter(|member| member.state.is_active());
@@ -139,12 +142,13 @@ impl Cluster {
         self.drain(to);
     }
 
-    /// Returns the next datagram for the peer, and its source address.
+    /// Returns the next datagram for the real member, and its source address.
     pub(super) fn poll_transmit(&mut self) -> Option<(SocketAddr, Vec<u8>)> {
         self.outbox.pop_front()
     }
 
-    /// Processes the hub's output. What it sends to the peer gets the source address `responder`.
+    /// Processes the output of `hub`. Its datagrams to the real member get the source address
+    /// `responder`.
     fn drain(&mut self, responder: SocketAddr) {
         loop {
             while let Some(event) = self.hub.poll_event() {
@@ -165,8 +169,8 @@ impl Cluster {
         }
     }
 
-    /// Handles a datagram from the hub to another member: acks it if it is a probe, and sends it to
-    /// the peer in that member's name.
+    /// Handles a datagram from `hub` to a simulated member: acks it if it is a probe, and forwards
+    /// it to the real member as if the simulated one had sent it.
     fn mirror(&mut self, member: SocketAddr, mut datagram: Datagram) {
         match datagram.kind {
             kind::PING => self.deliver_from(member, kind::ACK, datagram.rest.clone()),
@@ -237,7 +241,8 @@ impl Cluster {
         self.deliver_from(addr, kind::EXTENSION, value_body(&id, value));
     }
 
-    /// Refutes a suspicion, which the peer raises if this process is too slow to ack.
+    /// Refutes the suspicion of a simulated member, which the real member raises if the load
+    /// generator is too slow to ack.
     fn refute(&mut self, addr: SocketAddr) {
         if let Some(mut record) = self.record(addr).filter(|_| addr != self.peer) {
             record.state = State::Alive;
@@ -246,7 +251,7 @@ impl Cluster {
         }
     }
 
-    /// Gives the hub a record, as gossip from an active member.
+    /// Passes a member record to `hub`, as if an active member had gossiped it.
     fn gossip(&mut self, record: &Member<NodeId>) {
         let mut senders = self.hub.members().map(|member| *member.id.addr());
         if let Some(sender) = senders.find(|addr| *addr != self.peer && addr != record.id.addr()) {

@@ -19,14 +19,15 @@ use cluster::Cluster;
 /// The longest wait for a datagram, and so the resolution of all timers.
 const TICK: Duration = Duration::from_millis(4);
 
-/// The requested size of the receive buffer, which replaces those of all members.
+/// The requested size of the socket's receive buffer, which is large because all simulated members
+/// share it.
 const RECEIVE_BUFFER_BYTES: usize = 8 << 20;
 
 /// Acts as `members` members at consecutive loopback addresses, and sends only to `peer`.
 ///
-/// Prints `ready` once the peer can join. Each line on stdin sets the number of members that restart
-/// per second. A member leaves gracefully and returns after `downtime`; if that is zero, it returns
-/// at once without leaving. The function returns when stdin closes.
+/// Prints `ready` once the peer can join. Each line on stdin sets the number of members that
+/// restart per second. A member leaves gracefully and returns after `downtime`; if that is zero, it
+/// returns at once without leaving. The function returns when stdin closes.
 ///
 /// # Errors
 ///
