@@ -12,7 +12,7 @@ use core::hash::{BuildHasher, Hasher};
 
 use crate::random::Random;
 
-/// A Mersenne prime. Modulo this prime 2^61 is congruent to 1, so reducing a product is a shift and
+/// A Mersenne prime. 2^61 is congruent to 1 modulo this prime, so reducing a product is a shift and
 /// an addition.
 const PRIME: u64 = (1 << 61) - 1;
 /// Exclusive upper bound of the point at which the polynomial hash is evaluated. With this bound,

@@ -18,9 +18,9 @@ pub(crate) enum Cow<T> {
     Owned(Box<T>),
     #[cfg(target_has_atomic = "ptr")]
     Shared {
-        /// The shared value, which is always a `T` with its type erased. Asserting unwind safety
-        /// for it is correct, because the `Owned` variant makes the enum unwind safe only if `T`
-        /// is.
+        /// The shared value, which is always a `T` with its type erased. It can be marked unwind
+        /// safe, because the `Owned` variant already requires that `T` is unwind safe for the enum
+        /// to be.
         value: Erased,
         downcast: fn(&dyn Any) -> Option<&T>,
     },

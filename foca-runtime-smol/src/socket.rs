@@ -61,8 +61,8 @@ impl Io for SmolIo {
         )
     }
 
-    /// Returns `true` on Unix, which truncates an oversized datagram. Windows returns an error
-    /// instead.
+    /// Returns whether the OS truncates an oversized datagram. Unix does, whereas on Windows the
+    /// receive call fails.
     fn cuts_off(&self) -> bool {
         cfg!(unix)
     }

@@ -24,7 +24,7 @@ pub fn bind_transports(addr: SocketAddr, transports: Transports) -> io::Result<S
     register(BoundSockets::bind(addr, transports)?)
 }
 
-/// Registers sockets that were bound earlier with the reactor.
+/// Registers already bound sockets with the reactor.
 ///
 /// # Errors
 ///

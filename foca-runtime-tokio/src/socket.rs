@@ -25,7 +25,8 @@ pub struct TokioIo {
     /// A new registration of the socket with tokio, held while a send is blocked. The original one
     /// cannot be used to wait, because after an ICMP error tokio reports it as writable forever.
     writable: Option<UdpSocket>,
-    /// Resolves when new ICMP errors are queued on the socket. `None` until the queue is drained.
+    /// A future that completes when the socket gets a new ICMP error. It is `None` while the
+    /// socket's error queue may still hold unread errors.
     icmp_errors: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
     time: TokioTime,
 }
@@ -99,8 +100,8 @@ impl Io for TokioIo {
         }
     }
 
-    /// Returns `true` on Unix, which truncates an oversized datagram. Windows returns an error
-    /// instead.
+    /// Returns whether the OS truncates an oversized datagram. Unix does, whereas on Windows the
+    /// receive call fails.
     fn cuts_off(&self) -> bool {
         cfg!(unix)
     }

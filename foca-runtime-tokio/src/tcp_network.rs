@@ -30,7 +30,7 @@ pub fn bind_transports(addr: SocketAddr, transports: Transports) -> io::Result<T
     register(BoundSockets::bind(addr, transports)?)
 }
 
-/// Registers sockets that were bound earlier with the current runtime.
+/// Registers already bound sockets with the current runtime.
 ///
 /// # Errors
 ///

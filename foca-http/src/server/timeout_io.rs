@@ -48,8 +48,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> TimeoutIo<T> {
         }
     }
 
-    /// Polls the timeout for a blocked write or for the client's close, as `wait` selects. The
-    /// timer restarts whenever `wait` differs from what the connection was waiting for.
+    /// Returns `Ready` once the connection has waited for `limit`. `wait` says what it is waiting
+    /// for: a blocked write, or the client's close. The timer restarts when that changes.
     fn poll_timeout(&mut self, cx: &mut Context<'_>, wait: Wait, limit: Duration) -> Poll<()> {
         if self.waiting_for.replace(wait) != Some(wait) {
             self.sleep.set(sleep(limit));

@@ -62,8 +62,9 @@ impl LocalValue {
 
     /// Returns when the pending metadata value may be published.
     ///
-    /// The delay after our previous version is the time that the rate limit needs to cover both
-    /// this value and all changes that peers have made since.
+    /// The delay, counted from our previous version, is a byte count divided by `bytes_per_second`.
+    /// That count is the size of this value plus the size of all changes that peers have made
+    /// since.
     pub(crate) fn due(&self, bytes_per_second: NonZeroU32) -> Instant {
         let Some(draft) = self.draft.as_ref().filter(|_| !self.is_frozen) else {
             return Instant::MAX;

@@ -37,7 +37,7 @@ pub enum AddressError {
         /// The addresses of this host.
         available: Vec<InterfaceAddr>,
     },
-    /// No seed resolved and had a route within the timeout.
+    /// The timeout elapsed before any seed had an address that this host has a route to.
     NoRoute {
         /// The first such seed.
         seed: String,

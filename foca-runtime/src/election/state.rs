@@ -41,7 +41,7 @@ pub(crate) struct ElectionState<I: Addressable> {
     token: Token,
     /// The greatest fencing token of any departed peer.
     departed_token: u64,
-    /// The active peers that this node asks to give up their election rank, with that rank.
+    /// The active peers that this node is demoting, and the election rank that each must give up.
     demotions: BTreeMap<MemberKey, u64>,
     /// Peers to demote at the given time, unless this node is demoted first.
     deferred: VecDeque<(Instant, Position)>,

@@ -146,8 +146,8 @@ pub trait Transport {
         false
     }
 
-    /// Returns a function that exports the transport's counters. Read once, at startup. Start the
-    /// metric names with `foca_transport_`.
+    /// Returns a function that exports the transport's counters. The driver calls this method once,
+    /// at startup. Metric names should start with `foca_transport_`.
     fn metrics(&self) -> Option<WriteMetrics> {
         None
     }

@@ -35,8 +35,8 @@ pub(crate) struct Args {
     /// Run only this seed
     #[arg(long, conflicts_with_all = ["seeds", "first_seed"])]
     seed: Option<u64>,
-    /// Maximum cluster size; seeds with the `crowds` feature use up to four times as many members
-    /// [default: 40, or 9 with --runtime]
+    /// Maximum cluster size; a few random runs, reported as `crowds`, use up to four times as many
+    /// members [default: 40, or 9 with --runtime]
     #[arg(long, value_parser = clap::value_parser!(u16).range(3..=10_000))]
     nodes_max: Option<u16>,
     /// Use a fixed cluster size instead of a random one

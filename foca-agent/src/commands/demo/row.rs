@@ -32,6 +32,6 @@ pub(crate) struct Row {
     /// Datagrams sent per second, or `None` before the first measurement.
     pub(crate) sent_per_s: Option<f64>,
     pub(crate) received_per_s: Option<f64>,
-    /// The state in which this member lists each member, by index.
+    /// This member's view of the cluster: the state of each member, by index.
     pub(crate) peer_states: Vec<PeerState>,
 }
