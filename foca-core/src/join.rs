@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use crate::wire::join_signal::JoinSignals;
+use crate::wire::join_handshake::JoinSignals;
 use crate::{Broadcasts, Codec, Foca, Identity, Instant, JoinSignal};
 
 /// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide

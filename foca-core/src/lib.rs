@@ -59,5 +59,5 @@ pub use metric::{Listed, Metrics};
 pub use metric::{Metric, Reading};
 pub use stats::{Reject, Rejects, Stats};
 pub use time::Instant;
-pub use wire::join_signal::JoinSignal;
+pub use wire::join_handshake::JoinSignal;
 pub use wire::message::{Header, Member, Message, State};

@@ -10,8 +10,8 @@ mod log;
 mod member;
 mod messages;
 mod node;
+mod node_readiness;
 mod pollable;
-mod ready;
 mod ring;
 mod tuning;
 mod wakeup;
@@ -45,7 +45,7 @@ mod _native {
         log::Log,
         messages::{Events, PendingQuery, Queries, Query},
         node::Node,
-        ready::Ready,
+        node_readiness::Ready,
         ring::Ring,
     };
 }

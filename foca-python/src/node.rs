@@ -33,7 +33,7 @@ use crate::listener::Listener;
 use crate::log::Log;
 use crate::member::{Meta, RawMember, has, raw_member};
 use crate::messages::{self, Events, PendingQuery, Queries, Text};
-use crate::ready::Ready;
+use crate::node_readiness::Ready;
 use crate::ring::Ring;
 
 const DEFUNCT: &str = "this node is defunct: another process uses or spoofs its address";

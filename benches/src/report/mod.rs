@@ -5,7 +5,7 @@ mod envelopes;
 mod host_info;
 mod instructions;
 mod memory;
-mod metadata;
+mod metadata_propagation;
 mod sampler;
 mod table;
 mod times;
@@ -50,7 +50,7 @@ impl Section {
             Self::Instructions => instructions::section(rows)?,
             Self::Memory => memory::heap_section(effort),
             Self::Allocations => memory::allocations_section(effort, rows),
-            Self::Metadata => metadata::section(effort),
+            Self::Metadata => metadata_propagation::section(effort),
         };
         Ok(format!("{}\n\n{tables}", host_info::describe()))
     }

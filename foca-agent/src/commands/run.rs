@@ -7,6 +7,7 @@ use foca_runtime_tokio::Transports;
 use tracing::info;
 
 use crate::cli::args::AgentOptions;
+use crate::daemon::background_tasks::Services;
 use crate::daemon::bind::{Addresses, log_startup};
 use crate::daemon::context::Context;
 use crate::daemon::event_log::EventLog;
@@ -15,7 +16,6 @@ use crate::daemon::lifecycle::run_until_signal;
 use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
 use crate::daemon::requests::Requests;
-use crate::daemon::services::Services;
 use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
 use crate::keyring::policy::EncryptionPolicy;

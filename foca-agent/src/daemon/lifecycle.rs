@@ -7,10 +7,10 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::Failure;
+use crate::daemon::background_tasks::Services;
 use crate::daemon::event_log::EventLog;
 use crate::daemon::node::Member;
 use crate::daemon::requests::LeaveReport;
-use crate::daemon::services::Services;
 use crate::daemon::signals::Signals;
 
 /// Timeout of a graceful leave, including the flush of events and tags.

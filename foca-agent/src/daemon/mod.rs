@@ -1,6 +1,7 @@
 //! The parts of a running agent.
 
 pub(crate) mod address;
+pub(crate) mod background_tasks;
 pub(crate) mod bind;
 pub(crate) mod context;
 pub(crate) mod event_log;
@@ -12,7 +13,6 @@ pub(crate) mod listeners;
 pub(crate) mod node;
 pub(crate) mod reload;
 pub(crate) mod requests;
-pub(crate) mod services;
 pub(crate) mod signals;
 pub(crate) mod startup;
 pub(crate) mod status;

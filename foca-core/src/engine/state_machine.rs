@@ -16,7 +16,7 @@ use crate::sync::session::AntiEntropy;
 use crate::wire::accuser::Accuser;
 use crate::wire::addressing::{Addressing, EnvelopeBytes};
 use crate::wire::encoded_address::with_encoded_addr;
-use crate::wire::join_signal::JoinSignals;
+use crate::wire::join_handshake::JoinSignals;
 use crate::{Broadcasts, Codec, Config, Event, Identity, Instant, Message, Stats, Status};
 use alloc::boxed::Box;
 use foca_base::random::Random;

@@ -6,7 +6,7 @@ pub(crate) mod addressing;
 pub(crate) mod anti_entropy;
 pub(crate) mod encode;
 pub(crate) mod encoded_address;
-pub(crate) mod join_signal;
+pub(crate) mod join_handshake;
 pub(crate) mod message;
 pub(crate) mod native;
 pub(crate) mod own_identity;

@@ -2,8 +2,8 @@
 
 pub(crate) mod key;
 pub(crate) mod local;
+mod owner_liveness;
 mod slab;
-mod visibility;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -9,9 +9,9 @@
 mod precompile;
 
 pub mod anti_entropy;
+pub mod broadcast_policy;
 pub mod counting;
 pub mod fixture;
-pub mod policy;
 pub mod view;
 pub mod wire;
 
@@ -23,7 +23,7 @@ use foca_core::{Codec, Config, Event, Foca, Identity, Instant, Member, Setup, St
 use foca_sim_network::Network;
 use serde::{Deserialize, Serialize};
 
-pub use policy::Policy;
+pub use broadcast_policy::Policy;
 
 /// A test identity: a socket address and a generation that `renew` increments.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]

@@ -7,13 +7,13 @@
 
 mod api;
 mod cluster;
-mod drills;
 mod faults;
+mod fenced_store;
 mod invariant;
 mod process;
 mod roster;
 mod run;
-mod store;
+mod scripted_faults;
 mod workload;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -9,9 +9,9 @@ use foca_runtime::{Change, GoneReason, MemberView};
 
 use super::api;
 use super::cluster::{Cluster, ProcessState};
+use super::fenced_store::{Store, Write};
 use super::invariant::Invariant;
 use super::process::{host_of, is_candidate, poll_once};
-use super::store::{Store, Write};
 
 /// The runtime's default join timeout.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
