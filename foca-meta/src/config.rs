@@ -40,9 +40,9 @@ pub const INCOMING_QUERIES_MAX: usize = 4_096;
 /// Maximum number of incoming queries from one member that can be waiting for a response.
 pub const QUERIES_PER_MEMBER_MAX: usize = 32;
 
-/// Reduced datagram size, in bytes, for networks that drop larger datagrams. It replaces
-/// `datagram_bytes_max` for metadata and anti-entropy once the path to a peer is found to drop
-/// them, which is counted in `mtu_black_holes`.
+/// Reduced datagram size, in bytes, for networks that drop larger datagrams. Once the path to a
+/// peer is found to drop full-size datagrams, metadata and anti-entropy use this size instead of
+/// `datagram_bytes_max`. `mtu_black_holes` counts these discoveries.
 ///
 /// Events, queries and responses cannot be split and may still exceed this size.
 pub const FALLBACK_DATAGRAM_BYTES: usize = 1_024;
