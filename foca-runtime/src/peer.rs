@@ -49,7 +49,8 @@ pub trait Address {
     /// Returns the address that the transport sends to.
     fn to_endpoint(&self) -> Self::Endpoint;
 
-    /// Returns the socket address, if this address is one. Seeds by host name require it.
+    /// Returns the socket address, if this address is one. Seeds can be given as host names only if
+    /// this returns `Some`.
     fn to_socket_addr(&self) -> Option<SocketAddr> {
         None
     }

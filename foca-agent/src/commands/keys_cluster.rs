@@ -218,8 +218,8 @@ fn progress(all: &[&Keys]) -> Progress {
     }
 }
 
-/// Describes which step of a key rotation, or of enabling encryption, is complete when all members
-/// report these `keys`.
+/// Describes the step that the cluster has completed, given that all members report these `keys`.
+/// The step belongs to a key rotation or to enabling encryption.
 fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
     let sends = &keys.sends;
     let others = keys.accepts.iter().filter(|id| *id != sends);

@@ -24,8 +24,8 @@ const ROUNDS: u8 = 3;
 /// Maximum number of metadata values and events announced per gossip round.
 const ITEMS_PER_ROUND: usize = 100;
 
-/// Number of failed attempts to find a peer that supports metadata after which the node considers
-/// itself alone. The attempts take about five seconds in total.
+/// The node considers itself alone after this many failed attempts to find a peer that supports
+/// metadata. The attempts take about five seconds in total.
 const PEERLESS_ATTEMPTS_MAX: u32 = 8;
 
 /// Interval between gossip rounds for metadata and events if membership gossip is disabled.

@@ -12,9 +12,9 @@ use crate::meta::Meta;
 use crate::outbox::{Message, Peer};
 use crate::user_events::{Age, UserEvent};
 
-/// Maximum number of events that are gossiped after joining, out of those sent before any peer was
-/// known. The newest are chosen, and anti-entropy spreads the rest. The limit leaves room for new
-/// events.
+/// Events that the application submits before any peer is known are gossiped once the node has
+/// joined. This is the maximum number of such events. The newest are chosen, and anti-entropy
+/// spreads the rest. The limit leaves room for new events.
 const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
 
 impl<I: Identity> Meta<I> {

@@ -38,7 +38,8 @@ foca_core::counters! {
         /// Resolved seed addresses dropped because of `ADDRS_PER_NAME_MAX`.
         pub seed_addrs_ignored: u64,
         /// Entries evicted from the replay filter because more than 8,192 encrypted datagrams
-        /// arrived within three minutes. The latest of them could be replayed.
+        /// arrived within three minutes. A datagram whose entry was evicted could be replayed until
+        /// it is three minutes old.
         pub sealed_forgotten: u64,
         /// Membership events dropped because the queue was full. Expected if the application only
         /// uses `watch`.

@@ -447,7 +447,8 @@ impl<I: Addressable> ElectionState<I> {
         self.move_to_back(now, node, 0);
     }
 
-    /// Raises the fencing token after a store rejected it without revealing the stored token.
+    /// Raises the fencing token after a store has rejected it. This covers stores that do not
+    /// reveal which token they hold.
     pub(crate) fn on_rejected_blindly(&mut self, now: Instant, stability: &Stability) {
         self.token
             .raise_blindly(self.departed_token, stability.clock_millis(now));
