@@ -43,8 +43,8 @@ pub use config::damping::Damping;
 pub use config::detector::{Detector, LocalHealth, MissedNacks};
 pub use config::error::ConfigError;
 pub use config::pace::Pace;
-pub use config::scaled::Scaled;
 pub use config::settings::{Accept, Config, Periodic, Rules, Settings, Wire};
+pub use config::size_scaling::Scaled;
 pub use config::suspicion_decay::Decay;
 #[cfg(feature = "extensions")]
 pub use engine::inbox::Extension;

@@ -24,7 +24,7 @@ use crate::cli::unix_only;
 #[cfg(unix)]
 use crate::handlers::spec::{Handler, parse_handler};
 use crate::tags::parse::parse_tag;
-use crate::util::names::parse_name;
+use crate::util::member_names::parse_name;
 use crate::util::time::parse_time;
 use crate::{DemoOptions, Failure, RunOptions};
 

@@ -12,7 +12,7 @@ use crate::client::connection::{Agent, parse};
 use crate::client::output::warn;
 use crate::client::schema::{Member, MemberRef, Response};
 use crate::client::selector::{Selector, reject_split_filter};
-use crate::util::names::{few, with_name};
+use crate::util::member_names::{few, with_name};
 
 pub(crate) struct Query<'a> {
     pub(crate) name: &'a str,

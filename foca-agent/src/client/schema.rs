@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::daemon::status::ActiveTuning;
-use crate::util::names::called;
+use crate::util::member_names::called;
 
 /// The response of `GET /v1/info`.
 #[derive(Deserialize)]

@@ -9,7 +9,7 @@ use crate::Failure;
 use crate::client::connection::Agent;
 use crate::client::schema::Member;
 use crate::control::filter_check::{Finding, check_filters, explain_no_match};
-use crate::util::names::is_name_of;
+use crate::util::member_names::is_name_of;
 
 pub(crate) struct Selector<'a> {
     pub(crate) filters: Vec<Filter>,

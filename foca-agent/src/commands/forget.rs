@@ -8,7 +8,7 @@ use crate::client::connection::{Agent, parse};
 use crate::client::output::{note, print_json};
 use crate::client::schema::ForgetResponse;
 use crate::client::selector::Selector;
-use crate::util::names::with_name;
+use crate::util::member_names::with_name;
 
 pub(crate) fn forget(options: &ForgetOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;

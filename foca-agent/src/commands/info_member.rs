@@ -13,7 +13,7 @@ use crate::client::schema::Member;
 use crate::commands::log;
 use crate::commands::ping::STATUS_TIMEOUT;
 use crate::daemon::status::{STATUS, Status};
-use crate::util::names::{called, few, is_name_of, unknown_name};
+use crate::util::member_names::{called, few, is_name_of, unknown_name};
 use crate::util::time::{age, now};
 
 /// Events that indicate a problem with a member, as pairs of event name and display label.

@@ -16,7 +16,7 @@ use crate::client::schema::Response;
 use crate::keyring::policy::cluster_tag;
 use crate::keyring::report::{KEYS, Keys, PLAINTEXT};
 use crate::keyring::source::Source;
-use crate::util::names::{called, few, members, printable};
+use crate::util::member_names::{called, few, members, printable};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

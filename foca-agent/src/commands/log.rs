@@ -15,7 +15,7 @@ use crate::client::output::{note, print_json, print_text};
 use crate::client::schema::{Entry, MemberRef};
 use crate::client::selector::Selector;
 use crate::daemon::forget::{forgotten, parse_forget_members};
-use crate::util::names::with_name;
+use crate::util::member_names::with_name;
 use crate::util::time::date;
 
 /// The default of `--since`, which exceeds any agent's uptime.

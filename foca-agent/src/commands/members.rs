@@ -11,7 +11,7 @@ use crate::client::format::tags;
 use crate::client::output::{print_json, print_text, warn};
 use crate::client::schema::{Member, MemberList};
 use crate::client::selector::Selector;
-use crate::util::names::{
+use crate::util::member_names::{
     LEFT_MEMBERS_HINT, NO_FILTER_MATCH, called, unknown_current_member, unknown_name,
 };
 use crate::util::time::{age, now};

@@ -9,7 +9,7 @@ use crate::client::output::{print_json, print_text};
 use crate::client::responses::Query;
 use crate::client::schema::{Info, Response};
 use crate::daemon::status::{STATUS, Status};
-use crate::util::names::{members, printable};
+use crate::util::member_names::{members, printable};
 
 /// Timeout of the status query.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);

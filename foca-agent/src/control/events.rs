@@ -13,7 +13,7 @@ use crate::control::query::{MemberRef, parse_filters};
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::daemon::forget::{address_event, forget, member_events};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
-use crate::util::names::{matches_member, name, unknown_name, with_name};
+use crate::util::member_names::{matches_member, name, unknown_name, with_name};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -21,7 +21,9 @@ use tokio::time::Instant;
 use crate::control::filter_check::{check_filters, explain_no_match};
 use crate::control::request::{bad_request, check_name, parse_body, unknown_member};
 use crate::handlers::stderr::split_stderr;
-use crate::util::names::{NO_FILTER_MATCH, matches_member, truncated, unknown_current_member};
+use crate::util::member_names::{
+    NO_FILTER_MATCH, matches_member, truncated, unknown_current_member,
+};
 
 /// Maximum number of members whose responses one query awaits at a time. It keeps the total of all
 /// queries below the runtime's limit on outgoing queries.

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 
 use crate::daemon::address::{self, invalid, unusable};
 use crate::daemon::node::bind_to;
-use crate::util::names::members;
+use crate::util::member_names::members;
 use crate::{Failure, RunOptions, srv};
 
 const ANNOUNCE: &str = "-a/--announce";

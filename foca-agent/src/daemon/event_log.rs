@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{Level, error, info, warn};
 
 use crate::cli::args::LogFormat;
-use crate::util::names::{name, with_name};
+use crate::util::member_names::{name, with_name};
 
 /// Maximum number of events logged per minute. The rest are counted in a summary line.
 const LINES_MAX: u32 = 1_000;

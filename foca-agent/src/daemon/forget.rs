@@ -8,7 +8,7 @@ use foca_runtime_tokio::MemberView;
 use foca_runtime_tokio::{Handle, NamedEvent, NodeId};
 use tracing::info;
 
-use crate::util::names::{name, with_name};
+use crate::util::member_names::{name, with_name};
 
 /// Name of the event that forgets the departed members at an address, up to a generation. Its
 /// payload is `ADDR#GENERATION`.

@@ -14,7 +14,7 @@ use crate::persist::snapshot::{Owner, State};
 use crate::persist::snapshot_load::{self as state_file, OnDamage};
 use crate::tags::overrides::Layers;
 use crate::tags::parse::{NAME, Tags};
-use crate::util::names::parse_name;
+use crate::util::member_names::parse_name;
 
 /// Environment variable with a fallback name for the agent. It is not a flag because earlier
 /// versions, run from the same service unit, would reject an unknown flag.

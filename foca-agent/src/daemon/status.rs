@@ -55,7 +55,7 @@ impl ActiveTuning {
         [
             format!(
                 "transport {}",
-                crate::util::names::printable(&self.transport)
+                crate::util::member_names::printable(&self.transport)
             ),
             format!("probe interval {}s", self.probe_interval),
             format!("pause tolerance {}s", self.pause_tolerance),

@@ -10,7 +10,7 @@ use foca_runtime_tokio::{Handle, NodeId, State, View};
 use tokio::join;
 use tokio::time::{interval, sleep};
 
-use crate::util::names::{few, members, name_or_addr};
+use crate::util::member_names::{few, members, name_or_addr};
 
 /// Minimum interval between `STATUS=` updates.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);

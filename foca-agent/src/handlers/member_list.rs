@@ -10,7 +10,7 @@ use tracing::warn;
 
 use crate::handlers::runner::Runner;
 use crate::handlers::spec::{Handler, MEMBERS};
-use crate::util::names::few;
+use crate::util::member_names::few;
 
 /// How long the member list must be unchanged before the command runs.
 const DEBOUNCE: Duration = Duration::from_secs(1);

@@ -16,7 +16,7 @@ use tracing::{debug, warn};
 use crate::handlers::metrics::Counters;
 use crate::handlers::process::{Outcome, RunOutput, run};
 use crate::handlers::spec::Handler;
-use crate::util::names::name_or_addr;
+use crate::util::member_names::name_or_addr;
 
 /// Environment variables that handlers do not inherit: the cluster secret and the agent's own
 /// service settings.

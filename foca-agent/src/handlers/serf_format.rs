@@ -3,7 +3,7 @@
 use foca_runtime_tokio::MemberView;
 use foca_runtime_tokio::text::sanitize;
 
-use crate::util::names::name_or_addr;
+use crate::util::member_names::name_or_addr;
 
 /// Formats a member as a tab-separated line: name, IP address, role and tags.
 pub(crate) fn line(member: &MemberView) -> String {

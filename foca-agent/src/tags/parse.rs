@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use crate::Failure;
-use crate::util::names::parse_name;
+use crate::util::member_names::parse_name;
 use crate::util::text_file;
 
 /// An agent's metadata. Applications that use the same type can read it.

@@ -1,6 +1,6 @@
 //! Formatting, parsing and file utilities.
 
-pub(crate) mod names;
+pub(crate) mod member_names;
 pub(crate) mod stdout;
 #[cfg(test)]
 pub(crate) mod test_input;

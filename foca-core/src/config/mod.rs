@@ -8,6 +8,6 @@ pub(crate) mod error;
 pub(crate) mod log10;
 pub(crate) mod pace;
 pub(crate) mod presets;
-pub(crate) mod scaled;
 pub(crate) mod settings;
+pub(crate) mod size_scaling;
 pub(crate) mod suspicion_decay;

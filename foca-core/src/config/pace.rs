@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use crate::Config;
 use crate::config::log10::log10_millionths;
-use crate::config::scaled::scale;
+use crate::config::size_scaling::scale;
 
 /// Scaled settings are recomputed when the cluster size changes by more than `1 / DRIFT_PARTS`, so
 /// that 100,000 joins cost only a few hundred recomputations.

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use crate::config::log10::log10_millionths;
-use crate::config::scaled::scale;
+use crate::config::size_scaling::scale;
 
 /// Upper limit of `Decay::confirmations`. The wire format distinguishes 63 members that suspect the
 /// same peer, and the first of them raises the suspicion instead of confirming it.

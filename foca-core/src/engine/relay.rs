@@ -5,8 +5,8 @@
 
 use core::time::Duration;
 
-use crate::config::scaled::scale;
 use crate::config::settings::Wire;
+use crate::config::size_scaling::scale;
 use crate::detector::relayed_probes::RelayedProbe;
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::reply_limit::COST_LOW;

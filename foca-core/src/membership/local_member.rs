@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::wire::own_identity::encoded_identity;
+use crate::wire::local_identity::encoded_identity;
 use crate::{Codec, Identity, Instant, Member, Rules, State, Status};
 
 /// Maximum number of times per probe period that the node gossips an update about itself

@@ -7,6 +7,6 @@ pub(crate) mod anti_entropy;
 pub(crate) mod encode;
 pub(crate) mod encoded_address;
 pub(crate) mod join_handshake;
+pub(crate) mod local_identity;
 pub(crate) mod message;
 pub(crate) mod native;
-pub(crate) mod own_identity;
