@@ -97,7 +97,8 @@ pub(crate) struct Entry {
     /// The name of a user event.
     pub(crate) name: Option<String>,
     pub(crate) payload: Option<String>,
-    /// Replaces `payload` if the payload is not a single line of text.
+    /// The payload in base64. It is sent instead of `payload` if the payload is not a single line
+    /// of text.
     pub(crate) payload_base64: Option<String>,
 }
 

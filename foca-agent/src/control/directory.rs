@@ -73,8 +73,8 @@ impl Directory {
         Some(Self::trusted(Path::new(&parent).join("foca")))
     }
 
-    /// Returns the candidate socket directories for temporary files. `/tmp` comes before `TMPDIR`,
-    /// which can differ between a service and a shell of the same user.
+    /// Returns the temporary directories that may hold the control socket. `/tmp` comes before
+    /// `TMPDIR`, which can differ between a service and a shell of the same user.
     fn temporary() -> impl Iterator<Item = Self> {
         let common = PathBuf::from("/tmp");
         let own = Some(env::temp_dir()).filter(|own| own.is_absolute() && *own != common);

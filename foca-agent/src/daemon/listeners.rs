@@ -48,7 +48,8 @@ impl Listeners {
 
     /// Starts serving requests on each listener.
     ///
-    /// Without any listener no clone of the services is kept, which stops their history recorder.
+    /// If there are no listeners, the services are dropped, and the thread that records their
+    /// history stops.
     #[cfg_attr(
         not(unix),
         expect(unused_variables, reason = "there is no control socket")

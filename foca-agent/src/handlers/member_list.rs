@@ -15,7 +15,7 @@ use crate::util::member_names::few;
 /// How long the member list must be unchanged before the command runs.
 const DEBOUNCE: Duration = Duration::from_secs(1);
 
-/// The longest that continuous changes can delay a run.
+/// Maximum time for which a stream of membership changes can postpone the handler.
 const DEBOUNCE_MAX: Duration = Duration::from_secs(10);
 
 /// Initial backoff after a failed run. It doubles with each consecutive failure.

@@ -164,7 +164,8 @@ impl<I> Store<I> {
         true
     }
 
-    /// Removes the hidden metadata values for whose owner `is_wanted` returns `false`.
+    /// Removes values whose owner is not an active member, unless `is_wanted` returns `true` for
+    /// that owner.
     pub(crate) fn prune_hidden(&mut self, is_wanted: impl Fn(&I) -> bool) {
         if !self.has_hidden() {
             return;
