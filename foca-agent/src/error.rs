@@ -31,7 +31,7 @@ pub enum Failure {
         /// The underlying I/O error.
         error: io::Error,
     },
-    /// A seed can never be reached from this socket.
+    /// One of the seeds has an address that this socket can never send to.
     Seed {
         /// The seed, with control characters escaped.
         seed: String,

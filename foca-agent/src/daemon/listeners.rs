@@ -12,7 +12,7 @@ use crate::daemon::context::Context;
 use crate::daemon::http::HttpServer;
 use crate::daemon::tasks::Tasks;
 
-/// The HTTP API, as each listener serves it.
+/// The two variants of the HTTP API: one for the HTTP listener, and one for the control socket.
 pub(crate) struct StatusServices {
     /// The API served on `--http`, which any host may reach.
     pub(crate) public: StatusService,

@@ -87,7 +87,8 @@ impl Requests {
         self.leave.notified().await;
     }
 
-    /// Passes `report` to all leave requests, and waits until they have responded.
+    /// Sends `report` to every client that requested the leave, and waits until those responses are
+    /// complete.
     pub(crate) async fn finish_leave(&self, report: LeaveReport) {
         self.left.send_replace(Some(report));
         let _ = timeout(RESPONSE_TIMEOUT, self.left.closed()).await;
