@@ -11,6 +11,7 @@ use crate::error::Unsent;
 use crate::log::trace;
 use crate::membership::update_source::Source;
 use crate::wire::accuser::Accuser;
+use crate::wire::addressing::EnvelopeBytes;
 use crate::{
     Accept, AnnounceError, BroadcastError, Broadcasts, Codec, Config, ConfigError, Envelope, Event,
     Identity, IdentityError, Instant, MAGIC, Member, NoBroadcasts, Opened, Pace, Reject, Stats,
@@ -125,7 +126,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
             seed,
         } = setup;
         check_wire(&*envelope, &config)?;
-        let envelope_bytes = (envelope.prefix_bytes(), envelope.suffix_bytes());
+        let envelope_bytes = EnvelopeBytes::from_envelope(&*envelope);
         let mut machine = Machine::new(identity, config, codec, policy, seed, envelope_bytes);
         if !machine.addressing.fits(&machine.config, machine.local.id()) {
             return Err(ConfigError::DatagramTooSmallForIdentity);
@@ -281,7 +282,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     /// Same as [`new`](Self::new). The node is unchanged on error.
     pub fn set_envelope(&mut self, envelope: Box<dyn Envelope>) -> Result<(), ConfigError> {
         check_wire(&*envelope, self.config())?;
-        let bytes = (envelope.prefix_bytes(), envelope.suffix_bytes());
+        let bytes = EnvelopeBytes::from_envelope(&*envelope);
         self.machine.set_envelope_bytes(bytes)?;
         self.envelope = envelope;
         Ok(())

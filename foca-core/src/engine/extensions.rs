@@ -11,6 +11,7 @@ use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::receive::Packet;
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::table::Slot;
+use crate::wire::addressing::EnvelopeBytes;
 use crate::wire::native::{self, EXTENSION};
 use crate::{Header, Identity, Instant, Message};
 
@@ -124,7 +125,7 @@ impl<T: Types> Machine<T> {
             self.stats.datagrams_withheld += 1;
             return None;
         }
-        let (prefix, suffix) = self.addressing.envelope_bytes(Wire::Native);
+        let EnvelopeBytes { prefix, suffix } = self.addressing.envelope_bytes(Wire::Native);
         let end = self.config.datagram_bytes_max.min(out.len());
         let payload = out.get_mut(prefix..end.checked_sub(suffix)?)?;
         let nonce = self.addressing.token(now, to.addr());

@@ -10,6 +10,7 @@ use crate::engine::outbox::{AMPLIFICATION_FACTOR, SizeLimit};
 use crate::engine::state_machine::{Machine, Types};
 use crate::membership::updates::Written;
 use crate::wire::accuser::Accuser;
+use crate::wire::addressing::EnvelopeBytes;
 use crate::wire::native;
 use crate::{Codec, Identity, Instant, JoinSignal, Message, Reject};
 
@@ -50,7 +51,7 @@ impl<T: Types> Machine<T> {
         if !matches!(reject, Reject::NotForMe | Reject::FromMyself) {
             return Err(reject);
         }
-        let (prefix, suffix) = self.addressing.envelope_bytes(wire);
+        let EnvelopeBytes { prefix, suffix } = self.addressing.envelope_bytes(wire);
         let datagram_bytes = prefix + payload.len() + suffix;
         let header = self.decode_header(wire, &mut payload);
         let header = header.filter(|_| payload.is_empty()).ok_or(reject)?;

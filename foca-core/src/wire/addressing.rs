@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::config::settings::Wire;
+use crate::envelope::Envelope;
 use crate::wire::accuser::Accuser;
 use crate::wire::address_token::AddressTokens;
 use crate::wire::encode::{COUNT_BYTES, encode_header, encode_member};
@@ -12,7 +13,20 @@ use foca_base::random::Random;
 
 /// Number of bytes that the checksum or encryption of `Wire::Native` adds before and after the
 /// payload.
-pub(crate) type EnvelopeBytes = (usize, usize);
+#[derive(Clone, Copy)]
+pub(crate) struct EnvelopeBytes {
+    pub(crate) prefix: usize,
+    pub(crate) suffix: usize,
+}
+
+impl EnvelopeBytes {
+    pub(crate) fn from_envelope(envelope: &dyn Envelope) -> Self {
+        Self {
+            prefix: envelope.prefix_bytes(),
+            suffix: envelope.suffix_bytes(),
+        }
+    }
+}
 
 /// The identity codec, the key for address validation tokens, and the checksum or encryption
 /// overhead per datagram.
@@ -37,7 +51,10 @@ impl<C> Addressing<C> {
     pub(crate) const fn envelope_bytes(&self, wire: Wire) -> EnvelopeBytes {
         match wire {
             Wire::Native => self.envelope_bytes,
-            Wire::Foca2 => (0, 0),
+            Wire::Foca2 => EnvelopeBytes {
+                prefix: 0,
+                suffix: 0,
+            },
         }
     }
 
@@ -120,7 +137,7 @@ impl<C> Addressing<C> {
             dst: id,
             message,
         };
-        let (prefix, suffix) = self.envelope_bytes(config.wire());
+        let EnvelopeBytes { prefix, suffix } = self.envelope_bytes(config.wire());
         let payload = config.datagram_bytes_max.checked_sub(prefix + suffix)?;
         let mut room = alloc::vec![0; payload];
         let used = encode_header(config.wire(), &self.codec, &header, &[], &mut room)?;

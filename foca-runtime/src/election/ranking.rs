@@ -9,7 +9,17 @@ use crate::{Addressable, MemberView, View};
 
 /// A member's place in the line of succession: its election rank, then its address. The candidate
 /// with the lowest one leads.
-pub(crate) type Position = (u64, MemberKey);
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct Position {
+    pub(crate) rank: u64,
+    pub(crate) addr: MemberKey,
+}
+
+impl Position {
+    pub(crate) const fn new(rank: u64, addr: MemberKey) -> Self {
+        Self { rank, addr }
+    }
+}
 
 /// An active peer that has published an election record.
 #[derive(Clone)]
@@ -52,14 +62,14 @@ impl<I: Addressable> Records<I> {
         }
         let addr = MemberKey::new(&member.id);
         let published = self.peers.get(&addr).map_or(0, |peer| peer.rank);
-        (published.max(member.id.generation()), addr)
+        Position::new(published.max(member.id.generation()), addr)
     }
 
     /// Iterates over the members that publish an election record, including this node.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Position, &Record)> {
         self.peers
             .iter()
-            .map(|(addr, peer)| ((peer.rank, *addr), &peer.record))
+            .map(|(addr, peer)| (Position::new(peer.rank, *addr), &peer.record))
             .chain([(self.own_position, &self.own)])
     }
 
@@ -70,8 +80,8 @@ impl<I: Addressable> Records<I> {
     /// members, only the one that is further ahead in the line counts as demoted, because the other
     /// led more recently.
     pub(crate) fn is_demoted(&self, position: Position) -> bool {
-        let (rank, addr) = position;
-        let record = match addr == self.own_position.1 {
+        let Position { rank, addr } = position;
+        let record = match addr == self.own_position.addr {
             true => Some(&self.own),
             false => self.peers.get(&addr).map(|peer| &peer.record),
         };
@@ -80,7 +90,7 @@ impl<I: Addressable> Records<I> {
             return false;
         };
         self.iter().any(|(witness, witness_record)| {
-            let is_overruled = witness < position && record.demotes(witness.1, witness.0);
+            let is_overruled = witness < position && record.demotes(witness.addr, witness.rank);
             witness_record.demotes(addr, rank) && !is_overruled
         })
     }
@@ -132,7 +142,7 @@ impl<I: Addressable> Standings<I> {
             .find(|(position, _)| !records.is_demoted(*position));
         let reachable = candidates
             .iter()
-            .filter(|((_, addr), _)| !self.unreachable.contains(addr));
+            .filter(|(position, _)| !self.unreachable.contains(&position.addr));
         let leader = first
             .filter(|_| reachable.count() >= quorum)
             .filter(|(position, _)| self.is_handover_done(*position, is_candidate));
@@ -142,8 +152,10 @@ impl<I: Addressable> Standings<I> {
             .iter()
             .filter(|(_, member)| is_running && !member.is_me)
             .map(|(position, _)| position)
-            .filter(|(_, addr)| !records.peers.contains_key(addr) && !self.newcomers.contains(addr))
-            .map(|(generation, _)| *generation)
+            .filter(|Position { addr, .. }| {
+                !records.peers.contains_key(addr) && !self.newcomers.contains(addr)
+            })
+            .map(|position| position.rank)
             .find(|generation| *generation >= own_generation);
         let tokens = records
             .peers
@@ -166,7 +178,7 @@ impl<I: Addressable> Standings<I> {
     ) -> bool {
         self.recent
             .iter()
-            .all(|(position, was)| match position.1 == first.1 {
+            .all(|(position, was)| match position.addr == first.addr {
                 true => is_candidate(was),
                 false => *position > first || !is_candidate(was),
             })

@@ -85,7 +85,7 @@ impl<I: Addressable> ElectionState<I> {
         let addr = MemberKey::new(identity);
         let records = Records {
             own: Record::default(),
-            own_position: (identity.generation(), addr),
+            own_position: Position::new(identity.generation(), addr),
             peers: peers.collect(),
         };
         Self {
@@ -149,7 +149,7 @@ impl<I: Addressable> ElectionState<I> {
         } else if let Some(known) = known {
             self.departed_token = self.departed_token.max(known.record.token);
         }
-        if self.demotions.get(&addr) < Some(&self.records.position(member).0) {
+        if self.demotions.get(&addr) < Some(&self.records.position(member).rank) {
             self.demotions.remove(&addr);
         }
         if let Some(down_peer) = self.down_peers.on_up(&member.id) {
@@ -195,13 +195,14 @@ impl<I: Addressable> ElectionState<I> {
             // The other side of the partition has had a leader, and is about to demote us.
             self.restarted_at = now;
             if let Some(rank) = down_peer.rank.filter(|_| !down_peer.was_isolated) {
-                self.deferred.push_back((now + MINORITY_WAIT, (rank, addr)));
+                self.deferred
+                    .push_back((now + MINORITY_WAIT, Position::new(rank, addr)));
             }
             return;
         }
         let own = self.records.own_position;
         let seniors = self.records.iter().filter(|(position, _)| {
-            *position < own && position.1 != addr && !self.demotions.contains_key(&position.1)
+            *position < own && position.addr != addr && !self.demotions.contains_key(&position.addr)
         });
         if let Some(rank) = down_peer.rank
             && seniors.count() < WITNESSES
@@ -252,13 +253,13 @@ impl<I: Addressable> ElectionState<I> {
             }
         }
         self.settle(now, stability);
-        while let Some((at, (rank, addr))) = self.deferred.front().copied()
+        while let Some((at, Position { rank, addr })) = self.deferred.front().copied()
             && at <= now
         {
             self.deferred.pop_front();
             let peer = self.records.peers.get(&addr);
             if peer.is_some_and(|peer| peer.rank == rank)
-                && (rank, addr) < self.records.own_position
+                && Position::new(rank, addr) < self.records.own_position
             {
                 self.demotions.insert(addr, rank);
                 self.is_dirty = true;
@@ -280,10 +281,10 @@ impl<I: Addressable> ElectionState<I> {
         };
         if self.records.is_demoted(own) || self.records.iter().any(has_led_behind_us) {
             // A demotion ends only when the rank changes, even if we are last already.
-            self.move_to_back(now, node, own.0);
+            self.move_to_back(now, node, own.rank);
             self.settle(now, stability);
         }
-        let (rank, _) = self.records.own_position;
+        let rank = self.records.own_position.rank;
         let is_unseen =
             !self.publish(now, node) || self.legacy_successor.is_some_and(|next| next <= rank);
         (is_unseen && rank > self.identity.generation())
@@ -318,7 +319,7 @@ impl<I: Addressable> ElectionState<I> {
 
     pub(crate) fn set_legacy_successor(&mut self, generation: Option<u64>) {
         // Mark dirty only if needed: a run wakes all elections, and two that disagree would loop.
-        let (rank, _) = self.records.own_position;
+        let rank = self.records.own_position.rank;
         self.is_dirty |=
             rank > self.identity.generation() && generation.is_some_and(|next| next <= rank);
         self.legacy_successor = generation;
@@ -400,9 +401,9 @@ impl<I: Addressable> ElectionState<I> {
         let known = generations.chain(ranks).chain(self.down_peers.ranks());
         let last = known.fold(floor, u64::max);
         let records = Arc::make_mut(&mut self.records);
-        if last >= records.own_position.0 {
+        if last >= records.own_position.rank {
             records.own.rank = last.saturating_add(1);
-            records.own_position.0 = records.own.rank;
+            records.own_position.rank = records.own.rank;
         }
         // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
@@ -418,7 +419,7 @@ impl<I: Addressable> ElectionState<I> {
         self.identity = identity.clone();
         let records = Arc::make_mut(&mut self.records);
         let rank = records.own.rank.max(identity.generation());
-        records.own_position = (rank, MemberKey::new(identity));
+        records.own_position = Position::new(rank, MemberKey::new(identity));
         // The holder has changed, so a store would reject the old token.
         self.token.raise_above(self.token.value().max(rank));
         self.is_dirty = true;
