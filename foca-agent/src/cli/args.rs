@@ -30,7 +30,7 @@ use crate::{DemoOptions, Failure, RunOptions};
 
 const RUN: &str = "run";
 
-/// How long departed members stay listed by default.
+/// Command-line arguments. The structs that are public API, and so must not grow, are in `compat`.
 pub(crate) const RETENTION_DEFAULT: Duration = Duration::from_secs(24 * 3_600);
 
 const EXAMPLES: &str = "\
@@ -117,7 +117,8 @@ fn invalid_file(problem: String) -> clap::Error {
     clap::Error::raw(ErrorKind::ValueValidation, problem + "\n")
 }
 
-/// Returns the clap command with the arguments of `run` defined, for matching config keys.
+/// Returns the clap command with the otherwise deferred arguments of `run` already defined, so that
+/// config keys can be looked up among them.
 pub(crate) fn lenient() -> Command {
     Arguments::command().mut_subcommand(RUN, |deferred| {
         AgentOptions::augment_args(Command::new(RUN))
@@ -125,7 +126,8 @@ pub(crate) fn lenient() -> Command {
     })
 }
 
-// Deferred, because the arguments of unused subcommands would stay in the agent's resident heap.
+// Each subcommand's arguments are defined only when it is used, because those of the others would
+// stay in the agent's resident heap.
 #[derive(Debug, Subcommand)]
 #[command(defer = true)]
 pub(crate) enum Action {

@@ -28,17 +28,18 @@ pub(crate) const EVENT_TYPES: [&str; 12] = [
     "stalled",
 ];
 
-/// Aliases for member states and event types, as pairs of the name in serf and handlers and the
-/// name in the HTTP API.
+/// Pairs of an alias, which is the term that serf and handlers use, and the HTTP API's name for the
+/// same member state or event type.
 const ALIASES: [(&str, &str); 3] = [("failed", "down"), ("join", "up"), ("leave", "left")];
 
-/// Returns the HTTP API's name for a member state or event type, which may be given by its alias.
+/// Translates an alias of a member state or event type into the HTTP API's name for it. Returns any
+/// other word unchanged.
 pub(crate) fn resolve_alias(word: &str) -> &str {
     let entry = ALIASES.iter().find(|(alias, _)| *alias == word);
     entry.map_or(word, |(_, name)| name)
 }
 
-/// Returns a parser for one of `names` or its alias.
+/// Returns a parser that accepts each of `names` and their aliases.
 fn one_of(names: &[&'static str]) -> impl TypedValueParser<Value = String> + use<> {
     let values = names.iter().map(|name| {
         let aliases = ALIASES.iter().filter(|(_, ours)| ours == name);

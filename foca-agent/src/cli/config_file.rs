@@ -1,5 +1,5 @@
-//! The TOML config file. Keys are translated into command-line arguments, so that clap validates
-//! both in the same way.
+//! The TOML config file. Its keys are translated into command-line arguments, so that clap
+//! validates the file just as it validates the command line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -25,10 +25,11 @@ const COMMAND_LINE_ONLY: [&str; 3] = ["config", "check", "help"];
 /// than tags. Option names that contain a hyphen are rejected there too.
 const NOT_TAGS: [&str; 3] = [BIND, "announce", "plaintext"];
 
-/// Option names that are also common tag keys, and so cause no warning under `[tag]`.
+/// Option names that are also common tag keys. Using one as a key under `[tag]` causes no warning.
 const CUSTOMARY_TAGS: [&str; 3] = ["http", "name", "state"];
 
-/// Values that look as if they disable a path option, but would name a file.
+/// Values such as `off` that seem to disable an option but, if the option takes a path, are read as
+/// a file name.
 const DISABLING: [&str; 4] = ["false", "no", "none", "off"];
 
 type Key<'a> = Spanned<DeString<'a>>;
@@ -40,12 +41,13 @@ pub(crate) struct ConfigFile {
     pub(crate) path: PathBuf,
     /// The file's settings as command-line arguments, except those that the command line overrides.
     pub(crate) arguments: Vec<OsString>,
-    /// Valid settings that are probably mistakes.
+    /// Warnings about settings that are valid but probably mistakes.
     pub(crate) warnings: Vec<String>,
 }
 
 impl ConfigFile {
-    /// Adds the file and the key to an error about an address that came from this file.
+    /// If `failure` is about an invalid address from this config file, adds the file's path and the
+    /// config key to its message.
     pub(crate) fn locate(&self, mut failure: Failure) -> Failure {
         if let Failure::BadAddress {
             argument: option,
@@ -126,7 +128,8 @@ fn parse(
     })
 }
 
-/// Returns a hint for common TOML syntax errors whose cause the parser's message omits.
+/// Returns a hint at the cause of the TOML syntax error at byte offset `start`, for common mistakes
+/// that the parser's own message does not explain.
 fn hint(text: &str, start: usize) -> Option<&'static str> {
     let before = text.get(..start)?;
     let from = before.rfind('\n').map_or(0, |end| end + 1);
@@ -139,7 +142,7 @@ fn hint(text: &str, start: usize) -> Option<&'static str> {
     (is_bare && start > from).then_some("strings must be quoted")
 }
 
-/// Translates the keys of a TOML document into arguments.
+/// A translator from the keys of a TOML config file to command-line arguments.
 struct Parser<'a> {
     text: &'a str,
     root: &'a DeTable<'a>,
@@ -189,7 +192,8 @@ impl<'a> Parser<'a> {
             .find(|option| settings::keys(option).any(|key| key == name))
     }
 
-    /// Returns the top-level option that a key inside a table resembles, if any.
+    /// Returns the top-level option whose name matches `key`, a key inside a table, ignoring case,
+    /// hyphens and underscores.
     fn misplaced_option(&self, key: &Key<'_>) -> Option<&'a str> {
         let letters = normalize(key.get_ref()).replace('-', "");
         let names = self.options().flat_map(settings::keys);
@@ -229,7 +233,8 @@ impl<'a> Parser<'a> {
         value: &Value<'_>,
     ) -> Result<Vec<String>, Diagnostic> {
         if let (TAG, DeValue::Table(table)) = (name, value.get_ref()) {
-            // Only a `[tag]` header captures the lines that are appended to the file.
+            // An option appended to the file becomes a tag by accident only below a `[tag]` header,
+            // not after an inline table.
             let before = self.text.get(..key.span().start).unwrap_or_default();
             let is_section = before.trim_end_matches([' ', '\t']).ends_with('[');
             let tags = table
@@ -367,7 +372,7 @@ impl<'a> Parser<'a> {
         let line = line.chain(values.iter().map(|value| argument(name, value)));
         match self.command.clone().try_get_matches_from(line) {
             Ok(_) => Ok(()),
-            // Another key or the command line may supply it.
+            // Another config key or the command line may supply the missing argument.
             Err(error) if error.kind() == ErrorKind::MissingRequiredArgument => Ok(()),
             Err(error)
                 if matches!(
@@ -430,7 +435,8 @@ fn argument(name: &str, value: &str) -> String {
     }
 }
 
-/// Rewords clap's error about a missing argument in terms of the config file at `path`.
+/// Rewords clap's error about a missing argument as a key missing from the config file at `path`.
+/// Returns `None` for any other error.
 pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
     let (ErrorKind::MissingRequiredArgument, Some(ContextValue::Strings(missing))) =
         (error.kind(), error.get(ContextKind::InvalidArg))
@@ -441,7 +447,7 @@ pub(crate) fn missing_key(path: &Path, error: &clap::Error) -> Option<String> {
     Some(describe_missing(path, name, "..."))
 }
 
-/// Describes a key that the config file at `path` lacks.
+/// Returns the error message for a required key that is missing from the config file at `path`.
 pub(crate) fn describe_missing(path: &Path, name: &str, example: &str) -> String {
     let path = path.display();
     format!("{path}: {name} is missing: add {name} = \"{example}\" above the first table")

@@ -20,8 +20,8 @@ use crate::logging::{log_as, log_if_asked, log_warnings};
 use crate::{Failure, demo};
 
 /// How long an idle thread stays in tokio's blocking pool. It must be shorter than the interval of
-/// the periodic file checks, because each check wakes the longest-idle thread and would keep all
-/// threads alive.
+/// the periodic file checks. Otherwise no thread would ever exit, because each check wakes the
+/// thread that has been idle longest.
 const BLOCKING_THREAD_KEEP_ALIVE: Duration = Duration::from_millis(500);
 
 /// Runs `foca-agent` with the arguments of the current process, and returns its exit code.

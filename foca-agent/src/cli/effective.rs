@@ -13,7 +13,7 @@ pub(crate) const HANDLER: &str = "handler";
 /// The config key of the positional `BIND_ADDR` argument, and the ID of its alias `--bind`.
 pub(crate) const BIND: &str = "bind";
 
-/// The options of `run` that have a value, including defaults.
+/// The options of `run` that have a value, whether explicit or by default.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings(Vec<Setting>);
 
@@ -48,7 +48,7 @@ impl Settings {
         Self(settings.collect())
     }
 
-    /// Returns the sorted keys whose values differ from those in `other`.
+    /// Returns the keys whose values differ between `self` and `other`, in sorted order.
     pub(crate) fn changed<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
         let lacks = |settings: &Self, setting: &Setting| !settings.0.contains(setting);
         let ours = self.0.iter().filter(|setting| lacks(other, setting));

@@ -8,15 +8,16 @@ use foca_runtime_tokio::Config;
 
 use crate::util::time::parse_time;
 
-/// Valid values of `--datagram-size`. The smallest still holds a full query response, encrypted and
-/// between IPv6 addresses. The largest is about a jumbo frame.
+/// Valid values of `--datagram-size`, in bytes. The minimum still holds the largest query response,
+/// even with encryption and IPv6 addresses. The maximum is about the size of a jumbo frame.
 const DATAGRAM_SIZES: RangeInclusive<usize> = 1_172..=9_000;
 
 /// Valid values of `--probe-interval`. Below this range, scheduling delays look like failures.
 const PROBE_INTERVALS: RangeInclusive<Duration> =
     Duration::from_millis(100)..=Duration::from_secs(60);
 
-/// Largest `--pause-tolerance`, well below the lifetime of a tombstone.
+/// Maximum value of `--pause-tolerance`. It is well below the time for which a departed member's
+/// tombstone is kept.
 const PAUSE_TOLERANCE_MAX: Duration = Duration::from_secs(3_600);
 
 #[derive(Args, Clone, Debug, Default)]
