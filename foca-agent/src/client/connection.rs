@@ -17,10 +17,11 @@ use crate::{Failure, control};
 /// The environment variable that names the control socket.
 const AGENT_ENV_VAR: &str = "FOCA_AGENT";
 
-/// Default read timeout. An agent writes to an open stream at least every 15 s.
+/// Default timeout for reading from the control socket. It does not end an idle event stream,
+/// because the agent writes to one at least every 15 s.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time for the agent to respond, in addition to the timeout of a command.
+/// Extra time that the client waits for the agent's response, beyond the command's own timeout.
 const GRACE: Duration = Duration::from_secs(3);
 
 /// Timeout for connecting to each socket while looking for agents.
@@ -100,7 +101,7 @@ impl Agent {
         request: &str,
         body: &str,
     ) -> Result<impl BufRead + use<>, Failure> {
-        // Only the body of a response waits for peers.
+        // The agent sends the response head at once. Only the body has to wait for peers.
         let head_timeout = self.read_timeout.min(READ_TIMEOUT);
         let io_failure = |error| unreachable(&self.path, explain_timeout(error, head_timeout));
         let mut stream = control::connect(&self.path, head_timeout).map_err(io_failure)?;
@@ -181,7 +182,8 @@ struct TimeoutReader {
 
 impl Read for TimeoutReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        // macOS rejects this once the peer has closed, but then reads do not block.
+        // macOS refuses to set a timeout once the agent has closed the connection, but then reads
+        // do not block.
         let _ = self.stream.set_read_timeout(Some(self.timeout));
         self.stream
             .read(buffer)
@@ -189,7 +191,8 @@ impl Read for TimeoutReader {
     }
 }
 
-/// Rewords a socket timeout, which the OS reports as "Resource temporarily unavailable".
+/// Replaces the OS's message for a socket timeout, "Resource temporarily unavailable", with one
+/// that says "timed out". Returns other errors unchanged.
 fn explain_timeout(error: io::Error, timeout: Duration) -> io::Error {
     if error.kind() != ErrorKind::WouldBlock {
         return error;
@@ -265,7 +268,7 @@ fn error_from_response(text: &str) -> Failure {
                     error.message
                 ))
             }
-            // How version 0.1.0 rejects a filter without `=`.
+            // Version 0.1.0 rejects a filter without `=` with this message.
             "bad_filter" if error.message.ends_with("KEY!=VALUE") => Failure::Running(
                 "the running agent is an older version and does not support `~` in filters"
                     .to_owned(),

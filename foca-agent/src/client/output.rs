@@ -1,4 +1,5 @@
-//! Output of commands. It contains text that peers choose, so all of it is sanitised here.
+//! Printing for client commands. All output is sanitised here, because it can contain text from
+//! peers.
 
 use std::fmt::Display;
 use std::io::{Write as _, stderr};

@@ -20,7 +20,7 @@ pub(crate) struct FailureReports {
     pub(crate) uptimes: BTreeMap<String, u64>,
 }
 
-/// Failed probes to or from one member.
+/// The failed probes between `member` and the member being diagnosed, in one direction.
 #[derive(Debug, PartialEq, Serialize)]
 pub(crate) struct ProbeFailure {
     pub(crate) member: MemberRef,
@@ -48,8 +48,8 @@ impl FailureReports {
             .collect()
     }
 
-    /// Returns the names of the alive members that recently missed probes from `addr` but from no
-    /// other member. Such failures suggest that the fault is at `addr`.
+    /// Returns the names of the alive members that only the member at `addr` has recently failed to
+    /// probe. Such failures suggest that the fault lies with that prober.
     pub(crate) fn unreachable_only_from(&self, addr: &str) -> Vec<String> {
         // Ignore departed members and failures from before a restart. Often only one peer fails to
         // probe a crashed member, because the others stop probing once they are notified.

@@ -22,7 +22,8 @@ pub(crate) struct Query<'a> {
     pub(crate) timeout: Duration,
 }
 
-/// The outcome of a query: the number of targets, and those that failed or did not respond.
+/// The outcome of a query: how many members it targeted, which of them did not respond, and whose
+/// handlers failed.
 #[derive(Default)]
 pub(crate) struct QueryOutcome {
     total: usize,
@@ -31,7 +32,8 @@ pub(crate) struct QueryOutcome {
 }
 
 impl Query<'_> {
-    /// Checks the filters against the members, and returns the body of the request.
+    /// Validates the query's filters against the tags of `members`, and returns the JSON body for
+    /// `POST /v1/query`.
     fn request_body(&self, agent: &Agent, members: &[Member]) -> Result<Value, Failure> {
         let selector = Selector::parse(self.selectors, agent)?;
         reject_split_filter(self.selectors, members)?;
@@ -51,7 +53,7 @@ impl Query<'_> {
         }))
     }
 
-    /// Returns one line of JSON per target, without sending the query.
+    /// Returns one line of JSON for each member that the query would go to, without sending it.
     pub(crate) fn dry_run(&self, agent: &Agent) -> Result<String, Failure> {
         let mut body = self.request_body(agent, &agent.current_members()?)?;
         // An agent that does not know this field rejects the request.

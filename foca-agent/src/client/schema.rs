@@ -38,7 +38,7 @@ pub(crate) struct MemberCounts {
     pub(crate) left: u64,
 }
 
-/// An event handler and the exit code of its last run.
+/// An event handler and the exit code of its most recent run.
 #[derive(Deserialize)]
 pub(crate) struct HandlerStatus {
     pub(crate) on: String,
@@ -116,7 +116,7 @@ pub(crate) struct Response {
     pub(crate) output: Option<String>,
     /// The end of a failed handler's stderr.
     pub(crate) stderr: Option<String>,
-    /// Machine-readable reason for a missing response. `message` is the human-readable one.
+    /// Machine-readable reason why the member did not respond. `message` gives the reason in words.
     pub(crate) error: Option<String>,
     pub(crate) message: Option<String>,
 }

@@ -17,8 +17,8 @@ pub(crate) struct Selector<'a> {
 }
 
 impl<'a> Selector<'a> {
-    /// Splits arguments into tag filters and member names. An argument with `~` can be either, so
-    /// it is looked up in the member list of `agent`.
+    /// Splits arguments into tag filters and member names. An argument with `~` can be either: it
+    /// counts as a name if `agent` lists a member of that name.
     pub(crate) fn parse(args: &'a [String], agent: &Agent) -> Result<Self, Failure> {
         let members = match args
             .iter()
@@ -38,7 +38,8 @@ impl<'a> Selector<'a> {
         })
     }
 
-    /// Returns the filters without stray whitespace, which a 0.1.0 agent would take literally.
+    /// Returns the filters as strings, with stray whitespace removed because a 0.1.0 agent would
+    /// take it literally.
     pub(crate) fn filter_texts(&self) -> Vec<String> {
         self.filters.iter().map(Filter::to_string).collect()
     }
@@ -47,7 +48,8 @@ impl<'a> Selector<'a> {
         check_filters(&self.filters, members.iter().map(Member::iter_tags))
     }
 
-    /// Returns `message`, or a correction if a filter uses the syntax of another tool.
+    /// Returns the error text for filters that match no member: the corrected filter if one uses
+    /// another tool's syntax, and otherwise `message`.
     pub(crate) fn explain_no_match(&self, message: &str, members: &[Member]) -> String {
         explain_no_match(
             message,
@@ -68,12 +70,13 @@ impl<'a> Selector<'a> {
         !self.names.is_empty()
     }
 
-    /// Returns whether a member matches one of the names or addresses, or none were given.
+    /// Returns whether the selector lists this member's name or address. A selector without names
+    /// or addresses matches every member.
     pub(crate) fn matches_name(&self, name: &str, addr: &str) -> bool {
         self.names.is_empty() || self.names.iter().any(|arg| is_name_of(arg, name, addr))
     }
 
-    /// Returns the first name or address that matches none of `members`.
+    /// Returns the first name or address in the selector that matches none of `members`.
     pub(crate) fn first_unknown_name<'m>(
         &self,
         members: impl Iterator<Item = (&'m str, &'m str)> + Clone,
