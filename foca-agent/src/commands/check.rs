@@ -1,5 +1,5 @@
-//! `run --check`, which reports startup errors and warnings without taking the agent's ports or
-//! changing any file.
+//! `run --check`, which reports the errors and warnings that startup would produce. It neither
+//! binds the agent's ports nor changes any file.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -18,10 +18,11 @@ use crate::persist::snapshot_load::OnDamage;
 use crate::tags::parse as tags;
 use crate::util::stdout::put;
 
-/// Stands in for an advertised address that cannot be detected yet.
+/// Placeholder for the advertised address, used if the real one cannot be detected yet.
 const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
 
-/// Validates the options and all files, and prints the effective settings without the secret.
+/// Validates the options and the files that they name, and prints the effective settings, omitting
+/// the secret.
 pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
@@ -41,7 +42,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let saved_peers = startup.state.seeds(addresses.bind_addr());
     let advertised = addresses.check(&saved_peers).await?;
     Files::probe(options, &startup.state)?;
-    // Only the node knows whether the name and the saved tags still fit beside the others.
+    // Build a node, because only a node checks that the name and all tags fit the size limit.
     let config = startup
         .node_config(options, advertised.unwrap_or(UNDETECTED))
         .plaintext(Plaintext::Send);
@@ -101,8 +102,8 @@ fn warn_if_not_local(addr: SocketAddr) {
     }
 }
 
-/// Returns whether this host has the IP address of `addr`. The test binds an ephemeral port, so
-/// that it cannot collide with a running agent.
+/// Returns whether this host has the IP address of `addr`. It finds out by binding an ephemeral
+/// port, which cannot collide with a running agent.
 fn is_local(mut addr: SocketAddr) -> bool {
     addr.set_port(0);
     !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)

@@ -13,7 +13,8 @@ use crate::client::output::{print_json, warn};
 /// The payload argument that means "read from stdin".
 const STDIN: &str = "-";
 
-/// Size limit of a payload on stdin. The agent enforces the exact, lower limit of an event.
+/// Maximum number of payload bytes read from stdin. The actual size limit of an event is lower, and
+/// the agent enforces it.
 const STDIN_BYTES_MAX: u64 = 64 * 1_024;
 
 pub(crate) fn event(options: &EventOptions) -> Result<(), Failure> {

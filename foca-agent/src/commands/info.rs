@@ -78,7 +78,7 @@ fn describe(info: &Info, now: f64) -> String {
     )
 }
 
-/// Returns a line about a handler if its last run failed.
+/// Returns a line that reports the handler's exit code if its most recent run failed.
 fn describe_handler(handler: &HandlerStatus) -> Option<String> {
     let code = handler.code.filter(|code| *code != 0)?;
     let HandlerStatus { on, run, .. } = handler;

@@ -27,20 +27,23 @@ const PROBLEM_EVENTS: [(&str, &str); 4] = [
 #[derive(Serialize)]
 pub(crate) struct Diagnosis {
     member: Member,
-    /// Start time of the local agent, which has no history from before it.
+    /// Start time of the local agent, in seconds since the Unix epoch. Its event history begins
+    /// then.
     agent_started: f64,
-    /// Number of problem events for the member in the local agent's history, by event name.
+    /// Number of problem events, such as `suspect` or `down`, that the local agent recorded for the
+    /// member in the past hour, by event name.
     last_hour: BTreeMap<String, u64>,
     /// Peers whose probes the diagnosed member did not answer.
     no_answer_to: Vec<ProbeFailure>,
     /// Peers that did not answer the diagnosed member's probes.
     no_answer_from: Vec<ProbeFailure>,
-    /// Number of process stalls that the member reported, if it responded.
+    /// Number of times that the diagnosed member's process stalled, or `None` if it did not report
+    /// its status.
     stalls: Option<u64>,
-    /// Peers in `no_answer_to` that may be at fault themselves. Each maps to the members that
-    /// missed probes from that peer and from no other.
+    /// Peers that failed to probe the diagnosed member, but may be at fault themselves. Each maps
+    /// to the other members that only this peer failed to probe.
     look_at: BTreeMap<String, Vec<String>>,
-    /// Other members that did not report their status.
+    /// Names of the members, other than the diagnosed one, that did not report their status.
     unknown: Vec<String>,
 }
 
@@ -103,7 +106,7 @@ fn find_unique(mut members: Vec<Member>, word: &str) -> Result<Member, Failure> 
 }
 
 /// Queries the status of all members, and stores the responses in `statuses`. Returns the names of
-/// the members that reported no status, omitting `addr` and members that are down.
+/// the members that reported no status, except for the member at `addr` and members that are down.
 fn collect_statuses(
     agent: &Agent,
     addr: &str,
@@ -173,7 +176,7 @@ impl Diagnosis {
             true => format!("since this agent started, {} ago", age(uptime)),
             false => "last hour".to_owned(),
         };
-        // Only an alive member gets the all-clear, because a failure may predate the history.
+        // Report "no problems" only for an alive member, because a failure may predate the history.
         if !problems.is_empty() {
             lines.push(format!("{when}: {}", problems.join(", ")));
         } else if member.state == "alive" {

@@ -1,8 +1,8 @@
 //! `foca-agent keys`: a check of which encryption keys members accept and use.
 //!
-//! A member responds to an `Announce` from an unverified sender if it can decrypt it, and keeps no
-//! state about the sender. Each key is therefore tried in a separate datagram, sent from an address
-//! that is not in the cluster.
+//! A member responds to any `Announce` that it can decrypt, even from an unverified sender, and
+//! keeps no state about that sender. The command therefore tests each key by sending an `Announce`
+//! encrypted with it, from an address that is not in the cluster.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -30,27 +30,28 @@ use crate::keyring::policy::cluster_tag;
 use crate::keyring::source::Source;
 use crate::util::stdout::put;
 
-/// Number of attempts per key, because datagrams can be lost.
+/// Number of times that each key is tried on a member, because datagrams can be lost.
 const ATTEMPTS: u32 = 3;
-/// Time to wait for a response to each attempt.
+/// Time to wait for a member's response after each attempt to test a key.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Limits how many members are checked concurrently, because each check needs sockets.
+/// Semaphore that limits how many members are checked concurrently, because each check needs
+/// sockets.
 static PERMITS: Semaphore = Semaphore::const_new(32);
 
 /// Size of the receive buffer for a member's response.
 const RECV_BUFFER_BYTES: usize = 2_048;
 
-/// Appended to the error for a missing response if members may respond over TCP, which a firewall
-/// can block.
+/// Hint appended to the report of a member that did not respond, if the transport includes TCP. A
+/// firewall can block the connection that carries the response.
 const TCP_HINT: &str = "; or a firewall blocks its connection back to a random port of this host, \
     which `foca-agent keys` without addresses does not need";
 
-/// The key that a datagram is sealed with, or `None` for plaintext.
+/// The ID of the key that a datagram is encrypted with, or `None` for plaintext.
 type SealedWith = Option<KeyId>;
 
 /// Prints the keys that each member accepts and uses. Succeeds only if every member accepts all
-/// configured keys and encrypts only with the first.
+/// configured keys, and encrypts with no key other than the first.
 pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
     let source = Source::find(options.secret_file.as_deref());
     let source = source.ok_or_else(|| Failure::Secret("--secret-file is missing".to_owned()))?;
@@ -101,7 +102,8 @@ fn runtime_failure(problem: impl ToString) -> Failure {
     Failure::Running(problem.to_string())
 }
 
-/// Checks every address that a host name resolves to, because each may be a different member.
+/// Tests the keys at every address that a host name resolves to, because each address may be a
+/// different member. Returns one report per member.
 async fn check_host(
     member: String,
     keys: Arc<Vec<SealingKey>>,
@@ -200,8 +202,8 @@ impl KeyReport {
         }
     }
 
-    /// Returns whether the OS reported that nothing listens at `addr`. Any error on a loopback
-    /// address counts, because it means that this host lacks the address.
+    /// Returns whether the OS reported that nothing listens at `addr`. For a loopback address, any
+    /// error counts as such a report, because it means that this host lacks the address.
     fn is_absent(&self, addr: SocketAddr) -> bool {
         let is_unreachable = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
         let is_absent = |error| is_unreachable(error) || addr.ip().is_loopback();
@@ -220,7 +222,8 @@ impl KeyReport {
     }
 }
 
-/// Sends an `Announce` sealed with one key. Returns the key of the response, if one arrives.
+/// Tests whether the member at `target` accepts one key, by sending it an `Announce` encrypted with
+/// that key. Returns the key that its response is encrypted with, or `None` if it does not respond.
 async fn probe_key(
     target: SocketAddr,
     key_id: SealedWith,
@@ -261,7 +264,7 @@ async fn probe_key(
     .await
 }
 
-/// The sockets of one exchange with a member.
+/// The sockets through which an `Announce` is sent to a member and its response is received.
 enum Channel {
     Connected(UdpSocket),
     Sockets(Box<TokioSockets>),
@@ -283,7 +286,8 @@ impl Channel {
     }
 }
 
-/// Polls the sockets until a datagram arrives, or the destination refuses the one that was sent.
+/// Polls for an incoming datagram, and returns its length. Fails with `ConnectionRefused` if
+/// nothing listens at the destination of the request.
 fn poll_response(
     sockets: &mut TokioSockets,
     cx: &mut Context<'_>,
@@ -304,7 +308,8 @@ fn poll_response(
     }
 }
 
-/// Sends up to `attempts` `Announce` messages, and returns the key of the first response.
+/// Sends an `Announce` up to `attempts` times. Returns the key that the first response is encrypted
+/// with, or `None` if no response arrives.
 async fn exchange(
     mut channel: Channel,
     own: SocketAddr,
@@ -338,7 +343,8 @@ async fn exchange(
     Ok(None)
 }
 
-/// Builds an envelope that seals with `key_id` and opens with any of `keys`.
+/// Builds the encryption layer for one test. It encrypts datagrams with the key `key_id`, or sends
+/// plaintext for `None`, and decrypts with any of `keys`.
 fn envelope(
     key_id: SealedWith,
     keys: &[SealingKey],

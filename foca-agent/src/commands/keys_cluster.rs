@@ -88,7 +88,7 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
         .map_err(|reason| Failure::Running(format!("not safe to continue: {reason}")))
 }
 
-/// Returns the IDs of the secrets in a file, in its order.
+/// Returns the key ID of each secret in the file at `path`, in the order of the file.
 fn key_ids(path: &Path, cluster: &str) -> Result<Vec<String>, Failure> {
     let cluster = cluster_tag(Some(cluster).filter(|name| !name.is_empty()));
     let keys = Source::File(path.to_owned()).read(cluster)?.keys(cluster);
@@ -135,8 +135,8 @@ fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec
     problems
 }
 
-/// Warns that members that have left were not queried, and need the current secrets before they
-/// return.
+/// Prints a warning that names the members that have left, if any. They were not queried, and need
+/// the current secrets before they rejoin.
 fn warn_about_left_members(agent: &Agent) -> Result<(), Failure> {
     let mut left = agent.all_members()?;
     left.retain(|member| member.state == "left");
@@ -198,7 +198,7 @@ fn progress(all: &[&Keys]) -> Progress {
     let sent: BTreeSet<&String> = all.iter().map(|keys| &keys.sends).collect();
     let accepted: BTreeSet<&String> = all.iter().flat_map(|keys| &keys.accepts).collect();
     let all_accept = |id: &&String| all.iter().all(|keys| keys.accepts.contains(id));
-    // A member with one key can only remember an earlier rotation.
+    // Ignore members with only one key, because their `newest` key stems from an earlier rotation.
     let rotating = all.iter().filter(|keys| keys.accepts.len() > 1);
     let newest: BTreeSet<&String> = rotating.filter_map(|keys| keys.newest.as_ref()).collect();
     let sends_newest = (newest.len() == 1).then(|| newest == sent);
@@ -218,8 +218,8 @@ fn progress(all: &[&Keys]) -> Progress {
     }
 }
 
-/// Describes the step that the cluster has completed, given that all members report these `keys`.
-/// The step belongs to a key rotation or to enabling encryption.
+/// Returns a summary of the step that the cluster has completed, and the step to take next, in a
+/// key rotation or in enabling encryption. `keys` is the report that all members agree on.
 fn completed_step(keys: &Keys, sends_newest: Option<bool>) -> Progress {
     let sends = &keys.sends;
     let others = keys.accepts.iter().filter(|id| *id != sends);

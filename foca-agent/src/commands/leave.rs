@@ -9,7 +9,7 @@ use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text};
 use crate::daemon::requests::LeaveReport;
 
-/// How long to wait for an agent that has left to close its control socket.
+/// How long to wait, after the agent has left the cluster, for it to close its control socket.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -18,7 +18,7 @@ pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
     let agent = Agent::find(options)?;
     let text = agent.request_text("POST /v1/leave", "")?;
     let LeaveReport { peers, notified } = parse(&text)?;
-    // The next command may start another agent on the same socket.
+    // Wait for the exit, because the next command may start another agent on the same socket.
     let start = Instant::now();
     while agent.is_listening() && start.elapsed() < EXIT_TIMEOUT {
         sleep(POLL_INTERVAL);

@@ -18,7 +18,7 @@ use crate::daemon::forget::{forgotten, parse_forget_members};
 use crate::util::member_names::with_name;
 use crate::util::time::date;
 
-/// The default of `--since`, which exceeds any agent's uptime.
+/// The default of `--since`. It exceeds any agent's uptime, so the whole history is shown.
 const SINCE_DEFAULT: Duration = Duration::from_secs(u32::MAX as u64);
 
 pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {

@@ -20,7 +20,8 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     let agent = Agent::find(&options.client)?;
     let selector = Selector::parse(&options.selectors, &agent)?;
     if selector.filters.iter().any(|filter| filter.accepts(|_| "")) {
-        // A mistaken filter is harmless in a listing, but a script may act on the result.
+        // Warn about a mistaken filter. It is harmless in a listing, but a script may act on the
+        // result.
         let members = agent.all_members()?;
         let findings = selector.check_filters(&members);
         findings
@@ -28,7 +29,8 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
             .filter(|finding| finding.is_error())
             .for_each(warn);
     }
-    // `--state` is applied here, to tell a misspelt filter from one whose members are all healthy.
+    // Apply `--state` here rather than in the agent, to distinguish a filter that matches no member
+    // from one whose members are all in other states.
     let includes_left = options.all || !options.state.is_empty();
     let states: &[_] = if includes_left {
         &[]
@@ -74,7 +76,8 @@ pub(crate) fn members(options: &MembersOptions) -> Result<(), Failure> {
     ))
 }
 
-/// Keeps the members of the agent's JSON response whose name, address and state are selected.
+/// Parses the agent's JSON member list, and returns it with only the members that `is_selected`
+/// accepts, given their name, address and state.
 fn filter_json(
     text: &str,
     is_selected: impl Fn(&str, &str, &str) -> bool,

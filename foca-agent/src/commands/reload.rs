@@ -1,4 +1,5 @@
-//! `foca-agent reload`: a reload of the config file, tags and secret, with its result.
+//! `foca-agent reload`, which makes a running agent reload its config file, tags and secret, and
+//! prints the result.
 
 use crate::Failure;
 use crate::cli::client_args::ClientOptions;

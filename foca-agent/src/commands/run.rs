@@ -37,9 +37,10 @@ pub async fn run(options: &RunOptions) -> Result<(), Failure> {
     run_with_options(&options.clone().into()).await
 }
 
-/// Runs the agent like [`run`], with the options that the public [`RunOptions`] lacks.
+/// Runs the agent like [`run`], but accepts all options, including those that the public
+/// [`RunOptions`] lacks.
 pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failure> {
-    // Before anything that can block, because PID 1 of a container ignores unhandled signals.
+    // Catch signals before anything can block, because PID 1 of a container ignores unhandled ones.
     let mut signals = Signals::catch().map_err(signal_failure)?;
     let has_reloadable_files =
         options.secret_file.is_some() || options.tags.is_some() || options.config.is_some();
@@ -64,13 +65,14 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
     };
     let startup = Startup::load(options, configured_tags, OnDamage::SetAside)?;
     let saved_peers = startup.state.seeds(bound);
-    // After the other checks, because this can wait indefinitely.
+    // Detect the address after the other checks, because detection can wait indefinitely for a
+    // route.
     let addr = tokio::select! {
         biased;
         addr = addresses.advertised(&saved_peers) => addr?,
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
-    // Only now, so that clients are refused instead of hanging while the agent waits.
+    // Bind the listeners only now, so that clients fail instead of hanging during that wait.
     let listeners = Listeners::bind(options, bound).map_err(locate)?;
     let config = addresses
         .add_seeds(startup.node_config(options, addr))

@@ -11,7 +11,7 @@ use crate::client::selector::{Selector, reject_split_filter};
 /// Interval between requests to the agent.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Timeout for the agent's first response, because it may still be starting.
+/// How long to keep retrying until the agent first responds, because it may still be starting.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
@@ -41,7 +41,8 @@ pub(crate) fn wait(options: &WaitOptions) -> Result<(), Failure> {
     }
 }
 
-/// Checks the wait condition once. Returns the reason if it is not met yet.
+/// Checks once whether the awaited condition holds. Returns `None` if it does, and otherwise a
+/// description of what is missing.
 fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<String>, Failure> {
     let mut agent = Agent::find(&options.client)?;
     if let Some(timeout) = options.timeout {

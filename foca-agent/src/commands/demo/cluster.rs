@@ -13,7 +13,7 @@ use crate::daemon::node::{Member, bind_to};
 use crate::daemon::tasks::spawn;
 use crate::tags::parse::Tags;
 
-/// Capacity of the event queue that all members share. Forwarding blocks while it is full.
+/// Capacity of the event queue that all demo members share. While it is full, their events wait.
 const OBSERVATIONS_MAX: usize = 1_024;
 
 /// A membership event reported by one demo member.
@@ -32,7 +32,7 @@ pub(crate) struct Cluster {
     observations: mpsc::Sender<Observation>,
 }
 
-/// The slot of one member, which persists across its restarts.
+/// The address and state of one demo member. The address stays the same when the member restarts.
 struct Slot {
     addr: SocketAddr,
     process: ProcessState,
@@ -50,7 +50,7 @@ pub(crate) struct Traffic {
 }
 
 impl Cluster {
-    /// Creates a cluster without members, and the receiver of its events.
+    /// Creates a cluster without members. Returns it with the receiver for its members' events.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Observation>) {
         let (sender, observations) = mpsc::channel(OBSERVATIONS_MAX);
         let cluster = Self {
@@ -62,7 +62,7 @@ impl Cluster {
         (cluster, observations)
     }
 
-    /// Adds a member, which joins through the first one.
+    /// Starts a new member, with the cluster's first member as its seed.
     pub(crate) fn add(&mut self) -> Result<(), Failure> {
         let any_port = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let slot = self.start_member(self.slots.len(), any_port)?;
@@ -141,15 +141,15 @@ impl Cluster {
             .map(|(index, _)| index)
     }
 
-    /// Returns whether each running member's count of active members equals the number that are
-    /// running.
+    /// Returns whether every running member counts as many active members as are actually running.
     pub(crate) fn is_complete(&self) -> bool {
         let others = self.running().count().saturating_sub(1);
         self.running()
             .all(|index| self.slots[index].handle.members_count() == others)
     }
 
-    /// Returns whether all other running members list member `subject` in the given state.
+    /// Returns whether every running member other than `subject` lists `subject` in the given
+    /// state.
     pub(crate) fn all_list_as(&self, subject: usize, peer_state: PeerState) -> bool {
         self.running()
             .filter(|observer| *observer != subject)
@@ -225,7 +225,7 @@ async fn forward_events(observer: usize, handle: Handle, observations: mpsc::Sen
     }
 }
 
-/// Assigns zones round-robin.
+/// Returns the `zone` tag of the member at `index`. Members are assigned to zones round-robin.
 const fn zone_for(index: usize) -> &'static str {
     ["a", "b", "c"][index % 3]
 }

@@ -32,7 +32,7 @@ pub(crate) struct EventLoop {
     meter: Meter,
 }
 
-/// Converts datagram counters into rates.
+/// A meter that derives per-second rates from each member's datagram counters.
 struct Meter {
     read_at: Instant,
     read: Vec<Traffic>,
@@ -64,7 +64,7 @@ impl EventLoop {
         self.show(&heading(&self.timeline))
     }
 
-    /// Prints lines below everything else.
+    /// Prints lines below the demo's other output.
     pub(crate) fn print(&self, lines: &[String]) -> Result<(), Failure> {
         lines.iter().try_for_each(|line| self.terminal.print(line))
     }
@@ -89,8 +89,8 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Waits until the cluster satisfies a condition. Returns the time since the action of the
-    /// current demo step, such as killing a member.
+    /// Waits until the cluster satisfies a condition. Returns the time elapsed since the current
+    /// demo step performed its action, such as killing a member.
     ///
     /// # Errors
     ///

@@ -6,7 +6,8 @@ use crate::commands::demo::row::{PeerState, ProcessState, Row};
 use crate::commands::demo::style::{Line, Style};
 use crate::commands::demo::timeline::{Step, Timeline, format_duration};
 
-/// Width of the widest frame, with fifty members. Narrower terminals cut it off.
+/// Width in columns of the widest frame, that of a demo with fifty members. A narrower terminal
+/// truncates its lines.
 const COLUMNS_WANTED: usize = 80;
 
 /// Width of a table row before the per-member state columns.
@@ -36,7 +37,8 @@ pub(crate) fn render(timeline: &Timeline, rows: &[Row], height: usize) -> Vec<Li
     lines
 }
 
-/// Table lines other than member rows: the header, the legend and the count of omitted rows.
+/// Number of table lines that are not member rows: the header, the legend and the count of omitted
+/// rows.
 const TABLE_EXTRA_LINES: usize = 3;
 
 /// Renders the table of members and their views, with at most `rows_max` member rows.
@@ -52,7 +54,8 @@ pub(crate) fn table(timeline: &Timeline, rows: &[Row], rows_max: usize) -> Vec<L
     lines
 }
 
-/// Selects the rows to show: the killed and the leaving member first, then the others in order.
+/// Selects at most `rows_max` rows to show. The member that the demo kills and the one that leaves
+/// have priority, then the lowest member numbers.
 fn select_rows<'a>(timeline: &Timeline, rows: &'a [Row], rows_max: usize) -> Vec<&'a Row> {
     let mut order: Vec<usize> = vec![timeline.victim, timeline.leaver];
     order.extend(
@@ -83,7 +86,7 @@ fn title(timeline: &Timeline) -> Line {
         .and(Style::Plain, format!("{elapsed:>room$}"))
 }
 
-/// Describes what the demo does in a step, such as `member 5 is killed`.
+/// Returns the caption of a demo step, such as `member 5 is killed`.
 pub(crate) fn action(timeline: &Timeline, step: Step) -> String {
     let victim = timeline.victim + 1;
     let leaver = timeline.leaver + 1;
@@ -95,7 +98,8 @@ pub(crate) fn action(timeline: &Timeline, step: Step) -> String {
     }
 }
 
-/// Describes the measured outcome of a step, or returns an empty string if there is none yet.
+/// Returns the times measured in a demo step as text, such as `back after 12 ms`, or an empty
+/// string if there are none yet.
 pub(crate) fn outcome(timeline: &Timeline, step: Step) -> String {
     let format_time = |what: &str, time: Option<Duration>| {
         time.map(|time| format!("{what} after {}", format_duration(time)))

@@ -24,10 +24,11 @@ pub(crate) enum PeerState {
 pub(crate) struct Row {
     pub(crate) number: usize,
     pub(crate) port: u16,
-    /// The member's `zone` tag, once it has reached the first running member.
+    /// The member's `zone` tag as the first running member knows it, or `None` until the tag has
+    /// arrived there.
     pub(crate) zone: Option<char>,
     pub(crate) process: ProcessState,
-    /// Number of members that it lists as active, itself included.
+    /// Number of members that this member lists as active, including itself.
     pub(crate) active: usize,
     /// Datagrams sent per second, or `None` before the first measurement.
     pub(crate) sent_per_s: Option<f64>,

@@ -13,7 +13,7 @@ use crate::commands::demo::timeline::{LINES_PER_KIND_MAX, Step};
 use crate::daemon::signals::Signals;
 use crate::{DemoOptions, Failure};
 
-/// Timeout for all members to join. Without packet loss it takes less than a second.
+/// Timeout for all members to join. Without packet loss, joining takes less than a second.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for all members to detect the crash: a few probe periods plus the suspicion timeout.

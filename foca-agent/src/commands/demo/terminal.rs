@@ -11,7 +11,7 @@ use crate::logging::{enable_escape_codes, wants_colour};
 use crate::util::stdout::put;
 use crate::{DemoOptions, Failure};
 
-/// Assumed size of a terminal that does not report it.
+/// Terminal size to assume if the terminal does not report its size.
 const COLUMNS_DEFAULT: u16 = 80;
 const ROWS_DEFAULT: u16 = 24;
 
@@ -28,7 +28,7 @@ pub(crate) enum Terminal {
     Frame(Frame),
 }
 
-/// A frame on a terminal. Dropping it restores the terminal.
+/// The terminal area that the demo redraws in place. Dropping it shows the cursor again.
 pub(crate) struct Frame {
     lines_drawn: usize,
     colours: Colours,
@@ -63,7 +63,7 @@ impl Frame {
         usize::from(size().1).saturating_sub(1)
     }
 
-    /// Draws over the previous frame.
+    /// Draws `lines` over the previous frame.
     pub(crate) fn draw(&mut self, lines: &[Line]) -> Result<(), Failure> {
         let columns = usize::from(size().0);
         let mut drawn = String::from(HIDE_CURSOR);

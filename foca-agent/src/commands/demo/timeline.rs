@@ -11,8 +11,8 @@ use crate::commands::demo::cluster::{Cluster, Observation};
 /// Maximum number of event lines kept.
 const LINES_MAX: usize = 64;
 
-/// Maximum number of lines per event kind and step. In a cluster of fifty, every event is reported
-/// fifty times.
+/// Maximum number of lines logged for each kind of event in one demo step. Without it, a cluster of
+/// fifty would log every event fifty times, once per member.
 pub(crate) const LINES_PER_KIND_MAX: usize = 5;
 
 /// The steps of the demonstration, in order.
@@ -28,7 +28,7 @@ impl Step {
     pub(crate) const ALL: [Self; 4] = [Self::Join, Self::Kill, Self::Restart, Self::Leave];
 }
 
-/// Convergence times, each measured from the action of its step.
+/// The times that the cluster took to converge after each demo action, such as killing a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Times {
     pub(crate) joined: Option<Duration>,
@@ -50,10 +50,12 @@ pub(crate) struct Timeline {
     /// Number of times that a running member was suspected or declared down.
     pub(crate) false_alarms: u64,
     started: Instant,
-    /// The time of the current step's action, from which convergence is measured.
+    /// When the current demo step performed its action. Convergence times are measured from this
+    /// instant.
     action_at: Instant,
     lines: VecDeque<String>,
-    /// The time of the latest line. Late events get this time, so that lines stay in order.
+    /// Timestamp of the most recent line. An older event that is logged later gets this timestamp
+    /// too, so that the lines stay in order.
     last_line_at: Duration,
     /// Number of events of each kind in this step.
     kinds: BTreeMap<&'static str, usize>,
@@ -81,7 +83,7 @@ impl Timeline {
         self.started.elapsed()
     }
 
-    /// Starts a step and its clock.
+    /// Makes `step` the current demo step, and starts measuring its convergence time.
     pub(crate) fn start_step(&mut self, step: Step) {
         self.step = step;
         self.kinds.clear();
@@ -119,7 +121,8 @@ impl Timeline {
         line
     }
 
-    /// Records a membership event. Returns its log line, unless the event is omitted.
+    /// Records a membership event, and returns its log line. Returns `None` if the event is
+    /// redundant or too many of its kind were logged.
     pub(crate) fn observe(
         &mut self,
         observation: &Observation,
@@ -177,7 +180,7 @@ impl Timeline {
     }
 }
 
-/// Formats a measured time with about three digits.
+/// Formats a duration in milliseconds or seconds, with about three significant digits.
 pub(crate) fn format_duration(time: Duration) -> String {
     let seconds = time.as_secs_f64();
     let milliseconds = seconds * 1_000.0;
