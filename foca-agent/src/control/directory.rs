@@ -17,13 +17,15 @@ const SYSTEM_DIRECTORY: &str = "/run/foca";
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Directory {
     path: PathBuf,
-    /// The user who must own the directory and have sole access to it. Set if the parent is
-    /// world-writable, because another user could create the directory and impersonate the agent.
+    /// ID of the user who must own the directory and have sole access to it. It is set if the
+    /// parent is world-writable, because another user could then create the directory and
+    /// impersonate the agent.
     private_to: Option<u32>,
 }
 
 impl Directory {
-    /// Returns the directories that an agent tries, in order of preference.
+    /// Returns the directories in which an agent tries to create its control socket, in order of
+    /// preference.
     pub(crate) fn for_agent() -> Vec<Self> {
         let preferred = Self::from_systemd().or_else(|| match geteuid().is_root() {
             true => Some(Self::trusted(SYSTEM_DIRECTORY)),
@@ -32,7 +34,7 @@ impl Directory {
         preferred.into_iter().chain(Self::temporary()).collect()
     }
 
-    /// Returns the directories that client commands search.
+    /// Returns the directories that client commands search for control sockets.
     pub(crate) fn for_client() -> Vec<Self> {
         let mut directories = vec![Self::trusted(SYSTEM_DIRECTORY)];
         let others = Self::from_systemd()
@@ -47,7 +49,8 @@ impl Directory {
         directories
     }
 
-    /// Returns a directory whose parent only root or this user can write to.
+    /// Wraps `path` as a directory that needs no ownership check, because only root or this user
+    /// can write to its parent.
     pub(crate) fn trusted(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),
@@ -86,7 +89,8 @@ impl Directory {
         &self.path
     }
 
-    /// Creates the directory if it is missing, but not its parent, and verifies it.
+    /// Creates the directory if it is missing, and then checks its owner and mode if it must be
+    /// private. The parent directory must already exist.
     pub(crate) fn create(&self) -> io::Result<()> {
         let mode = self.private_to.map_or(0o750, |_| 0o700);
         match DirBuilder::new().mode(mode).create(&self.path) {
@@ -104,7 +108,8 @@ impl Directory {
         Ok(access(nearest, AccessFlags::W_OK | AccessFlags::X_OK)?)
     }
 
-    /// Checks that a directory that must be private exists and is closed to other users.
+    /// Checks that the directory exists, belongs to the expected user and is closed to all others.
+    /// Always succeeds for a directory that need not be private.
     pub(crate) fn verify(&self) -> io::Result<()> {
         let Some(uid) = self.private_to else {
             return Ok(());

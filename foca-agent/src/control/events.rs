@@ -52,7 +52,8 @@ struct ForgetResponse {
     members: Vec<MemberRef>,
 }
 
-/// The events to broadcast, and the members of the local roster that they remove.
+/// The effect of a forget request: the events to broadcast, and the members that those events
+/// remove from this agent's roster.
 struct Removal {
     events: Vec<NamedEvent>,
     members: Vec<MemberRef>,
@@ -70,7 +71,7 @@ impl Removal {
     }
 }
 
-/// Appended to the error for an unknown member name.
+/// Hint appended to the error when a forget request names an unknown member.
 const FORGET_BY_ADDRESS_HINT: &str = "; if peers still list it, run `foca-agent forget IP:PORT`";
 
 pub(crate) fn post_event(handle: &Handle, body: &[u8]) -> Result<Response<Body>, Problem> {

@@ -1,7 +1,7 @@
 //! Detection of filters that select every member by mistake.
 //!
-//! A missing tag has the empty value, so a typo in `role!=db` or `drain=` excludes no member. The
-//! syntax cannot reveal that, but the tags that the cluster uses can.
+//! A filter treats a missing tag as empty, so a misspelt `role!=db` or `drain=` excludes no member.
+//! Such a filter is syntactically valid, so it is checked against the tags that the members have.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,23 +10,26 @@ use foca_http::Filter;
 use foca_runtime_tokio::text::sanitize;
 use strsim::osa_distance;
 
-/// Longest key or value that is compared by edit distance, which takes quadratic time.
+/// Maximum length of a tag key or value that is checked for typos, because computing the edit
+/// distance takes quadratic time.
 const COMPARED_BYTES_MAX: usize = 128;
 
-/// Quotes and pattern syntax of other tools, which filters take literally.
+/// Characters that other tools use for quoting or patterns, but that filters take literally.
 const PUNCTUATION: &str = "\"'“”‘’()[]{}^$=~ \u{fffd}";
 
-/// Characters that are literal in a pattern, but suggest a regular expression or a second filter.
+/// Characters that have no special meaning in a filter's pattern, but suggest that the user meant a
+/// regular expression or a second filter.
 const FOREIGN_SYNTAX: [char; 9] = ['?', '[', ']', '^', '$', '|', '+', '\\', '~'];
 
-/// Maximum number of items in a filter's comma-separated list that are compared with every tag
-/// value in the cluster.
+/// Maximum number of items of a filter's comma-separated list that are checked for typos. Each is
+/// compared with every value that the tag has in the cluster.
 const COMPARED_ITEMS_MAX: usize = 8;
 
-/// The tag for draining a host. Usually no member has it, so a filter on it is not a typo.
+/// Key of the tag that marks a host as draining. Usually no member has it, so a filter on this key
+/// is never reported as a typo.
 const DRAIN_KEY: &str = "drain";
 
-/// A filter that selects all members or none, and may be a mistake.
+/// A filter that may be a mistake because it selects all members or none, with the probable cause.
 #[derive(Debug)]
 pub(crate) struct Finding {
     filter: Filter,
@@ -35,19 +38,19 @@ pub(crate) struct Finding {
 
 #[derive(Debug, PartialEq)]
 enum Cause {
-    /// The key is `state`, which is a column of `members` and not a tag.
+    /// The filter's key is `state`, which is a column of `foca-agent members` and not a tag.
     State,
-    /// The key is probably a typo of this existing key.
+    /// The filter's key is probably a typo of this existing tag key.
     MisspeltKey(String),
-    /// The filter's value is a variant of this existing tag value: in different letter case,
-    /// quoted, in a list or written as a pattern.
+    /// The filter's value was probably meant to match this existing tag value, but differs in
+    /// letter case, or is quoted, part of a list or written as a pattern.
     DecoratedValue(String),
     /// No member has a tag with the filter's key. That can be intended, as in `drain!=kernel`.
     UnknownKey,
     /// The filter's value resembles this existing tag value. That can be intended, as in
     /// `name!=web3`.
     SimilarValue(String),
-    /// The key contains `~`, so the argument probably holds two filters.
+    /// The filter's key contains `~`, so the argument probably holds two filters.
     TwoFilters,
     /// This pattern matches no member, and uses the syntax of another tool.
     ForeignPattern(String),
@@ -64,7 +67,8 @@ impl Finding {
         )
     }
 
-    /// Returns whether the mistake selects too many members, rather than too few.
+    /// Returns whether the filter accepts members that lack the tag, so that a mistake in it
+    /// selects too many members rather than too few.
     pub(crate) fn widens(&self) -> bool {
         self.filter.accepts(|_| "")
     }
@@ -109,7 +113,8 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Rewrites a filter whose value was probably meant to match `known`.
+/// Returns the corrected text of a filter whose value was probably meant to match the tag value
+/// `known`.
 fn suggest(filter: &Filter, known: &str) -> String {
     let key = filter.key();
     let not = if filter.is_negated() { "!" } else { "" };
@@ -126,7 +131,8 @@ fn suggest(filter: &Filter, known: &str) -> String {
     }
 }
 
-/// Strips quotes and the pattern syntax of other tools from one item of a list.
+/// Converts one item of a filter's list into a glob, by stripping quotes and other tools' pattern
+/// syntax.
 fn to_glob(item: &str) -> String {
     item.trim_matches(|char| PUNCTUATION.contains(char))
         .replace(".*", "*")
@@ -137,8 +143,8 @@ fn glob_matches(globs: &str, value: &str) -> bool {
     filter.is_ok_and(|filter| filter.is_pattern() && filter.accepts(|_| value))
 }
 
-/// Returns the error message for filters that match no member. If a filter is written in another
-/// tool's syntax, the message shows the correct form.
+/// Returns the error text for filters that match no member: the corrected filter if one uses
+/// another tool's syntax, and otherwise `message`.
 pub(crate) fn explain_no_match<'a>(
     message: &str,
     filters: &[Filter],
@@ -157,8 +163,8 @@ pub(crate) fn explain_no_match<'a>(
         .map_or_else(|| message.to_owned(), ToString::to_string)
 }
 
-/// Returns the filters that seem to select every member or skip some by mistake, given the tags of
-/// all members.
+/// Checks a command's filters against the tags of all members. Returns a finding for each filter
+/// that seems to select too many members, or to miss some, by mistake.
 pub(crate) fn check_filters<'a>(
     filters: &[Filter],
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
@@ -173,8 +179,9 @@ pub(crate) fn check_filters<'a>(
     findings
 }
 
-/// Returns the filters of a handler that look mistaken. This includes filters that seem to select
-/// no member, because the handler would then never run.
+/// Checks a handler's filters against the tags of all members, and returns a finding for each that
+/// looks mistaken. That includes filters that select no member, because the handler would never
+/// run.
 pub(crate) fn check_handler_filters<'a>(
     filters: &[Filter],
     members: impl Iterator<Item: Iterator<Item = (&'a str, &'a str)>> + Clone,
@@ -254,7 +261,8 @@ fn diagnose<'a>(
         .or_else(|| patterns().next().map(Cause::UnusedPattern))
 }
 
-/// Returns whether two words differ only in case, punctuation and one edit (two in long words).
+/// Returns whether `typed` is probably a typo of `known`: ignoring case and punctuation, they
+/// differ by at most one edit, or two in long words.
 fn is_near_miss(typed: &str, known: &str) -> bool {
     if typed.len().max(known.len()) > COMPARED_BYTES_MAX {
         return false;
@@ -266,7 +274,7 @@ fn is_near_miss(typed: &str, known: &str) -> bool {
     let typed = normalize(typed);
     let known = normalize(known);
     match typed.chars().count().max(known.chars().count()) {
-        // Any two words this short are close.
+        // Edit distance is useless here, because any two words this short are close.
         0..=2 => typed == known || typed.chars().rev().eq(known.chars()),
         3..=7 => osa_distance(&typed, &known) <= 1,
         _ => osa_distance(&typed, &known) <= 2,

@@ -18,8 +18,8 @@ use crate::{Failure, srv};
 /// How long a request waits for its seeds to respond.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum number of seeds that an agent may have after a join request. It is limited because the
-/// agent retries every seed for as long as it runs.
+/// Maximum total number of seeds that join requests can bring an agent to. The limit exists because
+/// the agent retries every seed for as long as it runs.
 const SEEDS_MAX: usize = 256;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -96,7 +96,8 @@ fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
     Err(bad_request("too_many_seeds", message))
 }
 
-/// Validates a seed for a node at `own`, and returns it as [`Handle::seeds`] spells it.
+/// Checks that a node at address `own` can use the seed, and returns the seed in the canonical form
+/// that [`Handle::seeds`] uses.
 pub(crate) fn normalize(text: &str, own: SocketAddr) -> Result<String, Failure> {
     if text.starts_with(srv::PREFIX) {
         return srv::check("ADDR", text).map(|()| text.to_owned());

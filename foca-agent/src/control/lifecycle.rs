@@ -8,7 +8,8 @@ use tokio::time::timeout;
 
 use crate::daemon::requests::Requests;
 
-/// How long a request waits for a reload, which blocks if a file is a pipe or on a hung mount.
+/// How long a request waits for the reload to finish. A reload can block if one of its files is a
+/// pipe or is on a hung mount.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(crate) async fn post_reload(requests: &Requests) -> Result<Response<Body>, Problem> {

@@ -1,7 +1,7 @@
-//! A listener that restores its socket file.
+//! The control socket's listener, which recreates the socket file if it is deleted.
 //!
 //! The file can disappear under a running agent: `XDG_RUNTIME_DIR` is removed at the last logout,
-//! and cleaners delete old files in `/tmp`.
+//! and cleanup jobs delete old files in `/tmp`.
 
 use std::io;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tracing::{info, warn};
 use crate::control::Control;
 use crate::control::socket::Socket;
 
-/// Idle time after which the socket file is checked.
+/// Time without a new connection after which the listener checks that its socket file still exists.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A listener for the control socket. Open connections are unaffected when it recreates a deleted
@@ -24,8 +24,8 @@ pub(crate) struct Listener(Mutex<State>);
 struct State {
     control: Control,
     listener: UnixListener,
-    /// Whether the most recent attempt to recreate the socket file failed, so that an outage is
-    /// logged once.
+    /// Whether the most recent attempt to recreate the socket file failed. Only the first of
+    /// consecutive failures is logged.
     is_failing: bool,
 }
 

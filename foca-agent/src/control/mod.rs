@@ -32,15 +32,16 @@ pub(crate) use socket::connect;
 /// The value of `--control` that disables the socket.
 const DISABLED: &str = "none";
 
-/// Maximum number of connections to the control socket. It leaves 32 for short requests while 16
-/// queries and 16 event subscriptions are open.
+/// Maximum number of connections to the control socket. Even with 16 queries and 16 event streams
+/// open, 32 connections remain for short requests.
 const CONNECTIONS_MAX: usize = 64;
 const BODY_BYTES_MAX: usize = 65_536;
 
 /// A control socket that is bound but not yet served.
 pub(crate) struct Control {
     socket: Socket,
-    /// The socket's directory, unless `--control` chose it. The agent creates it if it is missing.
+    /// The default directory that holds the socket, or `None` if `--control` gave the path. The
+    /// agent recreates this directory if it disappears.
     default_directory: Option<Directory>,
 }
 
@@ -72,10 +73,10 @@ impl Control {
         })
     }
 
-    /// Checks that the `--control` path is usable, without binding it. Without that option, warns
-    /// if no default directory is usable.
+    /// Checks that the `--control` path is usable, without binding it. If the option is not given,
+    /// warns if none of the default directories is usable.
     ///
-    /// An agent that still listens on the path is not an error, because a configuration is usually
+    /// It is not an error if an agent still listens on the path, because a configuration is usually
     /// checked before a restart.
     pub(crate) fn check(options: &AgentOptions) -> Result<(), Failure> {
         match &options.control {
@@ -123,7 +124,8 @@ fn control_error(path: &Path, error: io::Error) -> Failure {
     }
 }
 
-/// Calls `attempt` with each default directory until it succeeds. Logs a warning if it never does.
+/// Calls `attempt` with each default socket directory in turn, and returns the first successful
+/// result. If all fail, logs a warning and returns `None`.
 fn in_default_directory<T>(attempt: impl Fn(&Directory) -> io::Result<T>) -> Option<T> {
     let mut problems = String::new();
     for directory in Directory::for_agent() {

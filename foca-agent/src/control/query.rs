@@ -25,8 +25,8 @@ use crate::util::member_names::{
     NO_FILTER_MATCH, matches_member, truncated, unknown_current_member,
 };
 
-/// Maximum number of members whose responses one query awaits at a time. It keeps the total of all
-/// queries below the runtime's limit on outgoing queries.
+/// Maximum number of members that one query waits for at a time. This keeps all concurrent queries
+/// together below the runtime's limit on outgoing queries.
 const IN_FLIGHT_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
@@ -38,9 +38,9 @@ struct QueryRequest {
     tag: Vec<String>,
     /// Names or addresses of the members to query. Empty means all members.
     member: Vec<String>,
-    /// The timeout per member, in seconds.
+    /// How long to wait for each member's response, in seconds.
     timeout: u64,
-    /// Lists the targets and sends nothing.
+    /// Whether to only list the members that the query would go to, without sending it.
     dry_run: bool,
 }
 
@@ -108,7 +108,8 @@ struct Targets {
 }
 
 impl QueryRequest {
-    /// Selects the members to query. Members that are down are included, those that left are not.
+    /// Selects the members to query. Members that are down can be selected, but members that have
+    /// left cannot.
     fn select_targets(&self, view: &View<NodeId>) -> Result<Targets, Problem> {
         let filters = parse_filters(&self.tag)?;
         let members: Vec<_> = view
@@ -197,7 +198,7 @@ impl http_body::Body for ResponseStream {
 /// The JSON fields that every line of a query's output repeats.
 #[derive(Serialize)]
 struct Common {
-    /// The number of targets, so that a client can detect a truncated stream.
+    /// The number of members that the query targets, which lets a client detect a truncated stream.
     of: usize,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,

@@ -11,7 +11,7 @@ pub(crate) fn bad_request(code: &'static str, problem: impl Into<String>) -> Pro
     Problem::new(StatusCode::BAD_REQUEST, code, problem)
 }
 
-/// A response header whose value the client prints as a warning.
+/// Name of the response header whose value the client prints as a warning.
 pub(crate) const WARNING_HEADER: &str = "foca-warning";
 
 /// Parses a JSON request body.

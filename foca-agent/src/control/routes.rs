@@ -23,7 +23,8 @@ use crate::daemon::requests::Requests;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 
-/// How long a tag update waits for the state file to be flushed. Clients time out after 30 s.
+/// How long a tag update waits for the state file to be flushed. It must stay below the 30 s after
+/// which clients time out.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone)]
@@ -50,7 +51,8 @@ impl Routes {
     }
 }
 
-/// Changes the tags of this agent, and responds with all of them once the state file is durable.
+/// Changes tags of this agent, waits until the state file is flushed to disk, and responds with the
+/// agent's full set of tags.
 async fn set_tags(own: &LocalTags, body: &[u8]) -> Result<Response<Body>, Problem> {
     let requested: Tags = parse_body(body)?;
     let mut tags = Tags::new();

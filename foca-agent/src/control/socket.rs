@@ -16,10 +16,11 @@ use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, UnixAddr};
 /// File mode of the control socket, which grants access to the owner and the group.
 const MODE: u32 = 0o660;
 
-/// The socket's file name in the staging directory, until its permissions are set.
+/// Temporary file name of the socket in the private directory where it is created and given its
+/// permissions.
 const STAGING_NAME: &str = "s";
 
-/// The size of `sun_path`, less its terminator.
+/// Maximum length of a Unix socket path: the size of `sun_path` minus the terminating NUL.
 const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// Timeout of the connection attempt that detects a stale socket. The attempt blocks only if the
@@ -30,7 +31,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1);
 pub(crate) struct Socket {
     listener: UnixListener,
     path: PathBuf,
-    /// Distinguishes our socket file from one that replaced it.
+    /// Device and inode of our socket file, which distinguish it from a later file at the same
+    /// path.
     file_id: FileId,
 }
 
@@ -78,7 +80,7 @@ impl Socket {
         StagingDir::beside(path).map(drop)
     }
 
-    /// Registers the socket with the current runtime.
+    /// Returns a tokio listener for this socket, registered with the current runtime.
     pub(crate) fn listener(&self) -> io::Result<tokio::net::UnixListener> {
         tokio::net::UnixListener::from_std(self.listener.try_clone()?)
     }
@@ -103,8 +105,8 @@ impl Drop for Socket {
 
 /// Connects to a Unix socket. `timeout` also becomes the write timeout of the stream.
 ///
-/// [`UnixStream::connect`] blocks forever once the backlog of a stopped process is full. This
-/// returns [`ErrorKind::WouldBlock`] instead.
+/// If the listening process is stopped and its backlog is full, this returns
+/// [`ErrorKind::WouldBlock`], whereas [`UnixStream::connect`] would block forever.
 pub(crate) fn connect(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
     check_length(path)?;
     let fd = socket::socket(
@@ -129,8 +131,8 @@ fn check_length(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Returns whether a socket exists at `path`. Fails if the path is too long or is another kind of
-/// file.
+/// Returns whether a socket exists at `path`. Fails if the path is too long, or if a file other
+/// than a socket exists there.
 fn is_socket(path: &Path) -> io::Result<bool> {
     check_length(path)?;
     match fs::symlink_metadata(path) {
