@@ -1,4 +1,4 @@
-//! Parsing of addresses, and their errors in terms of the command line.
+//! Parsing of addresses, with errors that name the command-line argument at fault.
 
 use std::net::SocketAddr;
 
@@ -7,7 +7,7 @@ use foca_runtime_tokio::{AdvertisedError, Seed};
 
 use crate::Failure;
 
-/// Parses a local address, which must be `IP:PORT` because it is not resolved.
+/// Parses a local address. It must be `IP:PORT`, because host names are not resolved here.
 pub(crate) fn parse(argument: &'static str, text: &str) -> Result<SocketAddr, Failure> {
     text.parse().map_err(|_| {
         let ip = text.rsplit_once(':').map(|(ip, _)| format!("{ip}:0"));
@@ -34,7 +34,8 @@ pub(crate) fn seed(argument: &'static str, text: &str) -> Result<Seed, Failure> 
     })
 }
 
-/// Converts an error in the value of `argument`.
+/// Converts an address error into a `Failure`, which names the command-line `argument` if its value
+/// is malformed.
 pub(crate) fn invalid(argument: &'static str, error: AddressError) -> Failure {
     let AddressError::Invalid { text, problem } = error else {
         return unusable(error);
@@ -46,7 +47,8 @@ pub(crate) fn invalid(argument: &'static str, error: AddressError) -> Failure {
     }
 }
 
-/// Converts an error in validating or detecting addresses, and adds a remedy.
+/// Converts an error from validating or detecting an address into a `Failure`. An error about the
+/// advertised address gets a remedy.
 pub(crate) fn unusable(error: AddressError) -> Failure {
     if let AddressError::Seed { seed, error } = error {
         return Failure::Seed {
@@ -68,9 +70,10 @@ pub(crate) fn unusable(error: AddressError) -> Failure {
     Failure::Identity(format!("{error}: {hint}"))
 }
 
-/// Returns whether `seed` is the socket bound to `bound` itself.
+/// Returns whether `seed` is an address of this node's own socket, which is bound to `bound`.
 ///
-/// Hosts that share a seed list appear in it, and many resolve their own name to loopback.
+/// This is common: hosts that share one seed list find themselves in it, and many hosts resolve
+/// their own name to a loopback address.
 pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
     let is_every_address = bound.ip().is_unspecified() && seed.port() == bound.port();
     seed == bound || (is_every_address && seed.ip().is_loopback())

@@ -20,20 +20,23 @@ use crate::keyring::rotation::Rotation;
 use crate::persist::files::Files;
 use crate::persist::writer::{DelayedWrites, WriterTask};
 
-/// The tasks that run beside the node. Dropping this aborts all but the file writers, which stop
-/// with the node.
+/// The tasks that run beside the node. Dropping this value aborts them, except for the file
+/// writers, which stop when the node does.
 pub(crate) struct Services {
     pub(crate) notifier: Notifier,
     pub(crate) requests: Arc<Requests>,
-    /// File writers, which write once more after the node has stopped.
+    /// The tasks that write the member files and the state file. Each writes once more after the
+    /// node has stopped.
     pub(crate) writers: Vec<WriterTask>,
-    /// Handlers for `member-leave`, which finish after this agent's own leave.
+    /// Tasks of the `member-leave` handlers. Shutdown waits for them, so that they also run for
+    /// this agent's own leave.
     pub(crate) leave_handlers: Tasks,
     _tasks: Tasks,
 }
 
 impl Services {
-    /// Starts systemd notification, handlers, file writers, listeners and reloading.
+    /// Starts the background tasks: systemd notifications, handlers, file writers, listeners and
+    /// the reloader.
     pub(crate) fn start(
         mut context: Context,
         files: Files,
@@ -76,7 +79,8 @@ impl Services {
             }
         };
 
-        // Before the listeners, because the control socket flushes the state file through the tags.
+        // Start the writers before the listeners, because the control socket needs the state file's
+        // writer, which this stores in `context.tags`.
         let writers = files.spawn_writers(&context.handle, &mut context.tags, &delayed_writes);
         listeners.serve(&context, status, &mut tasks)?;
         let requests = Arc::clone(&context.requests);

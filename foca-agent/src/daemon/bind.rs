@@ -14,12 +14,13 @@ use crate::{Failure, RunOptions, srv};
 
 const ANNOUNCE: &str = "-a/--announce";
 
-/// The bind, advertised and seed addresses from the options.
+/// The bind address, advertised address and seeds that the options specify.
 pub(crate) struct Addresses {
     inner: foca_runtime_tokio::Addresses,
     /// The address to bind, or the socket's local address once it is bound.
     local: SocketAddr,
-    /// The seeds other than SRV names. This node's own address is removed once the socket is bound.
+    /// The seeds, excluding SRV names. If this node's own address is among them, it is removed once
+    /// the socket is bound.
     seeds: Vec<Seed>,
     srv_seeds: Vec<String>,
 }
@@ -61,8 +62,8 @@ impl Addresses {
         self.local
     }
 
-    /// Validates the addresses without binding, and returns the advertised one. Returns `None`
-    /// where [`advertised`](Self::advertised) would wait.
+    /// Validates the addresses without binding a socket, and returns the address to advertise.
+    /// Returns `None` if [`advertised`](Self::advertised) would have to wait for a route.
     pub(crate) async fn check(
         &self,
         saved_peers: &[SocketAddr],
@@ -88,7 +89,8 @@ impl Addresses {
         Ok(addr)
     }
 
-    /// Binds the socket, validates the other addresses, and removes this node from the seeds.
+    /// Binds and returns the node's sockets. Also validates the advertised address and the seeds
+    /// against the bound address, and removes this node's own address from the seeds.
     pub(crate) fn bind(&mut self, transports: Transports) -> Result<TokioSockets, Failure> {
         let (socket, bound) = bind_to(self.local, transports)?;
         self.local = bound;
@@ -101,8 +103,8 @@ impl Addresses {
         Ok(socket)
     }
 
-    /// Returns the advertised address of the bound socket. If it depends on the route to a seed,
-    /// this waits until there is a route to a seed or to one of the `saved_peers`.
+    /// Returns the address to advertise to peers. If that address has to be detected from the
+    /// routing table, waits until there is a route to a seed or to one of the `saved_peers`.
     pub(crate) async fn advertised(
         &self,
         saved_peers: &[SocketAddr],

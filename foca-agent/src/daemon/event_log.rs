@@ -22,7 +22,7 @@ const LINES_MAX: u32 = 1_000;
 pub(crate) struct EventLog {
     format: LogFormat,
     throttle: LogThrottle,
-    /// The origin of the throttle's clock.
+    /// The instant from which time is measured for the log's rate limit.
     start: Instant,
     has_roster: bool,
 }
@@ -37,8 +37,8 @@ impl EventLog {
         }
     }
 
-    /// Logs an event about the local node. Peers are logged by [`Self::log_update`], which has
-    /// their names.
+    /// Logs an event about the local node, and ignores events about peers. [`Self::log_update`]
+    /// logs those, because it knows the peers' names.
     pub(crate) fn log(&mut self, event: &Event<NodeId>) {
         match describe(event) {
             // Not rate limited: each occurs at most once and explains why the agent exits.
@@ -83,7 +83,8 @@ impl EventLog {
         self.throttle.admit(now)
     }
 
-    /// Waits until a summary of suppressed events is due. Never completes if there are none.
+    /// Waits until it is time to log how many events the rate limit suppressed. Never completes if
+    /// none were suppressed.
     pub(crate) async fn summary_due(&self) {
         match self.throttle.summary_due() {
             Some(due) => sleep_until(self.start + due.duration_since(NodeInstant::ZERO)).await,

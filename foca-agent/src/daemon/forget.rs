@@ -10,30 +10,31 @@ use tracing::info;
 
 use crate::util::member_names::{name, with_name};
 
-/// Name of the event that forgets the departed members at an address, up to a generation. Its
-/// payload is `ADDR#GENERATION`.
+/// Name of the event that makes agents forget members that departed at an address, up to a given
+/// generation. Its payload is `ADDR#GENERATION`.
 ///
-/// Version 0.1.0 does not know [`FORGET_MEMBERS`], so the members in that event are also sent as
-/// copies in this one, with the payload `ADDR#+GENERATION`. Version 0.1.0 parses the number despite
-/// the `+`. Later versions ignore such copies, which could also remove other members that departed
-/// at the same address.
+/// Version 0.1.0 does not know [`FORGET_MEMBERS`], so each member listed in such an event is also
+/// sent in a `_forget` event, with the payload `ADDR#+GENERATION`. Version 0.1.0 parses the number
+/// despite the `+`. Later versions ignore a payload with `+`, because applying it could also remove
+/// other members that departed at the same address.
 const FORGET: &str = "_forget";
 
-/// Name of the event that forgets members by name. Its payload is a JSON list of
-/// `["ADDR#GENERATION", "NAME"]`.
+/// Name of the event that makes agents forget the members that it lists. Its payload is a JSON list
+/// of `["ADDR#GENERATION", "NAME"]`.
 const FORGET_MEMBERS: &str = "_forget_members";
 
-/// Maximum payload of one event. Leaves room for its name and the headers of a sealed datagram.
+/// Maximum payload size of one forget event. It leaves room in a datagram for the event's name and
+/// the headers, including those for encryption.
 #[cfg(unix)]
 const PAYLOAD_BYTES_MAX: usize = 900;
 
-/// Size budget for all entries of one `forget` command, so that its events fit in the node's queue.
-/// Names are omitted to stay within it.
+/// Maximum total size of the member entries that one `forget` command broadcasts, so that its
+/// events fit in the node's queue. Member names are omitted as needed to stay within it.
 #[cfg(unix)]
 const ENTRIES_BYTES_MAX: usize = 56 * PAYLOAD_BYTES_MAX;
 
-/// Maximum number of members in a `forget` command that is also sent in the format of version
-/// 0.1.0. That format takes one event per member, so larger commands omit it.
+/// Maximum number of members for which a `forget` command is also broadcast in the format of
+/// version 0.1.0. A command with more members skips that format, which takes one event per member.
 #[cfg(unix)]
 const COPIES_MAX: usize = 16;
 
@@ -76,8 +77,8 @@ pub(crate) fn member_events(members: &[Arc<MemberView>]) -> Vec<NamedEvent> {
     lists.chain(copies).collect()
 }
 
-/// Applies a forget event to the roster, and ignores other events. Active members are never
-/// removed.
+/// Removes the departed members that a forget event names from the roster. Active members are never
+/// removed, and other kinds of event are ignored.
 pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     let mut removed = Vec::new();
     if let Some(members) = parse_forget_members(&event.name, &event.payload) {
@@ -106,7 +107,8 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
     }
 }
 
-/// Returns the identity in a [`FORGET`] event, or `None` for any other or a malformed event.
+/// Returns the member identity in a [`FORGET`] event. Returns `None` if the event has another name
+/// or its payload is malformed.
 pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
     parse_id(
         std::str::from_utf8(payload)
@@ -115,8 +117,8 @@ pub(crate) fn forgotten(name: &str, payload: &[u8]) -> Option<NodeId> {
     )
 }
 
-/// Returns the identities and names in a [`FORGET_MEMBERS`] event, or `None` for any other or a
-/// malformed event.
+/// Returns the identity and name of each member in a [`FORGET_MEMBERS`] event. Returns `None` if
+/// the event has another name or its payload is malformed.
 pub(crate) fn parse_forget_members(name: &str, payload: &[u8]) -> Option<Vec<(NodeId, String)>> {
     let payload = (name == FORGET_MEMBERS).then_some(payload)?;
     let members: Vec<(String, String)> = serde_json::from_slice(payload).ok()?;

@@ -13,7 +13,7 @@ use crate::Failure;
 use crate::cli::args::AgentOptions;
 use crate::daemon::address;
 
-/// The port of an `--http` address that has none.
+/// The port to use if the `--http` address does not specify one.
 const DEFAULT_PORT: u16 = 7947;
 
 /// A TCP listener that is bound but not yet serving.
@@ -73,8 +73,8 @@ impl HttpServer {
 
 /// Parses the value of `--http`: `IP:PORT`, an IP address alone, or `:PORT`.
 ///
-/// `:PORT` is the wildcard address in the family of `gossip`, so that one configuration works on
-/// IPv4 and IPv6 hosts.
+/// `:PORT` means the wildcard address in the IP family of `gossip`, the node's own address, so that
+/// one configuration works on both IPv4 and IPv6 hosts.
 pub(crate) fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, Failure> {
     let bracketed = text
         .strip_prefix('[')
@@ -92,7 +92,8 @@ pub(crate) fn parse_addr(text: &str, gossip: SocketAddr) -> Result<SocketAddr, F
     address::parse("--http", text)
 }
 
-/// Fails if the TCP transport listens at the HTTP address.
+/// Fails if the HTTP address `addr` conflicts with the gossip address, which is possible only if
+/// gossip uses TCP.
 pub(crate) fn check_port(
     addr: SocketAddr,
     gossip: SocketAddr,

@@ -1,4 +1,5 @@
-//! Dispatch of incoming queries and named events, and handling of the agent's internal ones.
+//! Dispatch of incoming queries and named events. Those with reserved names are handled here, by
+//! the agent itself.
 
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use crate::daemon::forget::forget;
 use crate::daemon::status::{ActiveTuning, STATUS, Status};
 use crate::keyring::report::{KEYS, KeyReporter};
 
-/// Prefix of query and event names reserved for the agent. Commands and handlers cannot use it.
+/// Prefix of the query and event names that are reserved for the agent. User events, user queries
+/// and handlers cannot have such names.
 pub(crate) const RESERVED_PREFIX: char = '_';
 
 /// How long a status response is cached, because building one visits every member.
@@ -32,7 +34,8 @@ struct CachedStatus {
 }
 
 impl Dispatcher {
-    /// Subscribes to queries and events, so that none is missed before [`Self::run`].
+    /// Creates a dispatcher. It subscribes to queries and events immediately, so that those
+    /// arriving before [`Self::run`] are not lost.
     pub(crate) fn new(handle: &Handle, keys: KeyReporter, tuning: ActiveTuning) -> Self {
         Self {
             handle: handle.clone(),
@@ -44,10 +47,11 @@ impl Dispatcher {
         }
     }
 
-    /// Handles reserved queries and events, and passes on all others, until the node stops.
+    /// Handles queries and events with reserved names, and passes all others to `on_query` or
+    /// `on_event`. Returns when the node stops.
     ///
     /// `on_event` receives the sender, the Lamport time and the event. Neither callback may block.
-    /// Dropping a query notifies its sender that there is no handler.
+    /// If `on_query` drops a query, the query's sender is told that there is no handler.
     pub(crate) async fn run(
         mut self,
         mut on_query: impl FnMut(Query),

@@ -13,17 +13,18 @@ use crate::daemon::node::Member;
 use crate::daemon::requests::LeaveReport;
 use crate::daemon::signals::Signals;
 
-/// Timeout of a graceful leave, including the flush of events and tags.
+/// Timeout of a graceful leave, including the time to send pending events and tag changes.
 pub const LEAVE_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// How long handlers may take for this agent's own `node-leave`.
+/// How long shutdown waits for the `member-leave` handlers that run for this agent's own leave.
 const LEAVE_HANDLERS_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFUNCT: &str = "permanently declared down: another node uses or spoofs this address";
 
-/// Logs events until a signal or leave request arrives or the node fails, then shuts down.
+/// Logs membership events until a signal arrives, a client requests a leave, or the node fails.
+/// Then shuts the agent down.
 ///
-/// A signal or a request starts a graceful leave. A signal during the leave interrupts it.
+/// A signal or a leave request starts a graceful leave. A signal during that leave interrupts it.
 pub(crate) async fn run_until_signal(
     node: Member,
     mut services: Services,
@@ -104,7 +105,8 @@ async fn log_events(
     }
 }
 
-/// Flushes events and tags and leaves the cluster, within [`LEAVE_TIME_MAX`].
+/// Sends pending events and tag changes, and then leaves the cluster. Both together take at most
+/// [`LEAVE_TIME_MAX`].
 async fn leave(handle: &Handle, cause: &str, signals: &mut Signals) -> Result<(), Failure> {
     info!("{cause}: leaving the cluster");
     tokio::select! {

@@ -16,7 +16,8 @@ use crate::daemon::tasks::Tasks;
 pub(crate) struct StatusServices {
     /// The API served on `--http`, which any host may reach.
     pub(crate) public: StatusService,
-    /// The API served on the control socket, which also shows the command lines of handlers.
+    /// The API served on the control socket. Unlike the public API, it shows the command lines of
+    /// handlers.
     #[cfg_attr(not(unix), expect(dead_code, reason = "there is no control socket"))]
     pub(crate) private: StatusService,
 }
@@ -29,9 +30,11 @@ pub(crate) struct Listeners {
 }
 
 impl Listeners {
-    /// Binds the listeners. Call this before joining, so that peers never see a failed start.
+    /// Binds the listeners. Call this before joining the cluster, so that peers never see an agent
+    /// that then fails to start.
     ///
-    /// `bound` is the node's gossip address, after which the default control socket is named.
+    /// `bound` is the node's gossip address, from which the default control socket's name is
+    /// derived.
     pub(crate) fn bind(options: &AgentOptions, bound: SocketAddr) -> Result<Self, Failure> {
         Ok(Self {
             http: HttpServer::bind(options, bound)?,
@@ -48,8 +51,8 @@ impl Listeners {
 
     /// Starts serving requests on each listener.
     ///
-    /// If there are no listeners, the services are dropped, and the thread that records their
-    /// history stops.
+    /// If there are no listeners, `status` is dropped, which stops the recording of the event
+    /// history.
     #[cfg_attr(
         not(unix),
         expect(unused_variables, reason = "there is no control socket")

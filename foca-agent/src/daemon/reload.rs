@@ -23,13 +23,13 @@ use crate::persist::files::check_distinct_paths;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{self as tags, Tags, describe};
 
-/// Options that a reload applies. All others need a restart.
+/// The options whose changes take effect on a reload. Changing any other option requires a restart.
 const RELOADABLE: [&str; 3] = ["secret-file", "tag", "tags"];
 
 /// The task that reloads the config file, the secret and the tags.
 pub(crate) struct Reloader {
     context: Context,
-    /// The options as last loaded.
+    /// The most recently loaded options.
     options: AgentOptions,
     hangups: Hangups,
     notifier: Notifier,
@@ -53,7 +53,8 @@ impl Reloader {
         }
     }
 
-    /// Reloads on every SIGHUP and request. Never returns.
+    /// Performs a reload for every SIGHUP and every reload request on the control socket. Never
+    /// returns.
     pub(crate) async fn run(mut self) {
         loop {
             let (cause, clients) = select! {
@@ -77,8 +78,8 @@ impl Reloader {
         }
     }
 
-    /// Reloads each file that is valid, even if another is not. A signal uses this mode because its
-    /// sender cannot be told that the reload was rejected.
+    /// Reloads each file that is valid, even if another is not. SIGHUP uses this mode, because the
+    /// sender of a signal could not be told that the whole reload was rejected.
     async fn reload_valid_files(&mut self, log: &ReloadLog) {
         self.reload_options(log).await;
         // Under `nohup`, SIGHUP reloads only files named on the command line.
@@ -139,7 +140,8 @@ impl Reloader {
     }
 }
 
-/// Logs the messages of one reload, and collects them for the clients that requested it.
+/// A logger for one reload, which also collects the messages for the clients that requested the
+/// reload.
 struct ReloadLog {
     cause: &'static str,
     report: Mutex<ReloadReport>,
@@ -181,8 +183,8 @@ fn read_options() -> Result<Box<AgentOptions>, String> {
     Ok(options)
 }
 
-/// Checks the options that only take effect on restart, and rejects values that would make the next
-/// start fail.
+/// Validates the options that take effect only after a restart. Fails if one of them would keep the
+/// agent from starting again.
 fn validate(options: &AgentOptions) -> Result<(), Failure> {
     let addresses = Addresses::parse(&options.run)?;
     if let Some(text) = &options.http {

@@ -1,4 +1,4 @@
-//! Requests from the control socket to reload or to leave, which other tasks carry out.
+//! Reload and leave requests, passed from the control socket to the tasks that carry them out.
 
 #![cfg_attr(not(unix), allow(dead_code, reason = "there is no control socket"))]
 
@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::timeout;
 
-/// How long the agent delays its exit to respond to leave requests.
+/// Maximum time for which the agent delays its exit in order to respond to clients that requested
+/// the leave.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The result of a reload.
@@ -32,11 +33,11 @@ pub(crate) struct LeaveReport {
     pub(crate) notified: usize,
 }
 
-/// The pending requests of one agent.
+/// The reload and leave requests that the agent has yet to complete.
 pub(crate) struct Requests {
     reload: Notify,
-    /// The clients that wait for the result of a reload, at most one per connection to the control
-    /// socket.
+    /// A channel to each client that is waiting for the result of a reload. There is at most one
+    /// per connection to the control socket.
     reload_clients: Mutex<Vec<oneshot::Sender<ReloadReport>>>,
     leave: Notify,
     left: watch::Sender<Option<LeaveReport>>,
@@ -52,7 +53,8 @@ impl Requests {
         }
     }
 
-    /// Returns the result of a reload that starts after this call.
+    /// Requests a reload and waits for its result. A reload that is already in progress does not
+    /// count.
     pub(crate) async fn reload(&self) -> Option<ReloadReport> {
         let (client, report) = oneshot::channel();
         self.reload_clients().retain(|client| !client.is_closed());
@@ -61,7 +63,8 @@ impl Requests {
         report.await.ok()
     }
 
-    /// Waits for reload requests, and returns the channels for the result. Cancel safe.
+    /// Waits until a reload is requested. Returns one channel per requesting client, on which to
+    /// send the result. Cancel safe.
     pub(crate) async fn next_reload(&self) -> Vec<oneshot::Sender<ReloadReport>> {
         while self.reload_clients().is_empty() {
             self.reload.notified().await;
@@ -87,8 +90,8 @@ impl Requests {
         self.leave.notified().await;
     }
 
-    /// Sends `report` to every client that requested the leave, and waits until those responses are
-    /// complete.
+    /// Sends `report` to every client that requested the leave, and waits up to `RESPONSE_TIMEOUT`
+    /// for their request handlers to take it.
     pub(crate) async fn finish_leave(&self, report: LeaveReport) {
         self.left.send_replace(Some(report));
         let _ = timeout(RESPONSE_TIMEOUT, self.left.closed()).await;

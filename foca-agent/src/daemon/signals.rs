@@ -37,14 +37,14 @@ impl fmt::Display for Signal {
     }
 }
 
-/// A stream of SIGHUPs, each of which is either a reload request or the loss of the terminal.
+/// A stream of SIGHUPs. Each one either requests a reload or means that the terminal was closed.
 pub(crate) struct Hangups {
     /// The SIGHUP listener, or `None` if the signal is ignored.
     #[cfg(unix)]
     signal: Option<tokio::signal::unix::Signal>,
     #[cfg(unix)]
     had_terminal: bool,
-    /// Whether a SIGHUP was received but not yet classified.
+    /// Whether a SIGHUP was received, and the check for a closed terminal has yet to follow.
     #[cfg(unix)]
     is_pending: bool,
     /// Whether the process started with SIGHUP ignored, as under `nohup`.
@@ -84,7 +84,8 @@ impl Hangups {
         while self.is_terminal_gone().await {}
     }
 
-    /// Waits for the next SIGHUP, and returns whether the terminal was closed. Cancel safe.
+    /// Waits for the next SIGHUP, and returns whether the controlling terminal was closed. Cancel
+    /// safe.
     async fn is_terminal_gone(&mut self) -> bool {
         if !self.is_pending {
             match &mut self.signal {
@@ -113,7 +114,8 @@ impl Hangups {
     }
 }
 
-/// Delay before checking for the terminal, because the OS can send SIGHUP just before revoking it.
+/// Delay between a SIGHUP and the check whether the terminal was closed, because the OS can send
+/// the signal just before it revokes the terminal.
 #[cfg(unix)]
 const TERMINAL_GRACE: std::time::Duration = std::time::Duration::from_millis(100);
 
@@ -130,9 +132,9 @@ pub(crate) struct Caught {
     pub(crate) signal: Signal,
 }
 
-/// Returns whether the process ignores `SIGHUP`. Call this before installing a handler.
+/// Returns whether the process ignores `SIGHUP`. Call this before installing a signal handler.
 ///
-/// It avoids `sigaction`, which would need unsafe code.
+/// It reads `/proc` instead of calling `sigaction`, which would need unsafe code.
 #[cfg(unix)]
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -160,10 +162,10 @@ pub(crate) struct Signals {
     interrupt: tokio::signal::unix::Signal,
     #[cfg(unix)]
     terminate: tokio::signal::unix::Signal,
-    /// The stream of SIGHUPs, which are ignored under `nohup`.
+    /// The stream of SIGHUPs. Under `nohup` it yields nothing.
     #[cfg(unix)]
     hangups: Hangups,
-    /// If set, SIGHUP stops the agent only when the terminal was closed.
+    /// Whether SIGHUP requests a reload. If so, it stops the agent only if the terminal was closed.
     #[cfg(unix)]
     reloads: bool,
     #[cfg(not(unix))]
@@ -225,7 +227,7 @@ impl Signals {
         Ok(Hangups {})
     }
 
-    /// Waits for the next signal. Cancel safe.
+    /// Waits for the next signal that stops the agent. Cancel safe.
     #[cfg(unix)]
     pub(crate) async fn next(&mut self) -> Caught {
         let reloads = self.reloads;
@@ -242,9 +244,9 @@ impl Signals {
         Caught { name, signal }
     }
 
-    /// Waits for the next console event. Cancel safe.
+    /// Waits for the next console event that stops the agent, such as Ctrl-C. Cancel safe.
     ///
-    /// Windows kills the process 5 s after a close or shutdown event, which is enough for a
+    /// Windows kills the process 5 s after a close or shutdown event. That leaves enough time for a
     /// graceful leave.
     #[cfg(not(unix))]
     pub(crate) async fn next(&mut self) -> Caught {

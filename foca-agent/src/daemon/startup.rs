@@ -16,25 +16,26 @@ use crate::tags::overrides::Layers;
 use crate::tags::parse::{NAME, Tags};
 use crate::util::member_names::parse_name;
 
-/// Environment variable with a fallback name for the agent. It is not a flag because earlier
-/// versions, run from the same service unit, would reject an unknown flag.
+/// Environment variable that names the agent if neither `--name` nor a `name` tag does. It is not a
+/// flag because earlier versions, run from the same service unit, would reject an unknown flag.
 pub(crate) const DEFAULT_NAME_VAR: &str = "FOCA_DEFAULT_NAME";
 
-/// How long a user event is held back for earlier ones, which gossip can reorder. Handlers then get
-/// `deploy v2` before `deploy v3`.
+/// Maximum time for which a user event is held back to wait for earlier events, because gossip can
+/// reorder them. This lets handlers receive `deploy v2` before `deploy v3`.
 const EVENTS_WAIT: Duration = Duration::from_millis(500);
 
 /// The identity, tags and state that an agent starts with.
 pub(crate) struct Startup {
-    /// The cluster and agent name that the state file belongs to. The name is `None` if it comes
-    /// from the `name` tag, which a reload can change.
+    /// The cluster name and agent name that identify the state file's owner. The agent name is
+    /// `None` if it comes from the `name` tag, which a reload can change.
     pub(crate) owner: Owner,
     pub(crate) state: State,
     pub(crate) layers: Layers,
 }
 
 impl Startup {
-    /// Loads the state file and layers its tag overrides over the configured `tags`.
+    /// Loads the state file, and applies the tag overrides saved in it on top of the configured
+    /// `tags`.
     pub(crate) fn load(
         options: &AgentOptions,
         tags: Tags,
@@ -64,7 +65,8 @@ impl Startup {
         })
     }
 
-    /// Returns the configuration of a node that advertises `addr`, without seeds and secret.
+    /// Returns the configuration of a node that advertises `addr`. The caller adds the seeds and
+    /// the secret.
     pub(crate) fn node_config(
         &self,
         options: &AgentOptions,
@@ -90,7 +92,8 @@ impl Startup {
     }
 }
 
-/// Returns the name from `--name`, or `default` if no `name` tag provides one either.
+/// Returns the name given with `--name`. Without that option, returns `None` if there is a `name`
+/// tag, and `default` otherwise.
 fn fixed_name(
     option: Option<&String>,
     tags: &Tags,

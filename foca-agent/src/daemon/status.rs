@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// Name of the built-in query that every agent responds to with its [`Status`].
 pub(crate) const STATUS: &str = "_status";
 
-/// Maximum number of unresponsive peers in a response.
+/// Maximum number of unresponsive peers that a status response lists.
 const SILENT_MAX: usize = 32;
 
 /// The response to a [`STATUS`] query. Other versions may add or omit fields.
@@ -22,13 +22,14 @@ pub(crate) struct Status {
     pub(crate) members: usize,
     /// Number of times the process stalled.
     pub(crate) stalls: u64,
-    /// Peers that failed this agent's probes, most recent first.
+    /// Peers that did not respond to this agent's probes, most recent failure first.
     pub(crate) silent: Vec<UnresponsivePeer>,
     /// The agent's transport and protocol settings. Absent in responses from 0.1.0 agents.
     pub(crate) tuning: Option<ActiveTuning>,
 }
 
-/// The settings in effect that should be the same on all members. Times are in seconds.
+/// An agent's effective transport and protocol settings, which should be the same on all members.
+/// Times are in seconds.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct ActiveTuning {
@@ -64,18 +65,19 @@ impl ActiveTuning {
     }
 }
 
-/// A peer that failed an agent's probes.
+/// A peer that did not respond to some of an agent's probes.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(from = "WirePeer", into = "WirePeer")]
 pub(crate) struct UnresponsivePeer {
     pub(crate) addr: SocketAddr,
     /// Number of failed probes.
     pub(crate) times: u64,
-    /// Seconds since the last failed probe.
+    /// Seconds since the most recent failed probe.
     pub(crate) ago: u64,
 }
 
-/// The encoding of [`UnresponsivePeer`]: an array, so that more of them fit in a response.
+/// The JSON encoding of [`UnresponsivePeer`]. It is an array rather than an object, so that more
+/// peers fit in a response.
 type WirePeer = (SocketAddr, u64, u64);
 
 impl From<WirePeer> for UnresponsivePeer {
@@ -112,7 +114,8 @@ impl Status {
         }
     }
 
-    /// Serializes the status, dropping the oldest unresponsive peers until it fits in a response.
+    /// Serializes the status as JSON. If it is too large for a response, omits unresponsive peers
+    /// until it fits, starting with the oldest failure.
     pub(crate) fn into_json(mut self) -> Vec<u8> {
         loop {
             // Serializing numbers and strings cannot fail.
@@ -124,8 +127,8 @@ impl Status {
     }
 }
 
-/// Merges entries with the same address, and keeps the first [`SILENT_MAX`]. Input and output are
-/// ordered most recent first.
+/// Merges the probe failures of peers with the same address, and returns at most [`SILENT_MAX`]
+/// peers. Both the input and the result list the most recent failure first.
 fn merge_by_addr(peers: impl Iterator<Item = UnresponsivePeer>) -> Vec<UnresponsivePeer> {
     let mut silent: Vec<UnresponsivePeer> = Vec::new();
     for peer in peers {

@@ -21,7 +21,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Messages for the service manager, delivered in order.
 struct Outbox {
     socket: socket::Manager,
-    /// Messages not yet sent to systemd, at most one per variable such as `STATUS`.
+    /// Messages not yet sent to systemd. For each variable, such as `STATUS`, only the newest
+    /// message is kept.
     unsent: Mutex<VecDeque<String>>,
     blocked: tokio::sync::Notify,
 }
@@ -39,7 +40,8 @@ impl Outbox {
         self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends a message, or queues it in place of an older one that sets the same variable.
+    /// Sends a message to systemd, or queues it if the socket is full. It replaces any queued
+    /// message that sets the same variable.
     fn send(&self, message: &str) {
         let variable = message.split('=').next();
         self.unsent()
@@ -61,8 +63,8 @@ impl Outbox {
         }
     }
 
-    /// Resends messages that systemd's socket had no room for. That happens at boot, and systemd
-    /// would kill the agent if `READY=1` were lost.
+    /// Keeps retrying the messages for which systemd's socket had no room. The socket can be full
+    /// at boot, and systemd would kill the agent if `READY=1` were lost.
     async fn retry(&self) {
         loop {
             self.blocked.notified().await;
@@ -72,7 +74,8 @@ impl Outbox {
     }
 }
 
-/// A client of the service manager's notification socket. Does nothing if there is none.
+/// A client of the service manager's notification socket. Without such a socket, its methods do
+/// nothing.
 #[derive(Clone)]
 pub(crate) struct Notifier(Option<Arc<Outbox>>);
 
@@ -90,7 +93,8 @@ impl Notifier {
         }
     }
 
-    /// Sends readiness, membership status and watchdog pings for as long as it is polled.
+    /// Sends systemd the readiness notification, membership status updates and watchdog pings,
+    /// until the future is dropped.
     pub(crate) async fn run(self, handle: Handle) {
         if let Some(outbox) = &self.0 {
             join!(
@@ -184,7 +188,8 @@ mod socket {
     }
 
     impl Manager {
-        /// Creates a socket that sends to `address`: a path, or `@` and an abstract name.
+        /// Creates a socket that sends to `address`, which is either a path or `@` followed by an
+        /// abstract socket name.
         pub(crate) fn new(address: &OsStr) -> Option<Self> {
             let addr = match address.as_bytes() {
                 [b'@', name @ ..] => SocketAddr::from_abstract_name(name),

@@ -1,4 +1,5 @@
-//! Spawning of boxed tasks, which avoids instantiating tokio's task machinery per future type.
+//! Task spawning. Futures are boxed, so that tokio's task code is compiled once instead of once per
+//! future type.
 
 use std::pin::Pin;
 
