@@ -11,16 +11,16 @@ use crate::handlers::runner::Runner;
 use crate::handlers::serf_format::line;
 use crate::handlers::spec::{Handler, LEAVE, MEMBER_EVENTS};
 
-/// Minimum interval between two batches of handler runs, to be multiplied by the cluster size.
-/// Changes are more frequent in a large cluster, and starting a process for each would keep a core
-/// busy.
+/// Time per cluster member that is added to the minimum interval between batches of handler runs.
+/// The interval grows with the cluster because changes become more frequent, and starting a process
+/// for each change would keep a core busy.
 const BATCH_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(25);
 
 /// Threshold below which the interval between batches of handler runs is treated as zero.
 const BATCH_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
-/// Upper limit of the interval between batches, so that the handler for this agent's own leave runs
-/// before shutdown gives up on it.
+/// Upper limit of the interval between batches of handler runs. It lets the handler for this
+/// agent's own leave run before shutdown stops waiting for it.
 const BATCH_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
 /// Time between two checks for mistyped filters, as a multiple of the interval between batches of
@@ -29,7 +29,7 @@ const BATCHES_PER_FILTER_CHECK: u32 = 40;
 
 /// Runs the handler for each membership update, up to and including this agent's own leave.
 ///
-/// Members with the same event in one update are batched into one run.
+/// If several members have the same event in one update, the handler runs once for all of them.
 pub(crate) async fn run(runner: &Runner) {
     tokio::select! {
         biased;
@@ -38,7 +38,8 @@ pub(crate) async fn run(runner: &Runner) {
     }
 }
 
-/// Warns once about a filter that looks mistyped. Never returns.
+/// Checks the handler's filters as the membership changes, and logs one warning if a filter looks
+/// mistyped. Never returns.
 async fn check_filters(runner: &Runner) {
     let mut updates = runner.handle.watch();
     // Updates coalesce during the pause, so the last one is always checked.
@@ -80,7 +81,7 @@ async fn run_batches(runner: &Runner) {
     }
 }
 
-/// Waits for the next update, and holds it back until `earliest`.
+/// Returns the next membership update, but not before the instant `earliest`.
 async fn next_batch(
     updates: &mut Updates,
     earliest: Instant,
@@ -96,8 +97,8 @@ async fn next_batch(
     updates.next().await
 }
 
-/// Returns the minimum interval between batches in a cluster of this size, or zero if running a
-/// command takes about as long anyway.
+/// Returns the minimum interval between batches of handler runs in a cluster of this size. Returns
+/// zero if the interval would be no longer than starting a command takes anyway.
 fn batch_interval(members: usize) -> Duration {
     let members = u32::try_from(members).unwrap_or(u32::MAX);
     match BATCH_INTERVAL_PER_MEMBER * members {

@@ -15,14 +15,16 @@ use crate::util::member_names::few;
 /// How long the member list must be unchanged before the command runs.
 const DEBOUNCE: Duration = Duration::from_secs(1);
 
-/// Maximum time for which a stream of membership changes can postpone the handler.
+/// Maximum time for which the `members` handler is postponed while the member list keeps changing.
 const DEBOUNCE_MAX: Duration = Duration::from_secs(10);
 
-/// Initial backoff after a failed run. It doubles with each consecutive failure.
+/// Delay before the first retry of a failed `members` handler. It doubles with each consecutive
+/// failure.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(300);
 
-/// How long to wait, after first contact with a seed, for a peer to confirm the same member list.
+/// How long the handler's first run waits, once a seed has responded, for a peer to confirm that it
+/// has the same member list.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the command with the member list at startup and after each change, retrying failed runs
@@ -71,7 +73,8 @@ pub(crate) async fn run(runner: &Runner) {
     }
 }
 
-/// Returns the delay before the next retry, or `Duration::MAX` if the last run succeeded.
+/// Returns the delay before the handler is retried after this many consecutive failures. Returns
+/// `Duration::MAX`, meaning no retry, if there were none.
 fn backoff(failures: u32) -> Duration {
     match failures.checked_sub(1) {
         None => Duration::MAX,
@@ -79,8 +82,8 @@ fn backoff(failures: u32) -> Duration {
     }
 }
 
-/// Waits for the list to change and then to settle, for at most `debounce_max` after the first
-/// change. Returns `None` once this agent has left.
+/// Waits until the member list changes, and then until it stops changing or `debounce_max` has
+/// passed. Returns `None` once this agent has left the cluster.
 async fn debounced_change(
     handler: &Handler,
     updates: &mut Updates,
@@ -95,7 +98,8 @@ async fn debounced_change(
     Some(())
 }
 
-/// Waits for an update that affects the handler's list. Returns `None` once this agent has left.
+/// Waits for a membership update that affects the members that the handler's filters select.
+/// Returns `None` once this agent has left the cluster.
 async fn next_change(handler: &Handler, updates: &mut Updates) -> Option<()> {
     loop {
         let update = updates.next().await?;
@@ -131,8 +135,8 @@ mod tests {
         assert_eq!(backoff(0), Duration::MAX, "only after a change");
     }
 
-    /// Checks that an isolated agent withholds the member list. The unresponsive seed also stands
-    /// for a seed with a different secret.
+    /// Checks that an isolated agent does not pass the member list to its handler. A seed with a
+    /// different secret would behave like the unresponsive seed used here.
     #[tokio::test]
     async fn isolated_agent_withholds_the_list() {
         let unresponsive = UdpSocket::bind("127.0.0.1:0").expect("a free port");

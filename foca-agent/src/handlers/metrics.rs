@@ -33,13 +33,14 @@ pub(crate) struct HandlerInfo {
     /// The handler's position in the configuration, starting at 1.
     number: usize,
     on: String,
-    /// The command line. Only the control socket exposes it, because it may contain credentials.
+    /// The handler's command line. Only the control socket exposes it, because it may contain
+    /// passwords or tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
     run: Option<String>,
     runs: u64,
     failed: u64,
     dropped: u64,
-    /// When the last run finished, in seconds since the Unix epoch.
+    /// When the handler's most recent run finished, in seconds since the Unix epoch.
     last: Option<f64>,
     code: Option<i32>,
 }
@@ -49,7 +50,7 @@ impl Counters {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records a run or a dropped event, and returns the new count for `outcome`.
+    /// Records a handler run or a dropped event, and returns how often `outcome` has now occurred.
     pub(crate) fn add(&self, outcome: Outcome, time: Duration, code: Option<i32>) -> u64 {
         let mut inner = self.lock();
         let totals = &mut inner.runs[outcome as usize];

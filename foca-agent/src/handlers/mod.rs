@@ -45,8 +45,8 @@ struct Info {
 impl Handlers {
     /// Spawns independent tasks for each configured handler.
     ///
-    /// Tasks that handle `member-leave` go into `leave_handlers`, so that they can finish after
-    /// this agent's own leave.
+    /// Tasks that handle `member-leave` go into `leave_handlers`, so that shutdown can wait for
+    /// them to handle this agent's own leave.
     pub(crate) fn spawn(
         context: &Context,
         socket: Option<&Path>,
@@ -87,8 +87,9 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Adds the tuning and the counters of handlers and files to the HTTP API. Only the control
-    /// socket shows the handlers' commands.
+    /// Returns two copies of the HTTP API that also report the protocol settings, the handler
+    /// counters and the number of delayed file writes. Only the copy for the control socket shows
+    /// the handlers' command lines.
     pub(crate) fn extend_services(
         &self,
         service: &StatusService,

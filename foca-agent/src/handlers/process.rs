@@ -19,7 +19,7 @@ use tracing::warn;
 
 use crate::handlers::reaper::awaited;
 
-/// Time between SIGTERM and SIGKILL.
+/// Time that a timed-out command gets to exit after SIGTERM, before it is sent SIGKILL.
 const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// How often to check whether a terminated process group has exited.
@@ -29,16 +29,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// open indefinitely.
 const OUTPUT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
-/// The number of trailing stderr bytes that are kept.
+/// Maximum number of bytes kept from the end of a command's stderr.
 const STDERR_BYTES_MAX: usize = 1_024;
 
 /// The exit status and captured output of a command.
 #[derive(Debug)]
 pub(crate) struct RunOutput {
     pub(crate) outcome: Outcome,
-    /// The exit code, or 128 plus the signal number as in a shell.
+    /// The exit code or, if a signal killed the command, 128 plus the signal number, as in a shell.
     pub(crate) code: i32,
-    /// The start of stdout, if it was piped.
+    /// The first bytes of stdout, or nothing if stdout was not captured.
     pub(crate) stdout: Vec<u8>,
     /// The last [`STDERR_BYTES_MAX`] bytes of stderr.
     pub(crate) stderr: Vec<u8>,
@@ -69,9 +69,10 @@ impl Outcome {
     }
 }
 
-/// Runs `command` with `input` on stdin.
+/// Runs `command` with `input` on stdin, and returns its exit status and output.
 ///
-/// Its whole process group is terminated if it exceeds `time_limit` or if the future is dropped.
+/// The command's whole process group is terminated if it runs longer than `time_limit`, or if the
+/// future is dropped.
 pub(crate) async fn run(command: Command, input: Body, time_limit: Duration) -> RunOutput {
     try_run(command, input, time_limit)
         .await
@@ -139,12 +140,12 @@ async fn try_run(mut command: Command, input: Body, time_limit: Duration) -> io:
     })
 }
 
-/// Discards what background jobs still write to `pipe`, because closing it would kill them with
-/// SIGPIPE.
+/// Spawns `cat` to discard whatever a handler's background jobs still write to `pipe`, because
+/// closing the pipe would kill them with SIGPIPE.
 ///
-/// The reader is a process rather than a task, so that jobs survive a restart of the agent and cost
-/// it neither file descriptors nor CPU. It exits when the last writer closes the pipe, and tokio
-/// reaps it.
+/// The reader is a process rather than a task, so that the jobs survive a restart of the agent and
+/// cost the agent neither file descriptors nor CPU. `cat` exits when the last writer closes the
+/// pipe, and tokio reaps it.
 fn spawn_drain(pipe: Stdio) -> io::Result<()> {
     let mut cat = Command::new("cat");
     cat
@@ -165,7 +166,8 @@ fn exit_code(status: ExitStatus) -> i32 {
     status.code().unwrap_or_else(signal)
 }
 
-/// The process group of a command. Dropping it while the leader runs sends SIGTERM to the group.
+/// The process group of a command. Dropping this value while the command's own process still runs
+/// sends SIGTERM to the whole group.
 struct Group {
     leader: Child,
     id: Pid,
@@ -182,7 +184,8 @@ impl Group {
         Ok(Self { leader, id })
     }
 
-    /// Sends `signal` to the group, or only probes it if `None`. Returns whether the group exists.
+    /// Sends `signal` to the process group, and returns whether the group exists. With `None`, only
+    /// checks for its existence.
     fn signal(&self, signal: Option<Signal>) -> bool {
         killpg(self.id, signal).is_ok()
     }
@@ -227,7 +230,8 @@ async fn write_stdin(stdin: Option<ChildStdin>, input: Body) {
     }
 }
 
-/// Drains `stream`, keeping one byte more than fits in a response so that overflow is detectable.
+/// Reads `stream` to its end, and stores its first bytes in `kept`. It keeps one byte more than
+/// fits in a query response, so that the caller can detect oversized output.
 async fn read_head(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut stream) = stream else {
         return;

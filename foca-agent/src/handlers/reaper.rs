@@ -1,22 +1,26 @@
 //! Reaping of orphaned processes.
 //!
-//! As PID 1 of a container the agent inherits every process whose parent has exited. Unreaped, they
-//! stay as zombies, and keep the process group of a timed-out handler alive.
+//! As PID 1 of a container, the agent inherits every process whose parent has exited. Unless the
+//! agent reaps these processes, they remain as zombies, which keep the process group of a timed-out
+//! handler alive.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use nix::unistd::Pid;
 
-/// Locks the set of children whose exit status a handler awaits. Tokio reaps those.
+/// Locks and returns the PIDs of the running handler commands. Tokio reaps these processes, so the
+/// orphan reaper must skip them.
 pub(crate) fn awaited() -> MutexGuard<'static, BTreeSet<Pid>> {
     static AWAITED: Mutex<BTreeSet<Pid>> = Mutex::new(BTreeSet::new());
     AWAITED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Reaps every child that is not [`awaited`]. Never returns unless `SIGCHLD` cannot be caught.
+/// Reaps every child process that is not in [`awaited`]. Runs forever, unless the `SIGCHLD` handler
+/// cannot be installed.
 ///
-/// Only the binary may run this, because it would steal the children of an embedding application.
+/// Only the `foca-agent` binary may call this. In an application that embeds the agent, it would
+/// also reap the application's own children.
 #[cfg(target_os = "linux")]
 pub(crate) async fn reap_orphans() {
     use std::time::Duration;

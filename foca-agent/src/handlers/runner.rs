@@ -41,7 +41,7 @@ const NOT_INHERITED: [&str; 18] = [
     "WATCHDOG_USEC",
 ];
 
-/// The number of queries that one handler processes concurrently.
+/// Maximum number of queries that one handler processes concurrently.
 const CONCURRENT_QUERIES_MAX: usize = 8;
 
 /// A handler and its runtime state.
@@ -49,13 +49,14 @@ pub(crate) struct Runner {
     pub(crate) handler: Handler,
     pub(crate) handle: Handle,
     pub(crate) counters: Counters,
-    /// Limits concurrent query runs to [`CONCURRENT_QUERIES_MAX`].
+    /// Semaphore that limits the handler to [`CONCURRENT_QUERIES_MAX`] concurrent queries.
     pub(crate) query_slots: Semaphore,
-    /// Serializes all runs other than queries.
+    /// Semaphore that lets the command run for only one event at a time. Queries do not use it.
     serial: Semaphore,
     /// The path of the control socket, passed to commands as `FOCA_AGENT`.
     socket: Option<PathBuf>,
-    /// The last known entry of the local member, which the view no longer has after a leave.
+    /// The local member's most recently recorded name and tags. Handlers still need them after a
+    /// leave, when the view no longer lists this member.
     me: Mutex<Option<MemberView>>,
 }
 
@@ -79,12 +80,14 @@ impl Runner {
         self.handler.filters.is_empty() || sender.is_some_and(|member| self.handler.accepts(member))
     }
 
-    /// Records the local member's entry for the environment of later runs.
+    /// Saves the local member's name and tags, from which the environment variables of later runs
+    /// are set.
     pub(crate) fn set_me(&self, me: &MemberView) {
         *self.me.lock().unwrap_or_else(PoisonError::into_inner) = Some(me.clone());
     }
 
-    /// Counts an event dropped because the queue was full. Logs a warning for the first one.
+    /// Counts an event that was dropped because the handler's queue was full. Logs a warning the
+    /// first time.
     pub(crate) fn drop_event(&self) {
         let dropped = self.counters.add(Outcome::Dropped, Duration::ZERO, None);
         if dropped == 1 {
@@ -101,7 +104,8 @@ impl Runner {
         output.outcome == Outcome::Succeeded
     }
 
-    /// Runs the command without waiting for other runs, and captures its stdout.
+    /// Runs the command for a query, without waiting for other runs. Returns its exit status and
+    /// output, including stdout.
     pub(crate) async fn run_query(&self, variables: &[(&str, &str)], input: Body) -> RunOutput {
         self.execute(variables, input, Stdio::piped()).await
     }
@@ -155,10 +159,10 @@ impl Runner {
     }
 }
 
-/// Returns the socket path to pass to handlers.
+/// Returns the control socket's path in the form that is passed to handlers.
 ///
-/// The path is made absolute because a handler may change directory, unless that would make it too
-/// long to connect to.
+/// The path is made absolute, because a handler may change directory. It stays relative if the
+/// absolute path would be too long for a Unix socket.
 fn socket_for_handlers(path: &Path) -> PathBuf {
     std::path::absolute(path)
         .ok()

@@ -16,17 +16,18 @@ pub(crate) fn line(member: &MemberView) -> String {
     format!("{name}\t{ip}\t{role}\t{}\n", column(&tags.join(",")))
 }
 
-/// Formats `KEY=VALUE` so that no part of it reads as another tag.
+/// Formats a tag as `KEY=VALUE`, escaped so that no part of it can be mistaken for another tag in a
+/// comma-separated list.
 ///
-/// A comma in a value is escaped only if a `=` follows it, so that lists such as `ports=80,443`
-/// look as they do in serf.
+/// A comma in a value is escaped only if a `=` comes later in that value, so that lists such as
+/// `ports=80,443` look as they do in serf.
 fn tag(key: &str, value: &str) -> String {
     let key = key.replace(',', r"\x2c").replace('=', r"\x3d");
     let (ambiguous, rest) = value.split_at(value.rfind('=').unwrap_or(0));
     format!("{key}={}{rest}", ambiguous.replace(',', r"\x2c"))
 }
 
-/// Escapes tabs and line breaks as serf does, and sanitises the rest.
+/// Escapes tabs and line breaks as serf does, and replaces other control characters.
 fn column(text: &str) -> String {
     sanitize(&text.replace('\t', r"\t").replace('\n', r"\n"))
 }

@@ -12,7 +12,7 @@ use crate::control::filter_check::{Finding, check_handler_filters};
 use crate::daemon::internal_queries::RESERVED_PREFIX;
 use crate::util::time::parse_time;
 
-/// Matches all events, as in serf.
+/// The event pattern that matches all events, as in serf.
 const ALL: &str = "*";
 
 /// The event whose handler receives the full member list instead of individual changes.
@@ -20,8 +20,8 @@ pub(crate) const MEMBERS: &str = "members";
 
 pub(crate) const LEAVE: &str = "member-leave";
 
-/// The member events of serf. Those of one update run in this order, so an address is released
-/// before it is reused.
+/// The names of serf's member events. The events of one membership update are handled in this
+/// order, so that a handler sees an address released before it is reused.
 pub(crate) const MEMBER_EVENTS: [&str; 5] = [
     LEAVE,
     "member-failed",
@@ -30,14 +30,14 @@ pub(crate) const MEMBER_EVENTS: [&str; 5] = [
     "member-update",
 ];
 
-/// Matches every user event. `user:NAME` matches those with one name.
+/// The event pattern that matches every user event. `user:NAME` matches only those called NAME.
 pub(crate) const USER: &str = "user";
 
-/// Matches every query, and the command's stdout is the response. `query:NAME` matches those with
-/// one name.
+/// The event pattern that matches every query. `query:NAME` matches only those called NAME. The
+/// handler's stdout becomes the response.
 pub(crate) const QUERY: &str = "query";
 
-/// The timeout of a command whose handler sets none.
+/// Timeout of a handler's command, unless the handler specifies its own.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A shell command and the events that trigger it.
@@ -50,7 +50,8 @@ pub(crate) struct Handler {
     pub(crate) time_limit: Duration,
 }
 
-/// The table form of a handler, which also allows filters and a timeout.
+/// A handler written as a `[[handler]]` table. Unlike `EVENTS=COMMAND`, this form allows filters
+/// and a timeout.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Table {
@@ -135,9 +136,11 @@ impl Handler {
         Filter::all_match(&self.filters, member)
     }
 
-    /// Logs a warning if a filter looks misspelt, and returns whether it did.
+    /// Logs a warning if one of the handler's filters looks misspelt, and returns whether a warning
+    /// was logged.
     ///
-    /// The handler keeps running, because the tags of one peer must not be able to disable it.
+    /// The handler stays enabled, because otherwise a single peer could disable it through its
+    /// tags.
     pub(crate) fn warn_about_filters(&self, view: &View) -> bool {
         if self.filters.is_empty() {
             return false;
@@ -168,7 +171,8 @@ impl Handler {
         named.any(|pair| pair == (event, name))
     }
 
-    /// Narrows `*` to the member events, for an agent that does not authenticate its peers.
+    /// Replaces a subscription to all events (`*`) with one to member events only, and logs a
+    /// warning. This is for agents that do not authenticate their peers.
     pub(crate) fn restrict_to_member_events(mut self) -> Self {
         if self.on.iter().any(|event| event == ALL) {
             warn!(
@@ -190,8 +194,8 @@ impl Handler {
 
 /// Returns whether `name` is valid for an event or a query.
 ///
-/// Peers choose names and scripts build paths and commands from them, so `/`, whitespace and shell
-/// syntax are rejected.
+/// `/`, whitespace and shell syntax are rejected, because the names come from peers, and handler
+/// scripts build paths and commands from them.
 pub(crate) fn is_valid_name(name: &str) -> bool {
     let is_allowed = |char: char| char.is_ascii_alphanumeric() || "._-:".contains(char);
     (1..=QUERY_NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)

@@ -1,4 +1,4 @@
-//! The stderr of a failed query handler, which follows its stdout in the response.
+//! Encoding of a failed query handler's stderr, which is appended to its stdout in the response.
 
 use std::time::Duration;
 
@@ -14,12 +14,13 @@ const SEPARATOR: &str = "\n--- stderr ---\n";
 /// Number of bytes reserved for stderr in a response whose stdout has to be truncated anyway.
 pub(crate) const STDERR_BYTES_RESERVED: usize = 256;
 
-/// Longest wait for the status of a query's sender.
+/// Timeout of the status query that finds out whether a query's sender can separate stderr from
+/// stdout.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks the `sender` of a query whether it can separate stderr from stdout in a response. Version
-/// 0.1.0 agents and other applications would treat both as stdout. Waits at most half of
-/// `remaining`, the time left to respond.
+/// Returns whether the `sender` of a query can separate stderr from stdout in a response. Version
+/// 0.1.0 agents and other applications would treat both as stdout. Finding out takes a status
+/// query, which may use up to half of `remaining`, the time left to respond.
 pub(crate) async fn accepts_stderr(handle: &Handle, sender: &NodeId, remaining: Duration) -> bool {
     let timeout = STATUS_TIMEOUT.min(remaining / 2);
     let response = handle.query(sender, STATUS, b"", timeout).await;
@@ -30,7 +31,8 @@ pub(crate) async fn accepts_stderr(handle: &Handle, sender: &NodeId, remaining: 
     status.is_some_and(|status| status.tuning.is_some())
 }
 
-/// Appends as much of the end of `stderr` as fits in a response.
+/// Appends a separator and `stderr` to `response`. If `stderr` does not fit in a response, only its
+/// end is kept.
 pub(crate) fn append_stderr(mut response: Vec<u8>, stderr: &[u8]) -> Vec<u8> {
     let room = RESPONSE_BYTES_MAX.saturating_sub(response.len() + SEPARATOR.len());
     let stderr = sanitize_lines(&String::from_utf8_lossy(stderr));

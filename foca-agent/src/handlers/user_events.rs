@@ -14,10 +14,11 @@ use crate::handlers::runner::Runner;
 use crate::handlers::spec::{QUERY, USER, is_user_name};
 use crate::handlers::stderr::{STDERR_BYTES_RESERVED, accepts_stderr, append_stderr};
 
-/// Capacity of each handler's user event queue. Further events are dropped.
+/// Capacity of each handler's queue of user events. Events that arrive while it is full are
+/// dropped.
 pub(crate) const QUEUE_CAPACITY: usize = 64;
 
-/// Appended to a truncated response.
+/// Notice appended to a query response that had to be truncated.
 const TRUNCATION_NOTICE: &str = "\n(response truncated to 1,024 bytes)";
 
 /// A handler and the queue of its user events.
@@ -70,7 +71,8 @@ pub(crate) async fn run(runner: &Runner, mut events: mpsc::Receiver<QueuedEvent>
 /// Passes a query to the first handler that subscribes to its name, or else to the first that
 /// subscribes to all queries.
 ///
-/// If there is none, the query is dropped, which tells the sender that it is unhandled.
+/// If there is no such handler, the query is dropped, which notifies its sender that it was not
+/// handled.
 pub(crate) fn dispatch_query(handlers: &[RunningHandler], query: Query) {
     if !is_user_name(&query.name) {
         return;
@@ -131,7 +133,8 @@ async fn respond(runner: &Runner, mut query: Query, deadline: Instant) {
     }
 }
 
-/// Appends a missing final newline, because the shell's `read` fails on an unterminated line.
+/// Returns the payload as input for a handler, adding a final newline if it lacks one, because the
+/// shell's `read` fails on an unterminated line.
 fn payload(mut payload: Vec<u8>) -> Body {
     if payload.last().is_some_and(|last| *last != b'\n') {
         payload.push(b'\n');
