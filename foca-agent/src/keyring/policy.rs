@@ -14,7 +14,8 @@ use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::{Failure, RunOptions};
 
-/// Returns the tag for a cluster name, or the default tag for an unnamed cluster.
+/// Returns the tag that identifies the named cluster in datagrams, or the default tag for an
+/// unnamed cluster.
 pub(crate) fn cluster_tag(name: Option<&str>) -> ClusterTag {
     name.map_or(ClusterTag::DEFAULT, ClusterTag::from_name)
 }
@@ -113,7 +114,8 @@ impl EncryptionPolicy {
         }
     }
 
-    /// Logs the encryption state of a started node. Returns a [`Rotation`] if it has a secret.
+    /// Logs whether and how a started node encrypts its traffic. Returns the node's [`Rotation`],
+    /// or `None` if it has no secret.
     pub(crate) fn start(
         self,
         options: &RunOptions,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// handler for it.
 pub(crate) const KEYS: &str = "_keys";
 
-/// Stands in for the key ID of unencrypted traffic.
+/// The word that key reports use in place of a key ID for unencrypted traffic.
 pub(crate) const PLAINTEXT: &str = "plaintext";
 
 /// The response to a [`KEYS`] query.
@@ -17,12 +17,13 @@ pub(crate) const PLAINTEXT: &str = "plaintext";
 pub(crate) struct Keys {
     pub(crate) accepts: Vec<String>,
     pub(crate) sends: String,
-    /// The key that a reload most recently added, or else made the sending key. It tells step 1 of
-    /// a rotation (new key accepted) from step 2 (new key used for sending).
+    /// ID of the key that a reload most recently added or, if none was added, made the sending key.
+    /// It distinguishes step 1 of a rotation (new key accepted) from step 2 (new key used for
+    /// sending).
     pub(crate) newest: Option<String>,
 }
 
-/// Builds [`Keys`] responses. Clones share their state.
+/// A builder of [`Keys`] responses, which remembers the newest key. Clones share that state.
 #[derive(Clone, Default)]
 pub(crate) struct KeyReporter {
     sends_plaintext: bool,

@@ -1,4 +1,5 @@
-//! Key rotation: reloading the secret, and reporting traffic under secondary keys or in plaintext.
+//! Key rotation: reloading the secret, and logging received datagrams that are unencrypted or use a
+//! secondary key.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,13 +14,15 @@ use crate::cli::args::Allowed;
 use crate::keyring::report::KeyReporter;
 use crate::keyring::source::Source;
 
-/// Interval between reports of key usage.
+/// Interval between log lines about datagrams that were unencrypted or used a secondary key.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Number of report intervals between warnings that plaintext is allowed.
+/// Interval between repeated warnings that plaintext is allowed, as a multiple of
+/// `REPORT_INTERVAL`.
 const REPORTS_PER_WARNING: u32 = 60;
 
-/// The secret source of a running node.
+/// The state needed to reload the secret of a running node, including where the secret is read
+/// from.
 pub(crate) struct Rotation {
     pub(crate) handle: Handle,
     pub(crate) source: Source,
@@ -29,13 +32,13 @@ pub(crate) struct Rotation {
 }
 
 impl Rotation {
-    /// Returns a task that periodically logs the traffic received under secondary keys or in
-    /// plaintext.
+    /// Returns a future that periodically logs how many received datagrams used each secondary key,
+    /// and how many were unencrypted.
     pub(crate) fn watch(&self) -> impl Future<Output = ()> + Send + use<> {
         watch(self.handle.clone(), self.allowed_plaintext)
     }
 
-    /// Reads the secret from `source`, without using it yet.
+    /// Reads and returns the secret from `source`. The node keeps using its current keys.
     pub(crate) async fn read(&self, source: Source) -> Result<Secret, Failure> {
         let cluster = self.cluster;
         // Key derivation is slow and must not block the thread that drives the node.
@@ -44,7 +47,8 @@ impl Rotation {
             .map_err(|error| Failure::Running(error.to_string()))?
     }
 
-    /// Switches to a secret read from `source`, and describes the keys. A failure changes nothing.
+    /// Makes the node use `secret`, which was read from `source`. Returns a log message that lists
+    /// the keys now in use. On failure, the node keeps its current keys.
     pub(crate) fn apply(&mut self, source: Source, secret: Secret) -> Result<String, Failure> {
         let old_keys = self.handle.keys();
         let before = self.describe();
@@ -59,7 +63,7 @@ impl Rotation {
         })
     }
 
-    /// Describes the keys in use and their source, for the log.
+    /// Returns a log message that lists the IDs of the keys in use and where they were read from.
     pub(crate) fn describe(&self) -> String {
         let keys = self.handle.keys().into_iter().filter_map(|key| key.id);
         let mut keys: Vec<String> = keys.map(|id| id.to_string()).collect();
@@ -93,10 +97,11 @@ async fn watch(handle: Handle, allowed_plaintext: Option<Allowed>) {
     }
 }
 
-/// Returns a log line for each secondary key, and for plaintext, that was used since the last call.
+/// Returns one log line for each secondary key with which datagrams were received since the
+/// previous call, and one more if any were received in plaintext.
 ///
-/// `totals` has the cumulative datagram counts, primary key first. `previous` holds those of the
-/// last call and is updated.
+/// `totals` has the cumulative datagram count of each key, primary key first. `previous` holds the
+/// counts from the previous call, and is updated.
 fn usage_lines(
     totals: impl Iterator<Item = (Option<KeyId>, u64)>,
     previous: &mut BTreeMap<Option<KeyId>, u64>,

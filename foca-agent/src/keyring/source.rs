@@ -15,7 +15,7 @@ use crate::util::stdout::put;
 /// Environment variable that holds the secret.
 const VARIABLE: &str = "FOCA_SECRET";
 
-/// The name of the systemd credential.
+/// Name of the systemd credential that holds the secret.
 const CREDENTIAL: &str = "foca-secret";
 
 /// A location from which the secret is read.
@@ -29,8 +29,8 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// Returns the first available source: `file`, the environment variable, the systemd
-    /// credential.
+    /// Returns where to read the secret from: `file` if given, else the `FOCA_SECRET` environment
+    /// variable, else the systemd credential. Returns `None` if none of them is present.
     pub(crate) fn find(file: Option<&Path>) -> Option<Self> {
         let credential = || {
             let directory = std::env::var_os("CREDENTIALS_DIRECTORY")?;
@@ -45,7 +45,7 @@ impl Source {
             .or_else(credential)
     }
 
-    /// Returns the log note for a reload that found the same secret.
+    /// Returns the remark to log when a reload finds the secret unchanged.
     pub(crate) const fn unchanged_note(&self) -> &'static str {
         match self {
             Self::File(_) => "as before",
@@ -128,8 +128,8 @@ fn create_private(path: &Path) -> io::Result<File> {
 #[cfg(windows)]
 fn create_private(path: &Path) -> io::Result<File> {
     use std::os::windows::fs::OpenOptionsExt as _;
-    /// Grants of full access to the file's owner, the system and administrators. They are given by
-    /// SID, because account names are localised.
+    /// `icacls` arguments that grant full access to the file's owner, the system and
+    /// administrators. The accounts are identified by SID, because their names are localised.
     const GRANTS: [&str; 3] = ["*S-1-3-4:F", "*S-1-5-18:F", "*S-1-5-32-544:F"];
 
     // Without sharing, no process can open the file while it has the inherited permissions.
@@ -139,7 +139,7 @@ fn create_private(path: &Path) -> io::Result<File> {
         .create_new(true)
         .share_mode(0)
         .open(path)?;
-    // The Windows API would need unsafe code.
+    // Run `icacls`, because the Windows API would need unsafe code.
     let icacls = std::process::Command::new("icacls")
         .arg(path)
         .args(["/inheritance:r", "/grant:r"])
