@@ -14,11 +14,12 @@ pub(crate) struct AtomicFile {
     path: PathBuf,
     #[cfg_attr(not(unix), expect(dead_code, reason = "there is no mode"))]
     is_private: bool,
-    /// Flushes a file or directory to the disk. `None` if the file need not survive a power loss.
+    /// The function that flushes a file or directory to disk, or `None` if the file need not
+    /// survive a power loss.
     sync: Option<fn(&File) -> io::Result<()>>,
 }
 
-/// Whether a replacement keeps the file's owner or belongs to the agent's user.
+/// The owner of the new file that replaces an old one: the old file's owner, or the agent's user.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Owner {
     Kept,
@@ -26,12 +27,13 @@ enum Owner {
 }
 
 impl AtomicFile {
-    /// Resolves `path` without writing. Symbolic links are followed now, even if they dangle.
+    /// Creates a handle for the file at `path`, without writing to it. Symbolic links are resolved
+    /// now, even if their target does not exist.
     ///
     /// # Errors
     ///
-    /// If the path leads to an open file descriptor, or to anything but a regular file, such as a
-    /// directory or a device, which replacing would destroy.
+    /// Fails if the path refers to an open file descriptor, or to something other than a regular
+    /// file. Replacing a directory or a device would destroy it.
     pub(crate) fn new(path: &Path) -> io::Result<Self> {
         match fs::metadata(path) {
             Ok(metadata) if !metadata.is_file() => return Err(unsuitable("not a regular file")),
@@ -57,7 +59,7 @@ impl AtomicFile {
         Ok(file)
     }
 
-    /// Makes replacements readable by their owner only.
+    /// Makes every later write leave the file readable only by its owner.
     pub(crate) fn private(self) -> Self {
         let is_private = true;
         Self { is_private, ..self }
@@ -82,12 +84,13 @@ impl AtomicFile {
             .unwrap_or_else(|| Path::new("."))
     }
 
-    /// Replaces the contents. On error the file is unchanged, unless only the final flush failed.
+    /// Replaces the file's contents. On error the file is unchanged, unless only the final flush
+    /// failed.
     ///
-    /// If the file cannot be replaced atomically, because it is a mount point or another user owns
-    /// it or its directory, it is overwritten in place, and readers may see a mix of two versions.
-    /// A full disk does not trigger this fallback. If the file is not writable either, it is
-    /// replaced by one that the agent owns.
+    /// An atomic replacement is impossible if the file is a mount point, or if another user owns
+    /// the file or its directory. The file is then overwritten in place, and readers may see a mix
+    /// of two versions. A full disk does not trigger this fallback. If overwriting fails too, the
+    /// file is replaced by one that the agent's user owns.
     pub(crate) fn replace(&self, contents: &str) -> io::Result<()> {
         match self.write_and_rename(contents, Owner::Kept) {
             Err(error) if is_access_error(&error) => self
@@ -146,7 +149,8 @@ impl AtomicFile {
         self.sync.map_or(Ok(()), |sync| sync(file))
     }
 
-    /// Makes a rename durable.
+    /// Flushes the file's directory to disk, so that a rename survives a power loss. Does nothing
+    /// if the file need not be durable.
     fn sync_directory(&self) -> io::Result<()> {
         // Only Unix can open a directory as a file.
         if self.sync.is_none() || cfg!(not(unix)) {

@@ -15,17 +15,18 @@ use crate::persist::snapshot::{self as state, Owner, State};
 use crate::persist::writer::{DelayedWrites, Kind, Writer, WriterTask};
 use crate::tags::overrides::LocalTags;
 
-/// Minimum interval between writes of the address list.
+/// Minimum interval between writes of the `--filename` file, which lists the members' addresses.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// The configured output files, with their initial contents written.
 ///
-/// They are created before joining, so that peers never see a failed start.
+/// They are created before joining the cluster, so that peers never see an agent that then fails to
+/// start.
 pub(crate) struct Files {
     members: Option<AtomicFile>,
     json: Option<AtomicFile>,
     state: Option<AtomicFile>,
-    /// See [`State::pending_peers`].
+    /// Peers from the state file that the node has yet to rejoin. See [`State::pending_peers`].
     pending_peers: Vec<SocketAddr>,
     owner: Owner,
 }
@@ -61,7 +62,8 @@ impl Files {
         })
     }
 
-    /// Spawns the tasks that keep the files up to date, and gives `tags` the state file's writer.
+    /// Spawns and returns the tasks that keep the files up to date. Also stores the state file's
+    /// writer in `tags`, so that a tag change can flush that file.
     pub(crate) fn spawn_writers(
         mut self,
         handle: &Handle,
@@ -141,7 +143,7 @@ fn unwritable(kind: Kind, path: &Path, error: io::Error) -> Failure {
     }
 }
 
-/// Rejects an output file that another option also names.
+/// Fails if the path of an output file is also given to another option.
 pub(crate) fn check_distinct_paths(options: &AgentOptions) -> Result<(), Failure> {
     let written = [
         ("--members-json", Kind::Members, &options.members_json),

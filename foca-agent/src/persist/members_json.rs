@@ -9,7 +9,7 @@ use serde::Serialize;
 /// Minimum interval between writes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The contents before the node has started.
+/// The contents of the `--members-json` file before the node has started.
 pub(crate) const EMPTY: &str = "{\"members\":[]}\n";
 
 #[derive(Serialize)]
@@ -17,7 +17,7 @@ struct File {
     members: View<NodeId>,
 }
 
-/// Serializes the current view.
+/// Returns the contents of the `--members-json` file for the node's current view.
 pub(crate) fn contents(handle: &Handle) -> String {
     let file = File {
         members: handle.view(),

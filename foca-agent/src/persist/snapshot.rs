@@ -10,19 +10,21 @@ use serde::{Deserialize, Serialize};
 use crate::cli::args::RETENTION_DEFAULT;
 use crate::tags::parse::{NAME, Tags};
 
-/// Minimum interval between writes caused by membership changes.
+/// Minimum interval between writes of the state file that are caused by membership changes.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
 
-/// Maximum length of each member list in the file.
+/// Maximum number of entries in each of the state file's two lists: peers to rejoin, and failed
+/// members.
 const MEMBERS_MAX: usize = 64;
 
-/// The end of the year 9999, which every platform's `SystemTime` can represent.
+/// Latest failure time accepted from the state file, in seconds since the Unix epoch. It is the end
+/// of the year 9999, which every platform's `SystemTime` can represent.
 const SINCE_MAX: f64 = 253_402_300_799.0;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct State {
-    /// Peers to rejoin through.
+    /// Addresses of the peers through which the agent rejoins after a restart.
     members: Vec<SocketAddr>,
     /// The most recently failed members, so that alerts about them outlast a restart.
     down: Vec<Down>,
@@ -33,8 +35,8 @@ pub(crate) struct State {
     owner: Option<Owner>,
 }
 
-/// The agent that a state file belongs to. The address is not part of it, because a rescheduled pod
-/// gets a new one.
+/// The identity of the agent that a state file belongs to. It excludes the agent's address, because
+/// a rescheduled pod gets a new one.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Owner {
     pub(crate) cluster: Option<String>,
@@ -42,7 +44,8 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// Returns this owner, with the `name` tag as its name if it has none.
+    /// Returns a copy of this owner. If the owner has no name, the copy takes its name from the
+    /// `name` tag.
     pub(crate) fn with_tags(&self, tags: &Tags) -> Self {
         let tag = tags.get(NAME).filter(|name| !name.is_empty());
         Self {
@@ -69,15 +72,15 @@ impl fmt::Display for Owner {
 struct Down {
     addr: SocketAddr,
     generation: u64,
-    /// Seconds since the Unix epoch.
+    /// When the member failed, in seconds since the Unix epoch.
     since: f64,
     tags: Tags,
 }
 
 impl State {
-    /// Assigns a loaded state to `owner`. If it belonged to another agent, drops the saved peers
-    /// and returns that agent. The tags are kept, so that a renamed host does not lose a tag such
-    /// as `drain`.
+    /// Makes `owner` the owner of a loaded state. If the state belonged to another agent, drops the
+    /// saved peers and returns the previous owner. The tags are kept, so that a renamed host does
+    /// not lose a tag such as `drain`.
     pub(crate) fn claim(&mut self, owner: Owner) -> Option<Owner> {
         let other = self.owner.take().filter(|previous| *previous != owner);
         let keep = if other.is_some() { 0 } else { MEMBERS_MAX };
@@ -89,18 +92,18 @@ impl State {
 
     /// Returns the saved peers that are not recorded as failed.
     ///
-    /// They are absent from the view until the node rejoins, so [`Self::capture`] carries them
-    /// over.
+    /// The node's view lacks these peers until it rejoins, so [`Self::capture`] needs this list to
+    /// keep them in the state file.
     pub(crate) fn pending_peers(&self) -> Vec<SocketAddr> {
         let is_down = |addr: &SocketAddr| self.down.iter().any(|member| member.addr == *addr);
         let members = self.members.iter().copied();
         members.filter(|addr| !is_down(addr)).collect()
     }
 
-    /// Captures the state of a running node.
+    /// Returns the state to save for a running node.
     ///
-    /// `pending_peers` starts as [`State::pending_peers`]. It is cleared once a peer is active or
-    /// the node has run for a day.
+    /// The addresses in `pending_peers`, initially those from [`State::pending_peers`], are saved
+    /// too. This function clears that list once a peer is active or the node has run for a day.
     pub(crate) fn capture(
         handle: &Handle,
         owner: Owner,

@@ -1,4 +1,5 @@
-//! Loading of the state file, distinguishing a damaged file from another program's.
+//! Loading of the state file. A damaged state file is distinguished from a file that another
+//! program wrote.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -13,19 +14,19 @@ use crate::persist::snapshot::{Owner, State};
 use crate::tags::parse::{NAME, Tags, checked};
 use crate::util::text_file;
 
-/// Size limit of a state file. The largest valid file takes 25 MiB: 64 KiB of JSON-escaped tags for
-/// this agent and for each of 64 failed members.
+/// Size limit of a state file. The largest valid file takes 25 MiB: this agent and each of 64
+/// failed members can have 64 KiB of tags, which JSON escaping makes up to six times larger.
 const STATE_FILE_BYTES_MAX: u64 = 32 * 1_024 * 1_024;
 
-/// The keys that every version writes.
+/// The top-level JSON keys that every version of the agent writes to the state file.
 const KEYS: [&str; 3] = ["members", "down", "tags"];
 
 const WRONG_PATH: &str = "give --state a path of its own, or delete the file";
 
-/// What to do with a damaged file.
+/// The action to take if the state file is damaged.
 #[derive(Clone, Copy)]
 pub(crate) enum OnDamage {
-    /// Copy it to `FILE.damaged`.
+    /// Copy the damaged file to `FILE.damaged`.
     SetAside,
     Report,
 }
@@ -42,13 +43,13 @@ enum Contents {
     Foreign(String),
 }
 
-/// Loads the state of `owner`. A damaged file only causes a warning, because a crash must not keep
-/// the agent from restarting.
+/// Loads the state file at `path` for the agent `owner`. A damaged file only causes a warning,
+/// because a crash must not keep the agent from restarting.
 ///
 /// # Errors
 ///
-/// Fails if the file may be intact but cannot be used. Starting without it could lose a tag such as
-/// `drain`, or overwrite another program's data.
+/// Fails if the file is unreadable, is too large, or was written by another program. Starting
+/// anyway could lose a tag such as `drain`, or overwrite that program's data.
 pub(crate) fn load(
     path: Option<&Path>,
     owner: &Owner,
@@ -139,7 +140,8 @@ fn parse(bytes: &[u8]) -> Contents {
     }
 }
 
-/// Backs up a damaged file if `on_damage` says so, and describes the outcome for the log.
+/// Backs up a damaged state file if `on_damage` asks for that. Returns a phrase for the log that
+/// names the backup's path, or the error if copying failed.
 fn handle_damage(path: &Path, on_damage: OnDamage) -> String {
     let mut aside = path.as_os_str().to_owned();
     aside.push(".damaged");

@@ -1,4 +1,4 @@
-//! Background file writers, which keep disk latency away from the node.
+//! Background file writers, which keep a slow disk from delaying the node.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,8 @@ use tracing::{error, info};
 use crate::daemon::tasks::spawn;
 use crate::persist::atomic_file::AtomicFile;
 
-/// Interval between checks that the file is intact, and between retries after an error.
+/// Interval between checks that a written file has not been removed or truncated. Failed writes are
+/// retried at the same interval.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long shutdown waits for the final write of each file.
@@ -25,7 +26,7 @@ const FINISH_TIME_MAX: Duration = Duration::from_secs(3);
 /// write megabytes per second during a rolling restart.
 const BYTES_PER_SECOND_MAX: u32 = 128 * 1_024;
 
-/// The purpose of a file, as named in messages.
+/// The kind of an output file, by which log messages refer to it.
 #[derive(Clone, Copy)]
 pub(crate) enum Kind {
     Members,
@@ -41,7 +42,8 @@ impl fmt::Display for Kind {
     }
 }
 
-/// The number of writes that [`BYTES_PER_SECOND_MAX`] has delayed. Clones share it.
+/// A count of the file writes that the rate limit [`BYTES_PER_SECOND_MAX`] has delayed. Clones
+/// share the count.
 #[derive(Clone, Default)]
 pub(crate) struct DelayedWrites(Arc<AtomicU64>);
 
@@ -57,14 +59,15 @@ impl DelayedWrites {
     }
 }
 
-/// The task that writes a file after changes.
+/// A background task that rewrites one file whenever the membership changes.
 pub(crate) struct WriterTask(Kind, JoinHandle<()>);
 
 impl WriterTask {
     /// Spawns a task that writes the file whenever members, their states or their tags change.
     ///
-    /// Between writes it pauses for at least the writer's interval. It pauses longer if needed to
-    /// stay within [`BYTES_PER_SECOND_MAX`] and to use at most half a thread.
+    /// Between writes, the task pauses for at least the writer's interval. It pauses longer if
+    /// needed to stay within [`BYTES_PER_SECOND_MAX`], and to spend at most half of its time
+    /// writing.
     pub(crate) fn spawn(writer: Writer, handle: &Handle, delayed: DelayedWrites) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
@@ -88,19 +91,20 @@ impl WriterTask {
 
 /// A file to write, abstracted for tests.
 trait Target {
-    /// Brings the file up to date, and returns the bytes written: zero if it already was, or after
-    /// an error.
+    /// Brings the file up to date, and returns the number of bytes written. Returns zero if the
+    /// file was already up to date or the write failed.
     fn write(&mut self) -> impl Future<Output = usize> + Send;
 
-    /// Returns whether the last [`write`](Self::write) succeeded and the file is still intact.
+    /// Returns whether the most recent [`write`](Self::write) succeeded, and the file still exists
+    /// with the length that was written.
     fn is_intact(&self) -> impl Future<Output = bool> + Send;
 
     /// Returns the minimum interval between writes.
     fn interval(&self) -> Duration;
 }
 
-/// Writes after changes, coalescing bursts, and whenever the file was removed or truncated. Writes
-/// once more when `changes` closes.
+/// Writes `target` after each burst of changes, and whenever the file was removed or truncated.
+/// When `changes` closes, writes once more and returns.
 async fn write_loop(
     mut target: impl Target,
     mut changes: watch::Receiver<()>,
@@ -133,7 +137,8 @@ async fn write_loop(
     }
 }
 
-/// Writes a file on the blocking pool. Writes through clones are serialized.
+/// A writer of one file, which does its I/O on tokio's blocking pool. Only one of its clones writes
+/// at a time.
 #[derive(Clone)]
 pub(crate) struct Writer {
     kind: Kind,
@@ -144,9 +149,9 @@ pub(crate) struct Writer {
 struct Inner {
     file: AtomicFile,
     contents: Box<dyn FnMut() -> String + Send>,
-    /// The contents last written, or `None` after an error.
+    /// The most recently written contents, or `None` before the first write and after a failed one.
     written: Option<String>,
-    /// The size of the latest write, or zero if it was skipped or failed.
+    /// Number of bytes in the most recent write, or zero if it was skipped or failed.
     last_write_bytes: usize,
     has_failed: bool,
 }
@@ -172,7 +177,8 @@ impl Writer {
         }
     }
 
-    /// Brings the file up to date now. Only the first of consecutive errors is logged.
+    /// Brings the file up to date now. If several writes fail in a row, only the first failure is
+    /// logged.
     pub(crate) async fn flush(&self) -> io::Result<()> {
         let kind = self.kind;
         // The thread owns the lock, so a cancelled flush cannot overwrite a later one.
@@ -260,7 +266,8 @@ mod tests {
         }
     }
 
-    /// Like [`written_with_size`], for the address list of 500 members.
+    /// Returns the write times from [`written_with_size`] for a file as large as the address list
+    /// of 500 members.
     fn written<F: Future<Output = ()>>(
         write_duration: Duration,
         is_intact: bool,
@@ -271,8 +278,8 @@ mod tests {
         times
     }
 
-    /// Runs [`write_loop`] alongside `script`, and returns the times of the writes in milliseconds
-    /// and the number of delayed writes.
+    /// Runs [`write_loop`] alongside `script`. Returns the time of each write in milliseconds, and
+    /// the number of writes that the rate limit delayed.
     fn written_with_size<F: Future<Output = ()>>(
         bytes: usize,
         write_duration: Duration,
