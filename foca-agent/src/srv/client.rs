@@ -11,7 +11,7 @@ use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 const DNS_PORT: u16 = 53;
 
-/// Limits of the `timeout` and `attempts` options, as in resolv.conf(5).
+/// Maximum values of the `timeout` and `attempts` options, as in resolv.conf(5).
 const TIMEOUT_SECS_MAX: u32 = 30;
 const ATTEMPTS_MAX: u32 = 5;
 
@@ -26,7 +26,7 @@ pub(super) struct Record {
     pub(super) target: String,
 }
 
-/// The name servers, search domains and options of the system.
+/// A DNS client that uses the system's name servers, search domains and resolver options.
 pub(super) struct Client(resolv_conf::Config);
 
 impl Client {
@@ -40,7 +40,8 @@ impl Client {
         Ok(Self(config))
     }
 
-    /// Returns the records of the first name in the search list that has any.
+    /// Looks up `name` with each search domain in turn, and returns the SRV records of the first
+    /// lookup that finds any.
     pub(super) fn lookup(&self, name: &str) -> io::Result<Vec<Record>> {
         let mut failure = io::Error::new(ErrorKind::NotFound, "no SRV records");
         for name in self.search_list(name) {
@@ -73,7 +74,8 @@ impl Client {
         names
     }
 
-    /// Queries the servers in turn, until one returns the records or confirms that there are none.
+    /// Asks the name servers in turn for the SRV records of `name`, until one returns them or
+    /// confirms that there are none.
     fn query(&self, name: &str) -> io::Result<Vec<Record>> {
         let timeout = Duration::from_secs(self.0.timeout.clamp(1, TIMEOUT_SECS_MAX).into());
         let mut failure = io::Error::other(format!("{RESOLV_CONF} lists no name server"));
@@ -158,8 +160,8 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Returns whether `message` is a response to this query. Only the header is required, because
-    /// truncated responses and errors may omit the rest.
+    /// Returns whether `message` is a response to this query. A matching header is enough if the
+    /// question is missing, because truncated responses and error responses may omit it.
     fn matches(&self, message: &[u8]) -> bool {
         let is_ours = |question: &Question<'_>| {
             question.qname == self.name && question.qtype == TYPE::SRV.into()
@@ -195,7 +197,8 @@ fn has_flag(message: &[u8], flag: PacketFlag) -> bool {
     header_buffer::has_flags(message, flag).unwrap_or(false)
 }
 
-/// Fills `buffer` by `deadline`. The socket's own timeout would restart with every byte.
+/// Fills `buffer` from `stream`, or fails once `deadline` has passed. A plain socket timeout would
+/// not do, because it restarts with every byte received.
 fn read_exact(stream: &mut TcpStream, mut buffer: &mut [u8], deadline: Instant) -> io::Result<()> {
     while !buffer.is_empty() {
         stream.set_read_timeout(Some(remaining(deadline)?))?;

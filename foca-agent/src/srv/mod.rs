@@ -17,10 +17,12 @@ use crate::srv::client::{Client, Record};
 /// The prefix that marks a seed as an SRV name, as in Thanos and Loki.
 pub(crate) const PREFIX: &str = "dnssrv+";
 
-/// Time after which the remaining targets of an SRV name are skipped until its next lookup.
+/// Time limit for resolving the target hosts of one SRV name. Targets not resolved by then are
+/// skipped until the next lookup of that name.
 const TARGETS_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Rejects an SRV seed that can never resolve.
+/// Fails if an SRV seed is malformed or the system's resolver configuration is unreadable, because
+/// the seed could then never be resolved.
 pub(crate) fn check(argument: &'static str, seed: &str) -> Result<(), Failure> {
     if !is_valid_name(seed.strip_prefix(PREFIX).unwrap_or(seed)) {
         return Err(Failure::BadAddress {
@@ -47,7 +49,8 @@ fn is_valid_name(name: &str) -> bool {
     name.len() <= 253 && name.split('.').all(is_label)
 }
 
-/// Resolves a seed, which is an SRV name or `HOST:PORT`. Blocks.
+/// Resolves a seed, which is an SRV name or `HOST:PORT`, to its addresses. Blocks the calling
+/// thread.
 pub(crate) fn resolve(seed: &str) -> io::Result<Vec<SocketAddr>> {
     match seed.strip_prefix(PREFIX) {
         Some(name) => resolve_targets(seed, Client::from_system()?.lookup(name)?),
@@ -55,8 +58,8 @@ pub(crate) fn resolve(seed: &str) -> io::Result<Vec<SocketAddr>> {
     }
 }
 
-/// Returns the addresses of all SRV targets that resolve. A member contacts all of its seeds, so
-/// SRV priority only decides which targets are skipped in a long list.
+/// Returns the addresses of all SRV targets that resolve. The agent contacts all of them, so SRV
+/// priority matters only if the list is too long: the least preferred targets are skipped.
 fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
     records.retain(|record| record.target != "." && record.port != 0);
     records.sort_by_key(|record| record.priority);
