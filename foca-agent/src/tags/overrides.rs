@@ -20,12 +20,13 @@ pub(crate) struct LocalTags {
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
     pub(crate) configured: Tags,
-    /// Tags set through the control socket. An empty value removes the configured tag.
+    /// Tags set through the control socket. An empty value hides the configured tag with the same
+    /// key.
     pub(crate) overrides: Tags,
 }
 
 impl LocalTags {
-    /// Wraps the tags that the node was started with.
+    /// Creates the tag state of a node that was started with the tags in `layers`.
     pub(crate) fn new(handle: &Handle, layers: Layers) -> Self {
         Self {
             handle: handle.clone(),
@@ -41,15 +42,17 @@ impl LocalTags {
             .clone()
     }
 
-    /// Replaces the configured tags, and returns the merged result.
+    /// Replaces the configured tags. Returns the tags that peers now see, with the runtime
+    /// overrides applied.
     pub(crate) fn set_configured(&self, configured: Tags) -> Result<Tags, MetaError> {
         self.change(|layers| layers.configured = configured)
     }
 
-    /// Overrides tags, and returns the merged result.
+    /// Sets `tags` as runtime overrides of the configured tags, and returns the tags that peers now
+    /// see.
     ///
     /// An empty value removes the tag. Setting a tag to its configured value clears the override,
-    /// so that reloads apply to it again.
+    /// so that reloads affect that tag again.
     #[cfg(unix)]
     pub(crate) fn set_overrides(&self, tags: Tags) -> Result<Tags, MetaError> {
         self.change(|layers| {

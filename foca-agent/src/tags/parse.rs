@@ -12,16 +12,18 @@ use crate::Failure;
 use crate::util::member_names::parse_name;
 use crate::util::text_file;
 
-/// An agent's metadata. Applications that use the same type can read it.
+/// The tags that an agent publishes as its metadata. An application can read them by using the same
+/// type for its own metadata.
 pub(crate) type Tags = BTreeMap<String, String>;
 
-/// The tag that carries the name of a member.
+/// Key of the tag that holds a member's name.
 pub(crate) const NAME: &str = "name";
 
 /// Size limit of a tags file.
 const TAGS_FILE_BYTES_MAX: u64 = 64 * 1_024;
 
-/// Upper bound on the encoded length prefixes of one key and its value.
+/// Maximum number of bytes that the two length prefixes of a tag, for its key and its value, take
+/// when encoded.
 const LENGTHS_BYTES: usize = 6;
 
 /// Parses `KEY=VALUE`.
@@ -32,7 +34,8 @@ pub(crate) fn parse_tag(text: &str) -> Result<(String, String), String> {
     checked(key, value).map_err(|problem| format!("{text:?} {problem}"))
 }
 
-/// Trims and validates a tag. The error is a phrase without a subject, such as "has no key".
+/// Trims and validates a tag's key and value, and returns them. An error is a phrase such as "has
+/// no key", to which the caller adds the subject.
 pub(crate) fn checked(key: &str, value: &str) -> Result<(String, String), String> {
     validate(key.trim(), value.trim())
 }
@@ -53,8 +56,8 @@ fn validate(key: &str, value: &str) -> Result<(String, String), String> {
     Ok((key.to_owned(), value))
 }
 
-/// Reads the tags file and overlays the `given` tags. May never complete, because the file can be a
-/// pipe.
+/// Returns the tags from the tags file merged with the `given` tags, which take precedence. May
+/// never complete, because the file can be a pipe.
 pub(crate) async fn read(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
     let given = given.to_vec();
     let file = file.map(Path::to_owned);
@@ -74,7 +77,8 @@ pub(crate) fn describe(tags: &Tags) -> String {
     }
 }
 
-/// Reads the tags file, overlays the `given` tags and checks the total size. May block.
+/// Returns the tags from the tags file merged with the `given` tags, which take precedence. Fails
+/// if their total size exceeds the limit. May block.
 fn collect(given: &[(String, String)], file: Option<&Path>) -> Result<Tags, Failure> {
     let mut tags = Tags::new();
     if let Some(path) = file {
@@ -160,7 +164,8 @@ fn comment_start(text: &str) -> Option<usize> {
     offsets.find(|offset| text[..*offset].ends_with(char::is_whitespace))
 }
 
-/// Unquotes a value. Returns `None` if it is not quoted, or if anything but a comment follows.
+/// Returns the text inside a quoted value. Returns `None` if the value is not quoted, or if text
+/// other than a comment follows the closing quote.
 fn unquote(value: &str) -> Option<String> {
     let mut chars = value.chars();
     let quote = chars.next().filter(|first| matches!(first, '"' | '\''))?;
@@ -178,7 +183,8 @@ fn unquote(value: &str) -> Option<String> {
     None
 }
 
-/// Parses one tag per line, which ends in LF, CR LF or CR. Blank lines and comments are skipped.
+/// Parses a tags file, which has one tag per line. Lines may end in LF, CR LF or CR. Blank lines
+/// and comments are skipped.
 fn parse_file(text: &str, mut warn: impl FnMut(String)) -> Result<Tags, String> {
     let is_blank = |char: char| char.is_whitespace() || char == '\u{feff}';
     let lines = text
