@@ -5,7 +5,8 @@ use std::fmt::Display;
 use foca_runtime_tokio::text::sanitize;
 use foca_runtime_tokio::{MemberView, NodeId};
 
-/// Maximum number of characters displayed of a name, which is untrusted input.
+/// Maximum number of characters of a member name that are displayed. Names come from peers and can
+/// be of any length.
 const CHARS_MAX: usize = 64;
 
 /// Parses and validates the value of `--name`.
@@ -25,7 +26,7 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
     Ok(name.to_owned())
 }
 
-/// Truncates and sanitises untrusted text.
+/// Truncates untrusted text and replaces its control characters, so that it is safe to display.
 pub(crate) fn printable(text: &str) -> String {
     sanitize(&truncated(text))
 }
@@ -53,13 +54,15 @@ pub(crate) fn unknown_name(word: &str) -> String {
     format!("no member is called {word}")
 }
 
-/// Returns the error message for an unknown member, with a hint that those that left are excluded.
+/// Returns the error message for a name that matches no current member, with a hint on how to list
+/// the members that have left.
 #[cfg(unix)]
 pub(crate) fn unknown_current_member(word: &str) -> String {
     unknown_name(word) + LEFT_MEMBERS_HINT
 }
 
-/// Hint appended to errors of commands that exclude members that have left.
+/// Hint on how to list members that have left. It is appended to the errors of commands that ignore
+/// such members.
 #[cfg(unix)]
 pub(crate) const LEFT_MEMBERS_HINT: &str =
     "; `foca-agent members --all` also lists those that left";

@@ -1,6 +1,6 @@
 //! Seeded input for property tests of the parsers.
 
-/// A deterministic generator (xorshift64).
+/// A deterministic generator of random test input, based on xorshift64.
 pub(crate) struct Generator(u64);
 
 impl Generator {
@@ -28,7 +28,8 @@ impl Generator {
         value.trim().to_owned()
     }
 
-    /// Encodes `text` with random line endings, whitespace around lines and encoding.
+    /// Returns `text` as an editor might save it, with randomly chosen line endings, padding around
+    /// lines, and character encoding.
     pub(crate) fn save(&mut self, text: &str) -> Vec<u8> {
         let newline = self.pick(&["\n", "\r\n"]);
         let mut saved = String::new();

@@ -4,7 +4,8 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-/// Reads and [decodes](decode) a file of at most `bytes_max` bytes. It blocks on a pipe.
+/// Reads and [decodes](decode) a file of at most `bytes_max` bytes. May block if the file is a
+/// pipe.
 pub(crate) fn read(path: &Path, bytes_max: u64) -> io::Result<String> {
     decode(&read_limited(File::open(path)?, bytes_max)?)
 }
@@ -20,7 +21,8 @@ pub(crate) fn read_limited(source: impl Read, bytes_max: u64) -> io::Result<Vec<
     Ok(bytes)
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark, and strips the mark.
+/// Decodes text as UTF-16 if it starts with a UTF-16 byte order mark, and as UTF-8 otherwise. Any
+/// byte order mark is stripped.
 pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
     let text = match bytes {
         [0xFF, 0xFE, utf16 @ ..] => decode_utf16(utf16, u16::from_le_bytes)?,

@@ -4,8 +4,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1)];
 
-/// Maximum number of digits in a duration, as in `u64::MAX`. With more, fractions can carry over
-/// and make humantime panic.
+/// Maximum number of digits in a duration, which is the number of digits in `u64::MAX`. With more
+/// digits, adding up the parts of a duration can overflow and make humantime panic.
 const DIGITS_MAX: usize = 20;
 
 /// Parses a duration such as `500ms`, `10s`, `1m30s` or `1d`. A bare number is in seconds.
@@ -36,7 +36,8 @@ pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| invalid())
 }
 
-/// Rounds up to whole seconds for the control API, where `500ms` must not become zero.
+/// Returns a duration in whole seconds, as the control API expects. It rounds up, so that `500ms`
+/// does not become zero.
 pub(crate) fn seconds_rounded_up(duration: Duration) -> u64 {
     let fraction = u64::from(duration.subsec_nanos() > 0);
     duration.as_secs().saturating_add(fraction)
