@@ -21,24 +21,25 @@ pub enum Failure {
         argument: &'static str,
         /// The rejected value.
         text: String,
-        /// Why it was rejected.
+        /// Why the value was rejected.
         problem: String,
     },
-    /// The socket cannot be bound.
+    /// A socket cannot be bound to its address.
     Bind {
         /// The address to bind.
         addr: SocketAddr,
         /// The underlying I/O error.
         error: io::Error,
     },
-    /// One of the seeds has an address that this socket can never send to.
+    /// A seed is permanently unusable, for example because the agent's socket cannot send to its
+    /// address.
     Seed {
-        /// The seed, with control characters escaped.
+        /// The seed as a string, with control characters escaped.
         seed: String,
-        /// Why it is unreachable.
+        /// Why the seed is unusable.
         problem: String,
     },
-    /// Peers could not send to the advertised address.
+    /// The address to advertise is ambiguous, or is not one that peers could send to.
     Identity(String),
     /// The member file cannot be written at startup.
     MemberFile {

@@ -29,7 +29,8 @@ pub(crate) fn log_as(format: LogFormat) {
     install(format, "");
 }
 
-/// Logs warnings and errors unless `RUST_LOG` is set, for commands that print their result.
+/// Installs a logger for commands that print their result. It logs only warnings and errors, unless
+/// `RUST_LOG` selects another level.
 pub(crate) fn log_warnings() {
     install(LogFormat::Text, "warn");
 }
@@ -73,7 +74,7 @@ fn install(format: LogFormat, default: &str) {
 #[derive(Clone, Copy)]
 enum Time {
     Full,
-    /// Without the date, because terminals are narrow.
+    /// The time of day only, because terminals are too narrow for the date.
     OfDay,
 }
 
@@ -118,8 +119,8 @@ pub(crate) fn wants_colour() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
-/// Makes the terminal interpret ANSI escape codes, which a Windows console does only on request.
-/// Returns whether it does.
+/// Enables ANSI escape codes, which a Windows console interprets only on request. Returns whether
+/// the terminal now interprets them.
 pub(crate) fn enable_escape_codes() -> bool {
     #[cfg(windows)]
     return anstyle_query::windows::enable_ansi_colors() == Some(true);
@@ -127,8 +128,8 @@ pub(crate) fn enable_escape_codes() -> bool {
     true
 }
 
-/// Filters out `info` lines of the protocol and the runtime, because the agent logs the same
-/// events.
+/// Returns `false` for `info` lines from `foca_core` and `foca_runtime`, which are dropped because
+/// the agent logs the same events itself.
 fn is_not_duplicate(metadata: &Metadata<'_>) -> bool {
     let is_library = ["foca_core", "foca_runtime"]
         .iter()
