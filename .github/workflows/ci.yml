@@ -34,6 +34,7 @@ jobs:
       - run: cargo run --locked demo
       # With CI=true, tests fail instead of skipping where a Linux tool is missing.
       - run: CI=false cargo test --locked --no-fail-fast
+      - run: CI=false cargo test --locked --no-fail-fast --package foca-runtime-smol
 
   advisories:
     runs-on: ubuntu-latest
