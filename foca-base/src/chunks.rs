@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
-use crate::vec_capacity::shrink_if_sparse;
+use crate::growth::give_back;
 
 /// Elements per chunk. Smaller chunks waste less space; larger ones keep the chunk list short.
 const CHUNK_LEN: usize = 512;
@@ -79,7 +79,7 @@ impl<T> Chunks<T> {
         self.chunks.shrink_to_fit();
         if let Some(first) = self.chunks.first_mut() {
             first.clear();
-            shrink_if_sparse(first);
+            give_back(first);
         }
     }
 

@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use crate::vec_capacity::{reserve, reserve_one, shrink_if_sparse};
+use crate::growth::{give_back, make_room, make_room_for};
 
 const NONE: u32 = u32::MAX;
 
@@ -52,7 +52,7 @@ impl<T: Copy + Ord> Deadlines<T> {
     }
 
     /// Returns the earliest tombstone expiry and its key.
-    pub fn earliest_expiry(&self) -> Option<(T, u32)> {
+    pub fn earliest_memory(&self) -> Option<(T, u32)> {
         self.earliest_of(Kind::Expiry)
     }
 
@@ -87,7 +87,7 @@ impl<T: Copy + Ord> Deadlines<T> {
     }
 
     /// Sets a tombstone expiry, replacing any deadline of `key`.
-    pub fn set_expiry(&mut self, key: u32, at: T) {
+    pub fn set_memory(&mut self, key: u32, at: T) {
         self.set_kind(Kind::Expiry, key, at);
     }
 
@@ -109,11 +109,11 @@ impl<T: Copy + Ord> Deadlines<T> {
     /// Appends a key that has no deadline to a heap.
     fn add(&mut self, kind: Kind, key: u32, at: T) -> usize {
         if let Some(more) = (key as usize + 1).checked_sub(self.positions.len()) {
-            reserve(&mut self.positions, more);
+            make_room_for(&mut self.positions, more);
             self.positions.resize(self.positions.len() + more, NONE);
         }
         let heap = &mut self.heaps[kind as usize];
-        reserve_one(heap);
+        make_room(heap);
         heap.push((at, key));
         let position = heap.len() - 1;
         self.peak = self.peak.max(self.len());
@@ -133,7 +133,7 @@ impl<T: Copy + Ord> Deadlines<T> {
         if position < self.heaps[kind as usize].len() {
             self.sift(kind, position);
         }
-        shrink_if_sparse(&mut self.heaps[kind as usize]);
+        give_back(&mut self.heaps[kind as usize]);
         if self.len() == 0 {
             // The next insertion may reallocate the whole index, so free it only after a burst that
             // amortizes this.
@@ -201,7 +201,7 @@ mod tests {
                     let at = random.below(50);
                     let is_expiry = random.below(2) == 0;
                     if is_expiry {
-                        index.set_expiry(key, at)
+                        index.set_memory(key, at)
                     } else {
                         index.set(key, at)
                     }
@@ -211,7 +211,7 @@ mod tests {
                 assert_eq!(index.earliest(), all.min());
                 let expiries = scan.iter().filter(|(_, (_, is_expiry))| *is_expiry);
                 let expiries = expiries.map(|(key, (at, _))| (*at, *key));
-                assert_eq!(index.earliest_expiry(), expiries.min());
+                assert_eq!(index.earliest_memory(), expiries.min());
                 assert_eq!(index.at(key), scan.get(&key).map(|(at, _)| *at));
             }
             for _ in 0..scan.len() {

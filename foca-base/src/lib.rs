@@ -18,6 +18,7 @@ extern crate std;
 pub mod bytes;
 pub mod chunks;
 pub mod deadlines;
+pub mod growth;
 pub mod keyed_hash;
 pub mod random;
 pub mod random_order;
@@ -25,7 +26,6 @@ pub mod range_sums;
 pub mod sort;
 pub mod token_bucket;
 pub mod transmit_queue;
-pub mod vec_capacity;
 
 use core::time::Duration;
 

@@ -4,14 +4,14 @@ use crate::random::Random;
 
 /// An iterator that yields each index in `0..len` once, from a random start with a random stride
 /// coprime to `len`.
-pub struct RandomOrder {
+pub struct Draw {
     index: usize,
     stride: usize,
     len: usize,
     left: usize,
 }
 
-impl RandomOrder {
+impl Draw {
     pub fn new(len: usize, random: &mut Random) -> Self {
         if len == 0 {
             return Self {
@@ -35,7 +35,7 @@ impl RandomOrder {
     }
 }
 
-impl Iterator for RandomOrder {
+impl Iterator for Draw {
     type Item = usize;
 
     #[inline]
@@ -64,7 +64,7 @@ mod tests {
         let mut random = Random::new(8);
         for len in [1_000, 100_000, 4_000_000_000] {
             for _ in 0..200 {
-                let mut draw = RandomOrder::new(len, &mut random);
+                let mut draw = Draw::new(len, &mut random);
                 let few: BTreeSet<_> = draw.by_ref().take(10).collect();
                 assert_eq!((few.len(), draw.left), (10, len - 10));
                 assert!(few.iter().all(|index| *index < len));

@@ -10,8 +10,8 @@
 use alloc::vec::Vec;
 
 use crate::chunks::Chunks;
+use crate::growth::make_room_for;
 use crate::sort::sort;
-use crate::vec_capacity::reserve;
 
 /// A member's position in the digest tree, and the digest of its record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -317,7 +317,7 @@ impl RangeSums {
     fn split(&mut self) {
         let leaf = self.leaves();
         let shift = 31 - leaf.ilog2();
-        reserve(&mut self.nodes, 2);
+        make_room_for(&mut self.nodes, 2);
         self.nodes.extend([EMPTY; 2]);
         let mut key = core::mem::replace(&mut self.nodes[leaf].first, NONE);
         while key != NONE {

@@ -9,7 +9,7 @@
 use alloc::vec::Vec;
 
 use crate::chunks::Chunks;
-use crate::vec_capacity::reserve_one;
+use crate::growth::make_room;
 
 /// Maximum number of oversized entries skipped while filling one datagram.
 const SKIPS_MAX: u32 = 8;
@@ -168,7 +168,7 @@ impl TransmitQueue {
             let mut next = self.after(at);
             match take(key) {
                 Take::Written => {
-                    reserve_one(&mut self.written);
+                    make_room(&mut self.written);
                     self.written.push(at);
                 }
                 Take::Obsolete => self.discard(at),

@@ -3,8 +3,8 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use foca_base::growth::make_room;
 use foca_base::transmit_queue::{Take, Ticket, TransmitQueue};
-use foca_base::vec_capacity::reserve_one;
 
 /// Size of a broadcast's length prefix.
 pub(crate) const LENGTH_BYTES: usize = 2;
@@ -66,7 +66,7 @@ impl<K: PartialOrd> BroadcastQueue<K> {
             self.dropped += 1;
         }
         let index = self.vacant.pop().unwrap_or_else(|| {
-            reserve_one(&mut self.broadcasts);
+            make_room(&mut self.broadcasts);
             self.broadcasts.push(None);
             (self.broadcasts.len() - 1) as u32
         });

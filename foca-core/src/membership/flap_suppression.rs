@@ -89,7 +89,7 @@ impl<I: Identity> Members<I> {
         }
         if let Some(after) = config.forget_after {
             let end = now + settings.out;
-            self.deadlines.set_expiry(slot, end + after);
+            self.deadlines.set_memory(slot, end + after);
         }
     }
 

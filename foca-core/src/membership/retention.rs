@@ -40,13 +40,13 @@ impl<I: Identity> Members<I> {
             && let Some(end) = forget_after.map(|after| now + after)
             && self.deadlines.at(slot).is_none_or(|known| end < known)
         {
-            self.deadlines.set_expiry(slot, end);
+            self.deadlines.set_memory(slot, end);
         }
     }
 
     /// Sets the expiry time of a tombstone.
     pub(crate) fn retain_until(&mut self, slot: Slot, until: Instant) {
-        self.deadlines.set_expiry(slot, until);
+        self.deadlines.set_memory(slot, until);
     }
 
     /// Returns when the tombstone in `slot` expires, or `None` if it never does.
@@ -103,7 +103,7 @@ impl<I: Identity> Members<I> {
     /// Returns the expiry time and slot of the next tombstone to expire, if it is old enough to
     /// evict.
     fn displaceable(&self, now: Instant, config: &Config) -> Option<(Instant, Slot)> {
-        let (end, slot) = self.deadlines.earliest_expiry()?;
+        let (end, slot) = self.deadlines.earliest_memory()?;
         let kept = self.pace.suspicion.saturating_mul(KEPT_SUSPICIONS);
         let kept = config
             .tolerated_pause()

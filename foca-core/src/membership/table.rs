@@ -9,11 +9,11 @@ use core::ops::Index;
 
 use crate::{Identity, Member};
 use foca_base::chunks::Chunks;
+use foca_base::growth::{give_back, make_room};
 use foca_base::keyed_hash::Keyed;
 use foca_base::random::Random;
-use foca_base::random_order::RandomOrder;
+use foca_base::random_order::Draw;
 use foca_base::transmit_queue::Ticket;
-use foca_base::vec_capacity::{reserve_one, shrink_if_sparse};
 use hashbrown::HashTable;
 
 /// Index of a record in the member table, stable until the record is removed.
@@ -314,7 +314,7 @@ impl<I: Identity> Table<I> {
         &self,
         random: &mut Random,
     ) -> impl Iterator<Item = Slot> + use<'_, I> {
-        RandomOrder::new(self.active.len(), random).map(|position| self.active[position])
+        Draw::new(self.active.len(), random).map(|position| self.active[position])
     }
 
     /// Iterates over the tombstones in random order.
@@ -322,14 +322,14 @@ impl<I: Identity> Table<I> {
         &self,
         random: &mut Random,
     ) -> impl Iterator<Item = Slot> + use<'_, I> {
-        RandomOrder::new(self.inactive.len(), random).map(|position| self.inactive[position])
+        Draw::new(self.inactive.len(), random).map(|position| self.inactive[position])
     }
 
     /// Stores a record in a vacant or new slot.
     fn allocate(&mut self, record: Record<I>) -> Slot {
         let Some(entry) = self.records.get_mut(self.vacant as usize) else {
             self.records.push(Entry::Occupied(record));
-            reserve_one(&mut self.positions);
+            make_room(&mut self.positions);
             self.positions.push(0);
             return (self.records.len() - 1) as Slot;
         };
@@ -343,7 +343,7 @@ impl<I: Identity> Table<I> {
     fn enter(&mut self, slot: Slot, active: bool) {
         let part = self.part(active);
         let last = part.len() as u32;
-        reserve_one(part);
+        make_room(part);
         part.push(slot);
         self.set_position(slot, last);
         // A new member is normally probed in the current pass over all members. Nodes that started
@@ -366,7 +366,7 @@ impl<I: Identity> Table<I> {
         }
         let part = self.part(active);
         part.swap_remove(position as usize);
-        shrink_if_sparse(part);
+        give_back(part);
         if let Some(&moved) = part.get(position as usize) {
             self.set_position(moved, position);
         }

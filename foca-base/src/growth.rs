@@ -13,12 +13,12 @@ const LARGE: usize = 1_024;
 ///
 /// Doubling the capacity would leave up to half of a large `Vec` unused. With these smaller steps
 /// each element is moved sixteen times on average, so a push is still amortized O(1).
-pub fn reserve_one<T>(elements: &mut Vec<T>) {
-    reserve(elements, 1);
+pub fn make_room<T>(elements: &mut Vec<T>) {
+    make_room_for(elements, 1);
 }
 
-/// Reserves room for `more` elements, growing by at least the step of [`reserve_one`].
-pub fn reserve<T>(elements: &mut Vec<T>, more: usize) {
+/// Reserves room for `more` elements, growing by at least the step of [`make_room`].
+pub fn make_room_for<T>(elements: &mut Vec<T>, more: usize) {
     if elements.capacity() - elements.len() < more {
         let part = if elements.len() < LARGE { 8 } else { 16 };
         elements.reserve_exact((elements.len() / part).max(4).max(more));
@@ -28,7 +28,7 @@ pub fn reserve<T>(elements: &mut Vec<T>, more: usize) {
 /// Shrinks a `Vec` that is less than a quarter full to twice its length.
 ///
 /// It is then half full, far from both resize thresholds, so removal is amortized O(1).
-pub fn shrink_if_sparse<T>(elements: &mut Vec<T>) {
+pub fn give_back<T>(elements: &mut Vec<T>) {
     if elements.capacity() > SPARE_MAX && elements.len() < elements.capacity() / 4 {
         elements.shrink_to((elements.len() * 2).max(SPARE_MAX));
     }
@@ -44,7 +44,7 @@ mod tests {
         let mut moved = 0;
         for n in 0..100_000_usize {
             let before = elements.capacity();
-            reserve_one(&mut elements);
+            make_room(&mut elements);
             if elements.capacity() != before {
                 moved += n;
             }
@@ -58,13 +58,13 @@ mod tests {
     fn growth_is_undone_as_elements_are_removed() {
         let mut elements: Vec<u8> = Vec::with_capacity(4_096);
         elements.resize(1_024, 0);
-        shrink_if_sparse(&mut elements);
+        give_back(&mut elements);
         assert_eq!(elements.capacity(), 4_096, "a quarter is used");
         elements.pop();
-        shrink_if_sparse(&mut elements);
+        give_back(&mut elements);
         assert_eq!(elements.capacity(), 2_046);
         elements.clear();
-        shrink_if_sparse(&mut elements);
+        give_back(&mut elements);
         assert_eq!(elements.capacity(), SPARE_MAX);
     }
 }
