@@ -1,4 +1,4 @@
-//! What a transport learns about the datagrams that it delivers.
+//! The accept or reject verdict that a transport receives for each datagram.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
