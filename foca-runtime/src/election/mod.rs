@@ -12,6 +12,7 @@
 use std::time::Duration;
 
 pub(crate) mod down_peers;
+pub(crate) mod handover;
 pub(crate) mod isolation;
 pub(crate) mod member_key;
 pub(crate) mod ranking;

@@ -1,4 +1,4 @@
-//! The leader election state machine: peer records, recent membership changes and the local rank.
+//! The leader election state machine: peer records, demotions and the local rank.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::QueryError;
 
-use crate::election::HANDOVER_DELAY;
 use crate::election::down_peers::{DownPeer, DownPeers};
+use crate::election::handover::Handover;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Participant, Position, Records, Standings};
 use crate::election::reachability::ReachabilityCheck;
@@ -17,9 +17,6 @@ use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::node::Node;
 use crate::{Addressable, GoneReason, MemberView, View};
-
-/// Maximum number of membership changes remembered during the handover delay.
-pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
 
 /// Number of members, from the front of the line of succession, that demote a peer returning from a
 /// partition. Kept small because each demotion is gossiped to the whole cluster.
@@ -48,24 +45,15 @@ pub(crate) struct ElectionState<I: Addressable> {
     down_peers: DownPeers<I>,
     /// Tracks which peers respond to pings. Created once an election requires a quorum.
     reachability: Option<ReachabilityCheck<I>>,
-    recent: VecDeque<(Instant, Position, MemberView<I>)>,
-    /// Peers that appeared within the handover delay, whose election record may still be in flight.
-    newcomers: VecDeque<(Instant, MemberKey)>,
+    handover: Handover<I>,
     /// The most recently computed generation of the next candidate that runs version 0.1.0.
     legacy_successor: Option<u64>,
-    /// No leader is reported until `HANDOVER_DELAY` after this time.
-    restarted_at: Instant,
-    /// The end of the current handover delay, if one is running.
-    settles_at: Option<Instant>,
-    is_settled: bool,
     /// Whether this node has yet to learn who leads. If so, it yields to any existing leader.
     is_newcomer: bool,
     /// Whether election records have changed since the previous [`run`](Self::run).
     is_dirty: bool,
     /// Incremented whenever the result of an election may have changed.
     pub(crate) version: u64,
-    /// Number of membership changes dropped because of [`RECENT_CHANGES_MAX`].
-    pub(crate) changes_forgotten: u64,
 }
 
 /// Handlers for view changes.
@@ -98,16 +86,11 @@ impl<I: Addressable> ElectionState<I> {
             deferred: VecDeque::new(),
             down_peers: DownPeers::new(),
             reachability: None,
-            recent: VecDeque::new(),
-            newcomers: VecDeque::new(),
+            handover: Handover::new(stability.changed_at),
             legacy_successor: None,
-            restarted_at: stability.changed_at,
-            settles_at: None,
-            is_settled: false,
             is_newcomer: true,
             is_dirty: true,
             version: 0,
-            changes_forgotten: 0,
         }
     }
 
@@ -135,10 +118,7 @@ impl<I: Addressable> ElectionState<I> {
         }
         let addr = MemberKey::new(&member.id);
         if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
-            self.newcomers.push_back((now, addr));
-            if self.newcomers.len() > RECENT_CHANGES_MAX {
-                self.newcomers.pop_front();
-            }
+            self.handover.add_newcomer(now, addr);
         }
         let known = self.remove_record(addr);
         if let Some(record) = record {
@@ -193,7 +173,7 @@ impl<I: Addressable> ElectionState<I> {
     fn on_return(&mut self, now: Instant, addr: MemberKey, down_peer: &DownPeer) {
         if down_peer.was_isolated || down_peer.was_in_minority() {
             // The other side of the partition has had a leader, and is about to demote us.
-            self.restarted_at = now;
+            self.handover.restart(now);
             if let Some(rank) = down_peer.rank.filter(|_| !down_peer.was_isolated) {
                 self.deferred
                     .push_back((now + MINORITY_WAIT, Position::new(rank, addr)));
@@ -219,15 +199,8 @@ impl<I: Addressable> ElectionState<I> {
     /// Keeps a superseded view entry until the handover delay has passed.
     fn remember(&mut self, now: Instant, was: &MemberView<I>) {
         let position = self.records.position(was);
-        if !was.is_me && self.records.is_demoted(position) {
-            return;
-        }
-        self.recent.push_back((now, position, was.clone()));
-        if self.recent.len() > RECENT_CHANGES_MAX {
-            // Without the dropped entries we cannot tell who was ahead of us, so restart the delay.
-            self.changes_forgotten += self.recent.len() as u64;
-            self.recent.clear();
-            self.restarted_at = now;
+        if was.is_me || !self.records.is_demoted(position) {
+            self.handover.remember(now, position, was);
         }
     }
 }
@@ -327,7 +300,7 @@ impl<I: Addressable> ElectionState<I> {
 
     /// Restarts the handover delay after a stall, because the view may be stale.
     pub(crate) const fn on_stall(&mut self, now: Instant) {
-        self.restarted_at = now;
+        self.handover.restart(now);
     }
 
     pub(crate) fn require_quorum(&mut self) {
@@ -350,33 +323,15 @@ impl<I: Addressable> ElectionState<I> {
             self.is_dirty = true;
             if was_in_minority {
                 // The majority may have elected a leader meanwhile.
-                self.restarted_at = now;
+                self.handover.restart(now);
             }
         }
     }
 
     /// Expires the handover delays that have elapsed.
     fn settle(&mut self, now: Instant, stability: &Stability) {
-        while let Some((at, ..)) = self.recent.front()
-            && *at + HANDOVER_DELAY <= now
-        {
-            self.recent.pop_front();
-            self.version += 1;
-        }
-        while let Some((at, _)) = self.newcomers.front()
-            && *at + HANDOVER_DELAY <= now
-        {
-            self.newcomers.pop_front();
-            self.version += 1;
-        }
-        let settles_at = stability
-            .ready_since
-            .map(|since| since.max(self.restarted_at) + HANDOVER_DELAY);
-        let is_settled = settles_at.is_some_and(|at| at <= now);
-        self.settles_at = settles_at.filter(|_| !is_settled);
-        self.version += u64::from(is_settled != self.is_settled);
-        self.is_settled = is_settled;
-        self.is_newcomer &= !is_settled;
+        self.version += u64::from(self.handover.expire(now, stability));
+        self.is_newcomer &= !self.handover.is_settled();
     }
 
     /// Copies pending demotions into this node's election record, lowest rank first, up to a limit.
@@ -410,7 +365,7 @@ impl<I: Addressable> ElectionState<I> {
         self.demotions.clear();
         self.deferred.clear();
         self.down_peers.retain(|_| false);
-        self.restarted_at = now;
+        self.handover.restart(now);
         self.is_newcomer = false;
         self.is_dirty = true;
     }
@@ -435,7 +390,7 @@ impl<I: Addressable> ElectionState<I> {
     pub(crate) fn on_rejected(&mut self, now: Instant, stored_token: u64) {
         if self.token.raise_above(stored_token) {
             // The rejection may be the first sign that another member has taken over.
-            self.restarted_at = now;
+            self.handover.restart(now);
             self.publish_token();
         }
     }
@@ -464,34 +419,31 @@ impl<I: Addressable> ElectionState<I> {
     }
 
     pub(crate) const fn is_settled(&self) -> bool {
-        self.is_settled
+        self.handover.is_settled()
+    }
+
+    pub(crate) const fn changes_forgotten(&self) -> u64 {
+        self.handover.changes_forgotten
     }
 
     pub(crate) fn standings(&self, view: View<I>) -> Standings<I> {
-        let recent = self.recent.iter();
         let reachability = self.reachability.as_ref();
         Standings {
             view,
             records: Arc::clone(&self.records),
             unreachable: reachability.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
             legacy_successor: self.legacy_successor,
-            newcomers: self.newcomers.iter().map(|(_, addr)| *addr).collect(),
-            recent: recent.map(|(_, at, was)| (*at, was.clone())).collect(),
+            newcomers: self.handover.newcomers(),
+            recent: self.handover.recent(),
         }
     }
 
-    /// Returns the time at which the next handover delay ends.
+    /// Returns the time at which the next handover delay ends or a deferred demotion is due.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
-        let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);
-        [
-            recent,
-            newcomer,
-            self.deferred.front().map(|(at, _)| *at),
-            self.settles_at,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        let deferred = self.deferred.front().map(|(at, _)| *at);
+        deferred
+            .into_iter()
+            .chain(self.handover.poll_timeout())
+            .min()
     }
 }

@@ -285,7 +285,7 @@ mod tests {
     use super::*;
     use crate::driver::shared::Shared;
     use crate::election::HANDOVER_DELAY;
-    use crate::election::state::RECENT_CHANGES_MAX;
+    use crate::election::handover::RECENT_CHANGES_MAX;
     use crate::node::Node;
     use crate::{NodeConfig, NodeId, PostcardCodec};
 

@@ -341,7 +341,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
             .map_or(0, |publisher| publisher.view().rings.evicted());
         let former_forgotten = state
             .election_state()
-            .map_or(0, |state| state.changes_forgotten);
+            .map_or(0, |state| state.changes_forgotten());
         let stats = state.stats;
         let sealed_forgotten = state.node.sealing.forgotten();
         let silent_forgotten = state.node.probe_failures.forgotten;

@@ -1,0 +1,111 @@
+//! The handover delay: the timers and recent view entries that keep two leaders from overlapping.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use foca_core::Instant;
+
+use crate::election::HANDOVER_DELAY;
+use crate::election::member_key::MemberKey;
+use crate::election::ranking::Position;
+use crate::election::stability::Stability;
+use crate::{Addressable, MemberView};
+
+/// Maximum number of membership changes remembered during the handover delay.
+pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
+
+pub(crate) struct Handover<I: Addressable> {
+    /// Superseded view entries, whose members may still consider themselves leader.
+    recent: VecDeque<(Instant, Position, MemberView<I>)>,
+    /// Peers that appeared within the delay, whose election record may still be in flight.
+    newcomers: VecDeque<(Instant, MemberKey)>,
+    /// No leader is reported until `HANDOVER_DELAY` after this time.
+    restarted_at: Instant,
+    /// The end of the current delay, if one is running.
+    settles_at: Option<Instant>,
+    is_settled: bool,
+    /// Number of membership changes dropped because of [`RECENT_CHANGES_MAX`].
+    pub(crate) changes_forgotten: u64,
+}
+
+impl<I: Addressable> Handover<I> {
+    pub(crate) const fn new(started_at: Instant) -> Self {
+        Self {
+            recent: VecDeque::new(),
+            newcomers: VecDeque::new(),
+            restarted_at: started_at,
+            settles_at: None,
+            is_settled: false,
+            changes_forgotten: 0,
+        }
+    }
+
+    pub(crate) const fn restart(&mut self, now: Instant) {
+        self.restarted_at = now;
+    }
+
+    /// Keeps a superseded view entry until the delay has passed.
+    pub(crate) fn remember(&mut self, now: Instant, position: Position, was: &MemberView<I>) {
+        self.recent.push_back((now, position, was.clone()));
+        if self.recent.len() > RECENT_CHANGES_MAX {
+            // Without the dropped entries we cannot tell who was ahead of us, so restart the delay.
+            self.changes_forgotten += self.recent.len() as u64;
+            self.recent.clear();
+            self.restart(now);
+        }
+    }
+
+    pub(crate) fn add_newcomer(&mut self, now: Instant, addr: MemberKey) {
+        self.newcomers.push_back((now, addr));
+        if self.newcomers.len() > RECENT_CHANGES_MAX {
+            self.newcomers.pop_front();
+        }
+    }
+
+    /// Expires the delays that have elapsed. Returns whether that can change an election's result.
+    pub(crate) fn expire(&mut self, now: Instant, stability: &Stability) -> bool {
+        let state = |this: &Self| (this.recent.len(), this.newcomers.len(), this.is_settled);
+        let before = state(self);
+        while let Some((at, ..)) = self.recent.front()
+            && *at + HANDOVER_DELAY <= now
+        {
+            self.recent.pop_front();
+        }
+        while let Some((at, _)) = self.newcomers.front()
+            && *at + HANDOVER_DELAY <= now
+        {
+            self.newcomers.pop_front();
+        }
+        let settles_at = stability
+            .ready_since
+            .map(|since| since.max(self.restarted_at) + HANDOVER_DELAY);
+        self.is_settled = settles_at.is_some_and(|at| at <= now);
+        self.settles_at = settles_at.filter(|_| !self.is_settled);
+        state(self) != before
+    }
+
+    /// Returns whether this node may report a leader, as of the last [`expire`](Self::expire).
+    pub(crate) const fn is_settled(&self) -> bool {
+        self.is_settled
+    }
+
+    pub(crate) fn recent(&self) -> Vec<(Position, MemberView<I>)> {
+        self.recent
+            .iter()
+            .map(|(_, position, was)| (*position, was.clone()))
+            .collect()
+    }
+
+    pub(crate) fn newcomers(&self) -> BTreeSet<MemberKey> {
+        self.newcomers.iter().map(|(_, addr)| *addr).collect()
+    }
+
+    /// Returns the time at which the next delay ends.
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        let recent = self.recent.front().map(|(at, ..)| *at + HANDOVER_DELAY);
+        let newcomer = self.newcomers.front().map(|(at, _)| *at + HANDOVER_DELAY);
+        [recent, newcomer, self.settles_at]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+}
