@@ -8,6 +8,9 @@ use crate::election::member_key::MemberKey;
 /// succession. Further requests are published as earlier ones take effect.
 pub(crate) const DEMOTIONS_MAX: usize = 16;
 
+/// The field that encodes [`Record::has_yielded`].
+const YIELDED: &str = "yielded";
+
 /// The published election state of one member. `docs/PROTOCOL.md` specifies the encoding.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Record {
@@ -16,6 +19,9 @@ pub(crate) struct Record {
     pub(crate) rank: u64,
     /// The fencing token that later leaders must exceed. Zero until this member has led.
     pub(crate) token: u64,
+    /// Whether the member has moved to the back of the line and has not led since. Without this,
+    /// its token would make a newcomer mistake it for the current leader.
+    pub(crate) has_yielded: bool,
     /// Peers that must go to the back of the line of succession because they returned after being
     /// declared down, each with the rank that it must give up.
     pub(crate) demotions: Vec<(MemberKey, u64)>,
@@ -27,6 +33,7 @@ impl Record {
         let mut fields = text.split('/');
         let rank = fields.next()?.parse().ok()?;
         let token = fields.next()?.parse().ok()?;
+        let has_yielded = fields.clone().any(|field| field == YIELDED);
         let demotions = fields.filter_map(|field| {
             let (addr, rank) = field.split_once('@')?;
             Some((addr.parse().ok()?, rank.parse().ok()?))
@@ -34,8 +41,14 @@ impl Record {
         Some(Self {
             rank,
             token,
+            has_yielded,
             demotions: demotions.take(DEMOTIONS_MAX).collect(),
         })
+    }
+
+    /// Returns whether the member has led at its current rank, and so may still be a leader.
+    pub(crate) const fn is_incumbent(&self) -> bool {
+        self.token > 0 && !self.has_yielded
     }
 
     /// Returns whether this record asks the member at `addr`, whose election rank is `rank`, to go
@@ -50,6 +63,9 @@ impl Record {
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.rank, self.token)?;
+        if self.has_yielded {
+            write!(f, "/{YIELDED}")?;
+        }
         self.demotions
             .iter()
             .try_for_each(|(addr, rank)| write!(f, "/{addr}@{rank}"))
@@ -62,9 +78,10 @@ mod tests {
 
     #[test]
     fn text_form_is_stable_and_extensible() {
-        let text = "12/34/10.0.0.1:7946@5/[2001:db8::1]:7946@6";
+        let text = "12/34/yielded/10.0.0.1:7946@5/[2001:db8::1]:7946@6";
         let record = Record::parse(text).unwrap();
         assert_eq!((record.rank, record.token), (12, 34));
+        assert!(!record.is_incumbent() && Record::parse("12/34").unwrap().is_incumbent());
         assert!(record.demotes("[2001:db8::1]:7946".parse().unwrap(), 6));
         assert!(!record.demotes("10.0.0.1:7946".parse().unwrap(), 6));
         assert_eq!(record.to_string(), text);

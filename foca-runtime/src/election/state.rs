@@ -249,10 +249,10 @@ impl<I: Addressable> ElectionState<I> {
         self.down_peers.retain(|addr| node.member(addr).is_some());
         self.list_demotions();
         let own = self.records.own_position;
-        let has_led_behind_us = |(position, record): (Position, &Record)| {
-            position > own && record.token > 0 && self.is_newcomer
+        let leads_behind_us = |(position, record): (Position, &Record)| {
+            position > own && record.is_incumbent() && self.is_newcomer
         };
-        if self.records.is_demoted(own) || self.records.iter().any(has_led_behind_us) {
+        if self.records.is_demoted(own) || self.records.iter().any(leads_behind_us) {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, node, own.rank);
             self.settle(now, stability);
@@ -360,6 +360,7 @@ impl<I: Addressable> ElectionState<I> {
             records.own.rank = last.saturating_add(1);
             records.own_position.rank = records.own.rank;
         }
+        records.own.has_yielded = true;
         // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
         self.demotions.clear();
@@ -384,6 +385,10 @@ impl<I: Addressable> ElectionState<I> {
     pub(crate) fn claim(&mut self, now: Instant, floor: u64) -> u64 {
         self.token.raise_above(floor.max(self.departed_token));
         self.publish_token();
+        if self.records.own.has_yielded {
+            Arc::make_mut(&mut self.records).own.has_yielded = false;
+            self.is_dirty = true;
+        }
         self.token.take(now)
     }
 
@@ -399,8 +404,11 @@ impl<I: Addressable> ElectionState<I> {
         &mut self,
         now: Instant,
         node: &Node<I, C, B>,
+        stability: &Stability,
     ) {
-        self.move_to_back(now, node, 0);
+        // The floor also puts us behind a member that has started but is not in our view yet.
+        let floor = stability.current_generation(now).unwrap_or(0);
+        self.move_to_back(now, node, floor);
     }
 
     /// Raises the fencing token after a store has rejected it. This covers stores that do not

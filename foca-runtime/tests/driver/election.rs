@@ -34,6 +34,15 @@ impl Workers {
         Self::with_tolerance(count, Duration::ZERO)
     }
 
+    /// Starts two members, of which only the first is a candidate.
+    fn sole_candidate() -> Self {
+        let mut workers = Self::start(2);
+        let other = &workers.members[1].handle;
+        other.set_tags([("role", "web")]).unwrap();
+        workers.run(SECOND);
+        workers
+    }
+
     fn with_tolerance(count: u16, pause_tolerance: Duration) -> Self {
         let mut workers = Self {
             net: Net::new(),
@@ -349,6 +358,35 @@ fn newcomer_with_a_slow_clock_goes_to_the_back() {
     assert_eq!(workers.leader(), (0, EPOCH));
 }
 
+/// A rolling deployment: the replacement starts, and the leader hands over to it. Until the leader
+/// has heard of the replacement, only their clocks can order the two.
+#[test]
+fn leader_hands_over_to_a_member_that_has_just_joined() {
+    let successors = [0, 50, 1_000, 2_500].map(|millis| {
+        let mut workers = Workers::sole_candidate();
+        let (_, token) = workers.leader();
+        workers.add(EPOCH + 6_000);
+        workers.run(Duration::from_millis(millis));
+        workers.members[0].handle.election(is_worker).step_down();
+        workers.run(6 * SECOND);
+        let (successor, next_token) = workers.leader();
+        (successor, next_token > token)
+    });
+    assert_eq!(successors, [(2, true); 4]);
+}
+
+#[test]
+fn newcomer_with_a_slow_clock_yields_to_a_leader_that_once_stepped_down() {
+    let mut workers = Workers::sole_candidate();
+    assert_eq!(workers.leader().0, 0);
+    workers.members[0].handle.step_down();
+    workers.run(3 * SECOND);
+    let leader = workers.leader();
+    workers.add(EPOCH + 1);
+    workers.run(6 * SECOND);
+    assert_eq!(workers.leader(), leader);
+}
+
 #[test]
 fn senior_member_that_becomes_a_candidate_waits_for_the_leader_to_stop() {
     let mut workers = Workers::start(2);
@@ -398,6 +436,7 @@ fn wire_without_metadata_hands_over_by_generation() {
     net.run(&mut [&mut first, &mut second], 10 * SECOND);
     assert_eq!(first.handle.leading(|_| true), None);
     assert_eq!(second.handle.leading(|_| true), Some(11));
+    assert_eq!(first.handle.identity().generation(), 12, "still a counter");
 }
 
 #[test]
