@@ -9,3 +9,5 @@ s/\.readiness()\.is_ready()/.not_ready().is_none()/g
 s/\bQueries\b/Questions/g
 s/\bQueryError\b/AskError/g
 s/\bGoneReason\b/Why/g
+# That release has no pause tolerance.
+/^ *\.pause_tolerance(/d

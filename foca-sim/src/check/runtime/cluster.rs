@@ -74,6 +74,8 @@ pub(super) struct Cluster<'a> {
     pub(super) next_name: Option<String>,
     /// Length of the `padding` tag, in bytes.
     pub(super) padding: usize,
+    /// The pause tolerance of all members.
+    pub(super) pause_tolerance: Duration,
     /// Every reported failure, as (observer, failed host).
     pub(super) declared_down: Vec<(u16, u16)>,
     pub(super) violations: Vec<Violation>,
@@ -90,11 +92,14 @@ impl<'a> Cluster<'a> {
                 quorum: usize::from(plan.nodes) / 2 + 1,
             },
         };
+        let pause_tolerance = Duration::from_secs([0, 0, 3, 10][rng.below(4) as usize]);
+        let setup = format!("{election_api:?}, pause tolerance {pause_tolerance:?}");
         Self {
             plan,
             network: Network::new(plan.seed).with_link(plan.link.clone()),
             process_faults: ProcessFaults::default(),
             padding: [0, 0, 200, 3_000][rng.below(4) as usize],
+            pause_tolerance,
             rng,
             election_api,
             processes: BTreeMap::new(),
@@ -104,7 +109,7 @@ impl<'a> Cluster<'a> {
             next_name: None,
             declared_down: Vec::new(),
             violations: Vec::new(),
-            log: vec![(Instant::ZERO, format!("{election_api:?}"))],
+            log: vec![(Instant::ZERO, setup)],
         }
     }
 
@@ -146,6 +151,7 @@ impl<'a> Cluster<'a> {
         let config = NodeConfig::new(NodeId::new(addr, generation), PostcardCodec)
             .config(self.plan.config.clone())
             .random_seed(self.rng.below(u64::MAX))
+            .pause_tolerance(self.pause_tolerance)
             .events_max(1)
             .seeds(seeds)
             .retain_departed(RETENTION)

@@ -31,6 +31,8 @@ invariants! {
     /// A leader that was declared down does not regain leadership, and an isolated follower does
     /// not unseat the leader.
     Demotion => "demotion";
+    /// A member that steps down goes behind every other candidate, even one that has just started.
+    Succession => "succession";
     /// A change of leader does not cause a running member to be reported as failed or restarted.
     Handover => "handover";
     /// After a restart of all processes, there is a leader when the applications first ask for one.
@@ -46,6 +48,8 @@ invariants! {
     /// A member whose process is stalled fails its liveness check, whereas a member that is only
     /// partitioned passes the check.
     Liveness => "liveness";
+    /// A member that is paused for less than the pause tolerance is not declared down.
+    Pause => "pause";
     /// A member can join through an address that the seed does not advertise.
     SeedAlias => "seed-alias";
     /// Metadata tags arrive even over a network path that drops large datagrams.

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::FAULT;
+use super::join::spare_host;
+use crate::check::Feature;
 use crate::check::process_faults::ProcessFault;
 use crate::check::runtime::cluster::ElectionApi;
 use crate::check::runtime::invariant::Invariant;
@@ -32,7 +34,33 @@ pub(super) fn step_down(run: &mut Run<'_>) {
         && run.cluster.leaders() == [leader]
     {
         let seen = format!("{leader} leads again after it stepped down");
-        run.cluster.violate(Invariant::Leader, seen);
+        run.cluster.violate(Invariant::Succession, seen);
+    }
+}
+
+/// Starts a candidate and lets all others step down shortly afterwards, as a rolling deployment
+/// does. Checks that the newcomer takes over.
+pub(super) fn handover_to_newcomer(run: &mut Run<'_>) {
+    let newcomer = spare_host(run, 0);
+    let seed = run.random_host();
+    let seed = run.cluster.addr(seed);
+    run.cluster.start_with(newcomer, vec![seed], true);
+    // Only their clocks can order members that have not heard of each other.
+    if run.cluster.plan.has(Feature::Jumps) {
+        run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
+        run.advance(SECOND / 2);
+    }
+    let delay = run.random_time(2 * SECOND);
+    run.advance(delay);
+    for host in 0..run.cluster.plan.nodes {
+        run.cluster.call(host, |process, _| process.step_down());
+    }
+    if run.recover()
+        && run.cluster.election_api != ElectionApi::Polling
+        && run.cluster.leaders() != [newcomer]
+    {
+        let seen = format!("{} leads instead of {newcomer}", leader(run));
+        run.cluster.violate(Invariant::Succession, seen);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Scripted fault tests (drills) for local failures: stalls and send errors.
+//! Scripted fault tests (drills) for local failures: pauses and send errors.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -36,6 +36,28 @@ pub(super) fn stall(run: &mut Run<'_>) {
         .process_faults
         .end(&mut run.cluster.network, FAULT);
     run.faults.heal(&mut run.cluster, FAULT);
+}
+
+/// Pauses a member for up to a second beyond the pause tolerance, and checks that no member is declared down.
+pub(super) fn tolerated_pause(run: &mut Run<'_>) {
+    let host = run.random_host();
+    let addr = run.cluster.addr(host);
+    let pause = run.random_time(run.cluster.pause_tolerance + SECOND);
+    let mark = run.cluster.declared_down.len();
+    run.workload.is_reliable = false;
+    let cluster = &mut run.cluster;
+    cluster
+        .process_faults
+        .start(&mut cluster.network, FAULT, addr, ProcessFault::Paused);
+    run.advance(pause);
+    run.cluster
+        .process_faults
+        .end(&mut run.cluster.network, FAULT);
+    run.advance(run.cluster.pause_tolerance + 10 * SECOND);
+    if let Some((observer, failed)) = run.cluster.declared_down.get(mark) {
+        let seen = format!("{observer} declares {failed} down after {host} paused for {pause:?}");
+        run.cluster.violate(Invariant::Pause, seen);
+    }
 }
 
 /// Fails every send of one member, as with `ENOBUFS`, and checks that it still detects the crash of

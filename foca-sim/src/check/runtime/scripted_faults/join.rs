@@ -16,7 +16,7 @@ pub(super) const SPARE_HOSTS: u16 = 2;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns a spare host with a fresh address that no member remembers.
-fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
+pub(super) fn spare_host(run: &mut Run<'_>, index: u16) -> u16 {
     let host = run.cluster.plan.nodes + index;
     *run.cluster.moves.entry(host).or_default() += 1;
     host

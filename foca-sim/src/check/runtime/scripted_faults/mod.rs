@@ -21,8 +21,9 @@ const FAULT: usize = 0;
 
 type Drill = fn(&mut Run<'_>);
 
-const DRILLS: [(&str, Drill); 16] = [
+const DRILLS: [(&str, Drill); 18] = [
     ("step down", election::step_down),
+    ("handover to a newcomer", election::handover_to_newcomer),
     ("stray writer", election::stray_writer),
     ("outage of the leader", election::leader_outage),
     ("outage of a follower", election::follower_outage),
@@ -33,6 +34,7 @@ const DRILLS: [(&str, Drill); 16] = [
     ("seed alias", join::seed_alias),
     ("small MTU", join::small_mtu),
     ("stall", health::stall),
+    ("tolerated pause", health::tolerated_pause),
     ("send errors", health::send_errors),
     ("wave of leaves", leave::wave),
     ("address reuse", roster::address_reuse),
