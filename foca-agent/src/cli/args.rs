@@ -168,7 +168,7 @@ pub(crate) enum Action {
     Leave(client::ClientOptions),
     /// Make a running agent reload its config file, tags and secret, and report any error.
     #[cfg(unix)]
-    Reload(client::ClientOptions),
+    Reload(client::ReloadOptions),
     #[cfg(not(unix))]
     #[command(name = "members", aliases = unix_only::COMMANDS, hide = true)]
     Client(unix_only::ClientOptions),

@@ -222,6 +222,18 @@ pub(crate) struct JoinOptions {
     pub(crate) client: ClientOptions,
 }
 
+#[derive(Args, Debug)]
+pub(crate) struct ReloadOptions {
+    /// Process ID of the agent, for ExecReload= in a systemd unit. If RUNTIME_DIRECTORY has no link
+    /// to its control socket, the process gets SIGHUP instead, and errors are only logged.
+    #[arg(long, conflicts_with_all = ["agent", "json"])]
+    #[arg(value_parser = clap::value_parser!(i32).range(1..))]
+    pub(crate) pid: Option<i32>,
+
+    #[command(flatten)]
+    pub(crate) client: ClientOptions,
+}
+
 /// Parses an argument of `foca-agent tags`, and rejects the filter syntax `KEY!=VALUE`. `KEY!=` is
 /// allowed, so that an existing tag with such a key can be removed.
 fn parse_tag_change(text: &str) -> Result<(String, String), String> {

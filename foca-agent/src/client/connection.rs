@@ -80,7 +80,7 @@ impl Agent {
         }
     }
 
-    const fn new(path: PathBuf) -> Self {
+    pub(crate) const fn new(path: PathBuf) -> Self {
         Self {
             path,
             read_timeout: READ_TIMEOUT,

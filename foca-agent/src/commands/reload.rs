@@ -1,15 +1,26 @@
 //! `foca-agent reload`, which makes a running agent reload its config file, tags and secret, and
 //! prints the result.
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
 use crate::Failure;
-use crate::cli::client_args::ClientOptions;
+use crate::cli::client_args::ReloadOptions;
 use crate::client::connection::{Agent, parse};
 use crate::client::output::{print_json, print_text, warn};
+use crate::control::pid_link::PidLink;
 use crate::daemon::requests::ReloadReport;
 
-pub(crate) fn reload(options: &ClientOptions) -> Result<(), Failure> {
-    let text = Agent::find(options)?.request_text("POST /v1/reload", "")?;
-    if options.json {
+pub(crate) fn reload(options: &ReloadOptions) -> Result<(), Failure> {
+    let agent = match options.pid {
+        None => Agent::find(&options.client)?,
+        Some(pid) => match PidLink::path(pid.unsigned_abs()).filter(|link| link.exists()) {
+            Some(link) => Agent::new(link),
+            None => return send_sighup(pid),
+        },
+    };
+    let text = agent.request_text("POST /v1/reload", "")?;
+    if options.client.json {
         return print_json(&text);
     }
     let report: ReloadReport = parse(&text)?;
@@ -21,4 +32,11 @@ pub(crate) fn reload(options: &ClientOptions) -> Result<(), Failure> {
         ));
     }
     print_text(&(report.messages.join("\n") + "\n"))
+}
+
+/// Reloads an agent that has no control socket, or whose version cannot reload through it.
+fn send_sighup(pid: i32) -> Result<(), Failure> {
+    kill(Pid::from_raw(pid), Signal::SIGHUP)
+        .map_err(|error| Failure::NoAgent(format!("cannot signal process {pid}: {error}")))?;
+    print_text("sent SIGHUP; the agent logs the result\n")
 }

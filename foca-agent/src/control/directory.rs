@@ -65,7 +65,7 @@ impl Directory {
         }
     }
 
-    fn from_systemd() -> Option<Self> {
+    pub(super) fn from_systemd() -> Option<Self> {
         let paths = env::var_os("RUNTIME_DIRECTORY")?;
         let first = paths.as_bytes().split(|byte| *byte == b':').next()?;
         (!first.is_empty()).then(|| Self::trusted(OsStr::from_bytes(first)))

@@ -8,6 +8,7 @@ pub(crate) mod filter_check;
 pub(crate) mod join;
 mod lifecycle;
 mod listener;
+pub(crate) mod pid_link;
 mod query;
 pub(crate) mod request;
 mod routes;
@@ -25,6 +26,7 @@ use crate::cli::args::AgentOptions;
 use crate::daemon::context::Context;
 use directory::Directory;
 use listener::Listener;
+use pid_link::PidLink;
 use routes::Routes;
 use socket::Socket;
 pub(crate) use socket::connect;
@@ -102,6 +104,7 @@ impl Control {
             Ok(listener) => listener,
             Err(error) => return warn!("cannot serve the control socket: {error}"),
         };
+        let _link = PidLink::create(&path);
         info!("control socket at {}", path.display());
         let mut limits = Limits::default();
         limits.connections_max = CONNECTIONS_MAX;

@@ -1,13 +1,14 @@
 //! The `sd_notify` protocol and the systemd unit file.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::ErrorKind;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::Command;
 use std::time::Instant;
+use std::{env, fs};
 
+use crate::addresses::wait_for_text;
 use crate::harness::{Agent, TIMEOUT, command, directory, has_tool, run_to_completion};
 use crate::namespace::is_isolated;
 
@@ -142,6 +143,49 @@ fn setting(key: &str) -> impl Iterator<Item = &'static str> {
     UNIT.lines()
         .filter_map(move |line| line.strip_prefix(key)?.strip_prefix('='))
         .flat_map(str::split_whitespace)
+}
+
+#[test]
+fn unit_reloads_its_own_agent_with_any_control_setting() {
+    let directory = directory("unit-reload");
+    let runtime = env::temp_dir().join(format!("foca-unit-reload-{}", std::process::id()));
+    fs::create_dir_all(&runtime).expect("a directory");
+    let config = directory.join("agent.toml");
+    let write = |text: &str| fs::write(&config, format!("bind = '127.0.0.1:0'\n{text}"));
+    let controls = ["", "control = 'custom'", "control = 'none'"];
+    let agents = controls.map(|control| {
+        write(control).expect("a file");
+        let mut run = command(&["run", "--config", config.to_str().expect("UTF-8")]);
+        run.env("RUNTIME_DIRECTORY", &runtime).current_dir(&runtime);
+        Agent::spawn(run, directory.join("members"))
+    });
+    let reload = |agent: &Agent| {
+        let pid = agent.pid().to_string();
+        let words = setting("ExecReload").skip(1);
+        let mut reload = command(&[]);
+        reload.args(words.map(|word| word.replace("$MAINPID", &pid)));
+        // `FOCA_AGENT` keeps a command that ignores the process ID away from other agents.
+        reload
+            .env("RUNTIME_DIRECTORY", &runtime)
+            .env("FOCA_AGENT", runtime.join("missing"));
+        run_to_completion(TIMEOUT, reload)
+    };
+    for agent in &agents[..2] {
+        wait_for_text(|| agent.log(), "control socket at ");
+        write("zone = 'b'").expect("a file");
+        assert_eq!(reload(agent).status.code(), Some(1));
+    }
+    for (agent, cause) in agents.iter().zip(["reload", "reload", "SIGHUP"]) {
+        write("control = 'moved'\ntag.zone = 'b'").expect("a file");
+        let output = reload(agent);
+        assert!(output.status.success(), "{output:?}");
+        agent.wait_for_line(&format!("{cause}: tags zone=b"));
+    }
+    for agent in agents {
+        agent.signal("TERM");
+        agent.wait_for_exit(TIMEOUT);
+    }
+    fs::remove_dir(&runtime).expect("the agents leave no file behind");
 }
 
 /// Adds a system call to `calls`, or all those of a group such as `@system-service`.
