@@ -149,7 +149,9 @@ impl Agent {
 
     /// Returns whether a process listens on the control socket.
     pub(crate) fn is_listening(&self) -> bool {
-        control::connect(&self.path, DISCOVERY_TIMEOUT).is_ok()
+        // A full backlog means that the process is stopped or hangs.
+        control::connect(&self.path, DISCOVERY_TIMEOUT)
+            .map_or_else(|error| error.kind() == ErrorKind::WouldBlock, |_| true)
     }
 
     /// Fetches the agent's own status.

@@ -10,7 +10,7 @@ use crate::client::output::{print_json, print_text};
 use crate::daemon::requests::LeaveReport;
 
 /// How long to wait, after the agent has left the cluster, for it to close its control socket.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -20,8 +20,15 @@ pub(crate) fn leave(options: &ClientOptions) -> Result<(), Failure> {
     let LeaveReport { peers, notified } = parse(&text)?;
     // Wait for the exit, because the next command may start another agent on the same socket.
     let start = Instant::now();
-    while agent.is_listening() && start.elapsed() < EXIT_TIMEOUT {
-        sleep(POLL_INTERVAL);
+    while agent.is_listening() {
+        if start.elapsed() >= EXIT_TIMEOUT {
+            return Err(Failure::Running(format!(
+                "the agent notified {notified} of {peers} peers, but still runs after \
+                 {EXIT_TIMEOUT:?}: it hangs, or a supervisor has restarted it"
+            )));
+        }
+        // Back off, because on macOS a full backlog looks like a closed socket.
+        sleep(POLL_INTERVAL.max(start.elapsed() / 8));
     }
     match options.json {
         true => print_json(&text)?,

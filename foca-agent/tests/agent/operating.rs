@@ -1,8 +1,10 @@
 //! Daily tasks on a running cluster: finding members, `join`, `leave`, `reload` and key rotation.
 
-use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::UdpSocket;
+use std::os::unix::net::UnixListener;
 use std::path::Path;
+use std::{env, fs, process, thread};
 
 use serde_json::Value;
 
@@ -75,6 +77,25 @@ fn members_join_are_found_and_leave() {
         log.lines().count() == 1 && log.contains(" left       web1 "),
         "{log}"
     );
+}
+
+#[test]
+fn leave_fails_if_the_agent_keeps_running() {
+    let socket = env::temp_dir().join(format!("foca-leave-{}", process::id()));
+    let listener = UnixListener::bind(&socket).expect("a socket");
+    let (code, error) = thread::scope(|scope| {
+        // Responds like an agent, and then hangs.
+        scope.spawn(|| {
+            let (mut client, _) = listener.accept().expect("a client");
+            let mut head = BufReader::new(&client).lines().map_while(Result::ok);
+            assert!(head.any(|line| line.is_empty()), "incomplete request");
+            let report = r#"{"peers":1,"notified":1}"#;
+            write!(client, "HTTP/1.0 200 OK\r\n\r\n{report}").expect("a connected client");
+        });
+        cli(&socket, "leave")
+    });
+    fs::remove_file(&socket).expect("the socket file");
+    assert!(code == 1 && error.contains("still runs"), "{error}");
 }
 
 #[test]
