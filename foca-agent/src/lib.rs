@@ -13,6 +13,7 @@ mod error;
 mod handlers;
 mod keyring;
 mod logging;
+mod metrics;
 mod persist;
 mod srv;
 mod tags;

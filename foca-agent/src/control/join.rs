@@ -13,6 +13,7 @@ use tracing::{info, warn};
 use crate::control::lifecycle::stopping;
 use crate::control::request::{bad_request, parse_body};
 use crate::daemon::address;
+use crate::metrics::JOINS_REFUSED;
 use crate::{Failure, srv};
 
 /// How long a request waits for its seeds to respond.
@@ -92,6 +93,7 @@ fn check_count(handle: &Handle, seeds: &[String]) -> Result<(), Problem> {
         "the agent has {} seeds, and accepts at most {SEEDS_MAX}; a restart removes added seeds",
         known.len()
     );
+    JOINS_REFUSED.add(1);
     warn!("rejected a join: {message}");
     Err(bad_request("too_many_seeds", message))
 }

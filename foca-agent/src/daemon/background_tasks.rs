@@ -18,7 +18,7 @@ use crate::daemon::tasks::Tasks;
 use crate::handlers::Handlers;
 use crate::keyring::rotation::Rotation;
 use crate::persist::files::Files;
-use crate::persist::writer::{DelayedWrites, WriterTask};
+use crate::persist::writer::WriterTask;
 
 /// The tasks that run beside the node. Dropping this value aborts them, except for the file
 /// writers, which stop when the node does.
@@ -55,7 +55,6 @@ impl Services {
         let dispatcher = Dispatcher::new(&context.handle, keys.unwrap_or_default(), tuning.clone());
         let (service, history) = StatusService::without_thread(&context.handle);
         tasks.spawn(history);
-        let delayed_writes = DelayedWrites::default();
 
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
         let mut leave_handlers = Tasks::default();
@@ -63,16 +62,15 @@ impl Services {
         let status = {
             let socket = listeners.control_path();
             let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
-            let status = handlers.extend_services(&service, &delayed_writes, &tuning);
+            let status = handlers.extend_services(&service, &tuning);
             tasks.spawn(handlers.dispatch(dispatcher));
             status
         };
         #[cfg(not(unix))]
         let status = {
             tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
-            let delayed_writes = delayed_writes.clone();
             let info = move || serde_json::json!({"tuning": tuning});
-            let service = service.with_extension(info, move || delayed_writes.metrics());
+            let service = service.with_extension(info, crate::metrics::render);
             crate::daemon::listeners::StatusServices {
                 public: service.clone(),
                 private: service,
@@ -81,7 +79,7 @@ impl Services {
 
         // Start the writers before the listeners, because the control socket needs the state file's
         // writer, which this stores in `context.tags`.
-        let writers = files.spawn_writers(&context.handle, &mut context.tags, &delayed_writes);
+        let writers = files.spawn_writers(&context.handle, &mut context.tags);
         listeners.serve(&context, status, &mut tasks)?;
         let requests = Arc::clone(&context.requests);
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());

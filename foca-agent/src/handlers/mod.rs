@@ -23,7 +23,6 @@ use crate::daemon::internal_queries::Dispatcher;
 use crate::daemon::listeners::StatusServices;
 use crate::daemon::status::ActiveTuning;
 use crate::daemon::tasks::Tasks;
-use crate::persist::writer::DelayedWrites;
 use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
@@ -87,18 +86,17 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Returns two copies of the HTTP API that also report the protocol settings, the handler
-    /// counters and the number of delayed file writes. Only the copy for the control socket shows
-    /// the handlers' command lines.
+    /// Returns two copies of the HTTP API that also report the protocol settings, and the counters
+    /// of the handlers and the agent. Only the copy for the control socket shows the handlers'
+    /// command lines.
     pub(crate) fn extend_services(
         &self,
         service: &StatusService,
-        files: &DelayedWrites,
         tuning: &ActiveTuning,
     ) -> StatusServices {
         StatusServices {
-            public: self.extend(service, files.clone(), tuning.clone(), |_| None),
-            private: self.extend(service, files.clone(), tuning.clone(), |handler| {
+            public: self.extend(service, tuning.clone(), |_| None),
+            private: self.extend(service, tuning.clone(), |handler| {
                 Some(handler.command.clone())
             }),
         }
@@ -107,7 +105,6 @@ impl Handlers {
     fn extend(
         &self,
         service: &StatusService,
-        files: DelayedWrites,
         tuning: ActiveTuning,
         command: fn(&Handler) -> Option<String>,
     ) -> StatusService {
@@ -128,7 +125,7 @@ impl Handlers {
                 handlers
                     .runners()
                     .map(|runner| (&runner.handler, &runner.counters)),
-            ) + &files.metrics()
+            ) + &crate::metrics::render()
         };
         service.with_extension(info, metrics)
     }

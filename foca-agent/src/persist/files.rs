@@ -12,7 +12,7 @@ use crate::cli::args::AgentOptions;
 use crate::persist::atomic_file::AtomicFile;
 use crate::persist::members_json;
 use crate::persist::snapshot::{self as state, Owner, State};
-use crate::persist::writer::{DelayedWrites, Kind, Writer, WriterTask};
+use crate::persist::writer::{Kind, Writer, WriterTask};
 use crate::tags::overrides::LocalTags;
 
 /// Minimum interval between writes of the `--filename` file, which lists the members' addresses.
@@ -68,7 +68,6 @@ impl Files {
         mut self,
         handle: &Handle,
         tags: &mut LocalTags,
-        delayed: &DelayedWrites,
     ) -> Vec<WriterTask> {
         let members = self.members.map(|file| {
             let handle = handle.clone();
@@ -91,7 +90,7 @@ impl Files {
         tags.state.clone_from(&state);
         let writers = [members, json, state].into_iter().flatten();
         writers
-            .map(|writer| WriterTask::spawn(writer, handle, delayed.clone()))
+            .map(|writer| WriterTask::spawn(writer, handle))
             .collect()
     }
 
@@ -227,7 +226,7 @@ mod tests {
         let files =
             Files::create(&options, addr, &State::default(), Owner::default()).expect("a file");
         let mut tags = LocalTags::new(&handle, Layers::default());
-        let _writers = files.spawn_writers(&handle, &mut tags, &DelayedWrites::default());
+        let _writers = files.spawn_writers(&handle, &mut tags);
         let start = Instant::now();
         let mut last = String::new();
         let mut seconds = Vec::new();

@@ -1,18 +1,17 @@
 //! Background file writers, which keep a slow disk from delaying the node.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
 
 use foca_runtime_tokio::Handle;
-use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
 use tokio::sync::{Mutex, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info};
 
 use crate::daemon::tasks::spawn;
+use crate::metrics::{Counter, FILE_WRITES_DELAYED};
 use crate::persist::atomic_file::AtomicFile;
 
 /// Interval between checks that a written file has not been removed or truncated. Failed writes are
@@ -42,23 +41,6 @@ impl fmt::Display for Kind {
     }
 }
 
-/// A count of the file writes that the rate limit [`BYTES_PER_SECOND_MAX`] has delayed. Clones
-/// share the count.
-#[derive(Clone, Default)]
-pub(crate) struct DelayedWrites(Arc<AtomicU64>);
-
-impl DelayedWrites {
-    /// Renders the counter in the Prometheus text format.
-    pub(crate) fn metrics(&self) -> String {
-        let name = "foca_file_writes_delayed_total";
-        let help = "Writes of member and state files that the rate limit delayed.";
-        let mut writer = PrometheusWriter::new();
-        writer.describe(name, MetricKind::Counter, help);
-        writer.sample(name, &[], self.0.load(Ordering::Relaxed));
-        writer.finish()
-    }
-}
-
 /// A background task that rewrites one file whenever the membership changes.
 pub(crate) struct WriterTask(Kind, JoinHandle<()>);
 
@@ -68,7 +50,7 @@ impl WriterTask {
     /// Between writes, the task pauses for at least the writer's interval. It pauses longer if
     /// needed to stay within [`BYTES_PER_SECOND_MAX`], and to spend at most half of its time
     /// writing.
-    pub(crate) fn spawn(writer: Writer, handle: &Handle, delayed: DelayedWrites) -> Self {
+    pub(crate) fn spawn(writer: Writer, handle: &Handle) -> Self {
         let (changes, changed) = watch::channel(());
         let mut updates = handle.watch();
         // Exits when the node stops.
@@ -77,7 +59,10 @@ impl WriterTask {
                 changes.send_replace(());
             }
         });
-        Self(writer.kind, spawn(write_loop(writer, changed, delayed)))
+        Self(
+            writer.kind,
+            spawn(write_loop(writer, changed, &FILE_WRITES_DELAYED)),
+        )
     }
 
     /// Waits up to [`FINISH_TIME_MAX`] for the final write. Call this after the node has stopped.
@@ -105,11 +90,7 @@ trait Target {
 
 /// Writes `target` after each burst of changes, and whenever the file was removed or truncated.
 /// When `changes` closes, writes once more and returns.
-async fn write_loop(
-    mut target: impl Target,
-    mut changes: watch::Receiver<()>,
-    delayed: DelayedWrites,
-) {
+async fn write_loop(mut target: impl Target, mut changes: watch::Receiver<()>, delayed: &Counter) {
     loop {
         let change = timeout(CHECK_INTERVAL, changes.changed()).await;
         if change.is_err() && target.is_intact().await {
@@ -132,7 +113,7 @@ async fn write_loop(
             () = closed => {}
         }
         if paced > pause_min && changes.has_changed().unwrap_or(false) {
-            delayed.0.fetch_add(1, Ordering::Relaxed);
+            delayed.add(1);
         }
     }
 }
@@ -286,7 +267,7 @@ mod tests {
         is_intact: bool,
         script: impl FnOnce(watch::Sender<()>) -> F,
     ) -> (Vec<u128>, u64) {
-        let delayed = DelayedWrites::default();
+        let delayed = Counter::new();
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .build()
@@ -302,9 +283,9 @@ mod tests {
                 is_intact,
                 bytes,
             };
-            tokio::join!(write_loop(target, changes, delayed.clone()), script(sender));
+            tokio::join!(write_loop(target, changes, &delayed), script(sender));
         });
-        (milliseconds, delayed.0.load(Ordering::Relaxed))
+        (milliseconds, delayed.get())
     }
 
     #[test]

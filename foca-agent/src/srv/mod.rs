@@ -12,6 +12,7 @@ use foca_runtime_tokio::limits::ADDRS_PER_NAME_MAX;
 use tracing::warn;
 
 use crate::Failure;
+use crate::metrics::SRV_TARGETS_SKIPPED;
 use crate::srv::client::{Client, Record};
 
 /// The prefix that marks a seed as an SRV name, as in Thanos and Loki.
@@ -68,6 +69,7 @@ fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<Socke
     let mut problem = "its SRV records say that the service is not available".to_owned();
     for (index, Record { target, port, .. }) in records.iter().enumerate() {
         if index == ADDRS_PER_NAME_MAX || start.elapsed() > TARGETS_TIME_MAX {
+            SRV_TARGETS_SKIPPED.add((records.len() - index) as u64);
             warn_skipped(seed, index, records.len());
             break;
         }

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::control::{TestCluster, cli, cli_output};
 use crate::harness::{TIMEOUT, directory};
+use crate::http::get;
 
 /// Returns the sorted first words of the lines that a successful command prints.
 fn names(agent: &Path, line: &str) -> String {
@@ -112,6 +113,19 @@ fn join_fails_if_no_seed_responds() {
     assert_eq!(cli(&socket, "join 127.0.0.1:80033").0, 3);
     let (code, _, error) = cli_output(&socket, &format!("join {}", agent.addr));
     assert!(code == 1 && error.contains("cannot join itself"), "{error}");
+}
+
+#[test]
+fn join_over_the_limit_is_counted() {
+    let cluster = TestCluster::new("join-limit");
+    let (agent, socket) = cluster.start("a", &["--http", "127.0.0.1:0"]);
+    let refused = |count| format!("\nfoca_join_commands_refused_total {count}\n");
+    assert!(get(&agent, "/metrics").contains(&refused(0)));
+    let silent = UdpSocket::bind("127.0.0.1:0").expect("a socket");
+    let seeds = format!(" {}", silent.local_addr().expect("an address")).repeat(257);
+    let (code, error) = cli(&socket, &format!("join{seeds}"));
+    assert!(code == 1 && error.contains("at most 256"), "{error}");
+    assert!(get(&agent, "/metrics").contains(&refused(1)));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use simple_dns::{CLASS, Name, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
 
 use crate::addresses::{agent, outcome, replace_etc, wait_for_text};
 use crate::harness::{Agent, directory};
+use crate::http::get;
 use crate::namespace::{is_isolated, run};
 
 const SERVICE: &str = "_gossip._udp.example.test";
@@ -178,11 +179,22 @@ fn skipped_targets_cause_one_warning() {
     serve_tcp("127.0.0.1", records.leak());
     let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
     // The joiner looks the name up twice: to detect its address, and to join.
-    let joiner = agent(&format!("0.0.0.0 -a dnssrv+{SERVICE}"));
+    let joiner = agent(&format!("0.0.0.0 -a dnssrv+{SERVICE} --http 127.0.0.1"));
     let joiner = Agent::spawn(joiner, directory.join("joiner"));
     joiner.wait_for_file(&[seed.addr, ([10, 1, 0, 5], 7946).into()]);
     let log = joiner.log().join("\n");
     assert_eq!(log.matches("using 64 of 70 SRV").count(), 1, "{log}");
+    let metrics = get(&joiner, "/metrics");
+    let skipped = metrics.lines().find_map(|line| {
+        line.strip_prefix("foca_srv_targets_skipped_total ")?
+            .parse::<u64>()
+            .ok()
+    });
+    // Each lookup skips six.
+    assert!(
+        skipped.is_some_and(|count| count >= 12 && count % 6 == 0),
+        "{metrics}"
+    );
 }
 
 #[test]

@@ -1,0 +1,54 @@
+//! The agent's own counters in `/metrics`. A new one is a static here, listed in [`render`].
+//!
+//! Counters with a label per handler are in `handlers::metrics`. The metrics of the HTTP server
+//! come from `foca-http`, and those of the node from `foca-runtime`.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use foca_runtime_tokio::metrics::{MetricKind, PrometheusWriter};
+
+pub(crate) static FILE_WRITES_DELAYED: Counter = Counter::new();
+pub(crate) static JOINS_REFUSED: Counter = Counter::new();
+pub(crate) static SRV_TARGETS_SKIPPED: Counter = Counter::new();
+
+/// Renders the counters in the Prometheus text format.
+pub(crate) fn render() -> String {
+    let mut writer = PrometheusWriter::new();
+    for (counter, name, help) in [
+        (
+            &FILE_WRITES_DELAYED,
+            "foca_file_writes_delayed_total",
+            "Writes of member and state files that the rate limit delayed.",
+        ),
+        (
+            &JOINS_REFUSED,
+            "foca_join_commands_refused_total",
+            "Join commands refused because they would exceed the limit on seeds.",
+        ),
+        (
+            &SRV_TARGETS_SKIPPED,
+            "foca_srv_targets_skipped_total",
+            "SRV targets skipped because a lookup reached its limit on targets or time.",
+        ),
+    ] {
+        writer.describe(name, MetricKind::Counter, help);
+        writer.sample(name, &[], counter.get());
+    }
+    writer.finish()
+}
+
+pub(crate) struct Counter(AtomicU64);
+
+impl Counter {
+    pub(crate) const fn new() -> Self {
+        Self(AtomicU64::new(0))
+    }
+
+    pub(crate) fn add(&self, count: u64) {
+        self.0.fetch_add(count, Ordering::Relaxed);
+    }
+
+    pub(crate) fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
