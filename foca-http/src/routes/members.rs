@@ -5,7 +5,8 @@ use std::sync::Arc;
 use foca_runtime::{Addressable, MemberView, State, View};
 use http::Response;
 
-use crate::body::{Body, build_response};
+use crate::body::{Body, build_response, json};
+use crate::filter::no_match_warning;
 use crate::json::to_json;
 use crate::params::Params;
 use crate::{Filter, Problem};
@@ -26,7 +27,13 @@ where
         .map(|text| parse_states(&text))
         .transpose()?
         .unwrap_or_else(|| STATES.map(|(_, state)| state).to_vec());
-    let list = list(view, states, params.finish()?);
+    let filters = params.finish()?;
+    if let Some(warning) = no_match_warning(&filters, view) {
+        return Ok(json(
+            &serde_json::json!({"members": [], "warning": warning}),
+        ));
+    }
+    let list = list(view, states, filters);
     Ok(build_response("application/json", list))
 }
 

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use foca_runtime::{Address as _, Addressable, MemberView, State, View};
-use http::Response;
+use http::{HeaderValue, Response};
 use serde::Serialize;
 
 use crate::body::{Body, build_response};
+use crate::filter::no_match_warning;
 use crate::json::to_json;
 use crate::params::Params;
 use crate::routes::members::state_name;
@@ -45,6 +46,7 @@ where
         }
     };
     let filters = params.finish()?;
+    let warning = no_match_warning(&filters, view);
     let active = view.clone();
     let groups = view
         .roster()
@@ -63,10 +65,12 @@ where
                 .is_some_and(|next| next.targets == own.targets);
             (!is_taken).then(|| to_json(&own))
         });
-    Ok(build_response(
-        "application/json",
-        Body::list("[", groups, "]\n"),
-    ))
+    let mut response = build_response("application/json", Body::list("[", groups, "]\n"));
+    // Prometheus requires the body to be a list, and would keep stale targets after an error.
+    if let Some(warning) = warning.and_then(|text| HeaderValue::try_from(text).ok()) {
+        response.headers_mut().insert("foca-warning", warning);
+    }
+    Ok(response)
 }
 
 fn group<I: Addressable>(member: &MemberView<I>, source: &TargetSource) -> Option<Group> {

@@ -63,6 +63,38 @@ fn members_are_filtered_by_tag_and_state() {
 }
 
 #[test]
+fn list_in_a_literal_filter_gets_a_warning() {
+    let cluster = TestCluster::new(Limits::default());
+    let _web = cluster.join(&[("name", "web"), ("role", "web")]);
+    let _both = cluster.join(&[("name", "both"), ("role", "web,cache")]);
+    let get = |filter: &str| cluster.get(&format!("/v1/members?tag={filter}"));
+    cluster.wait("/v1/members?tag=role!=", |response| {
+        (names(response).len() == 2).then_some(())
+    });
+    for (filter, meant) in [
+        ("role=web,db", "role~web,db"),
+        ("role=web%7Cdb", "role~web,db"),
+        ("role=w*", "role~w*"),
+    ] {
+        let hint = format!("did you mean {meant:?}?");
+        let response = get(filter);
+        assert_eq!((response.status, names(&response).len()), (200, 0));
+        let warning = response.json()["warning"].clone();
+        assert!(
+            warning.as_str().is_some_and(|text| text.ends_with(&hint)),
+            "{warning}"
+        );
+        let targets = cluster.get(&format!("/v1/targets?port=1&tag={filter}"));
+        assert!(targets.body == "[]\n" && targets.head.contains(&hint));
+    }
+    assert_eq!(names(&get("role=web,cache")), ["both"]);
+    assert_eq!(names(&get("role!=web,db")).len(), 3);
+    for filter in ["role=db,dns", "role=web,drain="] {
+        assert_eq!(get(filter).body, "{\"members\":[]}\n");
+    }
+}
+
+#[test]
 fn info_describes_the_node() {
     let cluster = TestCluster::new(Limits::default());
     let _other = cluster.join(&[]);
