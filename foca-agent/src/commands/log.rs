@@ -14,7 +14,7 @@ use crate::client::format;
 use crate::client::output::{note, print_json, print_text};
 use crate::client::schema::{Entry, MemberRef};
 use crate::client::selector::Selector;
-use crate::daemon::forget::{forgotten, parse_forget_members};
+use crate::daemon::forget::{forgotten, is_copy, parse_forget_members};
 use crate::util::member_names::with_name;
 use crate::util::time::date;
 
@@ -46,8 +46,10 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
         {
             return Ok(());
         }
+        let name = entry.name.as_deref().unwrap_or_default();
         let line = match options.client.json {
             true => format!("{data}\n"),
+            false if is_copy(name, &payload(entry)) => return Ok(()),
             false => format!("{}\n", describe(entry)),
         };
         if options.follow {

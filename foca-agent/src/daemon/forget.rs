@@ -86,7 +86,7 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
             removed.extend(handle.forget_member(&name, &id));
         }
     } else if let Some(id) = forgotten(&event.name, &event.payload)
-        && !event.payload.contains(&b'+')
+        && !is_copy(&event.name, &event.payload)
     {
         let view = handle.view();
         // Other members may have departed at that address before.
@@ -105,6 +105,11 @@ pub(crate) fn forget(handle: &Handle, event: &NamedEvent, from: &NodeId) {
             from.socket_addr()
         );
     }
+}
+
+/// Returns whether an event only repeats a part of a [`FORGET_MEMBERS`] event for version 0.1.0.
+pub(crate) fn is_copy(name: &str, payload: &[u8]) -> bool {
+    name == FORGET && payload.contains(&b'+')
 }
 
 /// Returns the member identity in a [`FORGET`] event. Returns `None` if the event has another name

@@ -105,10 +105,8 @@ fn forget_with_a_filter_spares_another_member_at_the_same_address() {
         });
         assert_eq!(cli(agent, "members --all web7").0, 11);
         assert!(cli(agent, "members db3").1.contains("  down  "));
-        assert!(
-            cli(agent, "log")
-                .1
-                .contains(&format!("forgot {addr} (web7)"))
-        );
+        let (_, log) = cli(agent, "log");
+        assert!(log.contains(&format!("forgot {addr} (web7)")), "{log}");
+        assert_eq!(log.matches(" forgot ").count(), 1, "{log}");
     }
 }
