@@ -205,7 +205,7 @@ pub(crate) struct AgentOptions {
     pub(crate) tuning: Tuning,
 
     /// TOML config file. Its keys are the long option names. Command-line options take precedence.
-    /// Reloaded on SIGHUP.
+    /// Reloaded by `foca-agent reload` or SIGHUP.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
 
@@ -243,7 +243,7 @@ pub(crate) struct AgentOptions {
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_tag)]
     pub(crate) tag: Vec<(String, String)>,
 
-    /// File with tags, one KEY=VALUE per line. Reloaded on SIGHUP.
+    /// File with tags, one KEY=VALUE per line. Reloaded by `foca-agent reload` or SIGHUP.
     #[arg(long, value_name = "FILE")]
     pub(crate) tags: Option<PathBuf>,
 
