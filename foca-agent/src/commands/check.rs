@@ -1,14 +1,14 @@
 //! `run --check`, which reports the errors and warnings that startup would produce. It neither
 //! binds the agent's ports nor changes any file.
 
-use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
 use tracing::warn;
 
 use crate::Failure;
 use crate::cli::args::AgentOptions;
+use crate::daemon::address::is_assigned;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http;
 use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
@@ -97,27 +97,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
 /// Warns if `addr` is not an address of this host. That is not an error, because the configuration
 /// may be meant for another host.
 fn warn_if_not_local(addr: SocketAddr) {
-    if !is_local(addr) {
+    if !is_assigned(addr) {
         warn!("cannot bind to {addr}: this host has no such address");
-    }
-}
-
-/// Returns whether this host has the IP address of `addr`. It finds out by binding an ephemeral
-/// port, which cannot collide with a running agent.
-fn is_local(mut addr: SocketAddr) -> bool {
-    addr.set_port(0);
-    !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_addresses_of_this_host_are_local() {
-        let in_use = UdpSocket::bind("127.0.0.1:0").unwrap();
-        assert!(is_local(in_use.local_addr().unwrap()));
-        // Reserved for documentation.
-        assert!(!is_local("203.0.113.1:7946".parse().unwrap()));
     }
 }

@@ -1,6 +1,7 @@
 //! Parsing of addresses, with errors that name the command-line argument at fault.
 
-use std::net::SocketAddr;
+use std::io::ErrorKind;
+use std::net::{SocketAddr, UdpSocket};
 
 use foca_runtime_tokio::error::AddressError;
 use foca_runtime_tokio::{AdvertisedError, Seed};
@@ -79,6 +80,13 @@ pub(crate) fn is_local(seed: SocketAddr, bound: SocketAddr) -> bool {
     seed == bound || (is_every_address && seed.ip().is_loopback())
 }
 
+/// Returns whether this host has the IP address of `addr`. It finds out by binding an ephemeral
+/// port, which cannot collide with a running agent.
+pub(crate) fn is_assigned(mut addr: SocketAddr) -> bool {
+    addr.set_port(0);
+    !UdpSocket::bind(addr).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -107,6 +115,14 @@ mod tests {
             assert_eq!(failure.exit_code(), 6);
             assert!(failure.to_string().contains(hint), "{failure}");
         }
+    }
+
+    #[test]
+    fn only_addresses_of_this_host_are_assigned() {
+        let in_use = UdpSocket::bind("127.0.0.1:0").unwrap();
+        assert!(is_assigned(in_use.local_addr().unwrap()));
+        // Reserved for documentation.
+        assert!(!is_assigned(addr("203.0.113.1:7946")));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Binding of the node's sockets.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use foca_runtime_tokio::error::AddressError;
@@ -76,7 +76,10 @@ impl Addresses {
         let inner = self.inner.clone().route_hints(saved_peers.iter().copied());
         let once = inner.route_timeout(Duration::ZERO);
         let addr = match once.advertised(bound).await {
-            Ok(addr) => Some(addr),
+            Ok(addr) => {
+                warn_if_misadvertised(bound, addr);
+                Some(addr)
+            }
             Err(error @ AddressError::NoRoute { .. }) => {
                 warn!("{error}: the agent would wait for one");
                 None
@@ -147,6 +150,7 @@ pub(crate) fn log_startup(
     } else {
         info!("listening on {bound}, member of {cluster} as {addr}");
     }
+    warn_if_misadvertised(*bound, addr);
     for seed in seeds {
         warn_if_unreachable(*bound, seed);
         info!("announcing to {seed}");
@@ -158,6 +162,28 @@ pub(crate) fn log_startup(
         info!("announcing to {} from the state file", members(saved_peers));
     } else if seeds.is_empty() && srv_seeds.is_empty() {
         info!("no seeds: peers can join with -a {addr}");
+    }
+}
+
+/// Warns if the socket probably does not receive what peers send to `advertised`. That is not an
+/// error, because NAT or a proxy may forward it.
+fn warn_if_misadvertised(bound: SocketAddr, advertised: SocketAddr) {
+    let ip = advertised.ip();
+    let ends_in_zero = match ip {
+        IpAddr::V4(ip) => ip.octets()[3] == 0,
+        IpAddr::V6(ip) => ip.segments()[7] == 0,
+    };
+    if ends_in_zero && !address::is_assigned(advertised) {
+        warn!(
+            "advertising {ip}, which is not an address of this host: to select one by subnet, \
+             write -i {ip}/PREFIX"
+        );
+    } else if bound.ip().is_loopback() && !ip.is_loopback() {
+        warn!(
+            "a socket bound to {} does not receive what peers send to {ip}, unless that is \
+             forwarded: bind to {ip} or to a wildcard",
+            bound.ip()
+        );
     }
 }
 

@@ -214,6 +214,28 @@ fn run_and_check_choose_the_same_addresses() {
 }
 
 #[test]
+fn run_and_check_warn_about_an_address_that_peers_cannot_use() {
+    if !is_isolated("addresses::run_and_check_warn_about_an_address_that_peers_cannot_use") {
+        return;
+    }
+    let directory = directory("misadvertised");
+    run(&interface("eth0", "10.1.1.0/16"));
+    for (line, warning) in [
+        ("127.0.0.1 -i eth0", "does not receive what peers send to"),
+        ("-i 10.1.0.0", "write -i 10.1.0.0/PREFIX"),
+    ] {
+        let (code, report) = outcome(&format!("{line} --check"));
+        assert!(code == Some(0) && report.contains(warning), "{report}");
+        let agent = Agent::spawn(agent(line), directory.join("members"));
+        wait_for_text(|| agent.log(), warning);
+    }
+    for line in ["-i 10.1.1.0", "-i 10.9.9.9", "127.0.0.1 -i 127.0.0.2"] {
+        let (_, report) = outcome(&format!("{line} --cluster a --plaintext send --check"));
+        assert!(!report.contains("WARN"), "{report}");
+    }
+}
+
+#[test]
 fn saved_peers_select_the_address_if_no_seed_has_a_route() {
     if !is_isolated("addresses::saved_peers_select_the_address_if_no_seed_has_a_route") {
         return;
