@@ -26,10 +26,11 @@ const UNDETECTED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 
 pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let locate = |failure| options.locate(failure);
     let addresses = Addresses::parse(&options.run).map_err(locate)?;
-    warn_if_not_local(addresses.bind_addr());
+    let bind = addresses.bind_addr();
+    warn_if_not_local(bind);
     if let Some(text) = &options.http {
-        let addr = http::parse_addr(text, addresses.bind_addr()).map_err(locate)?;
-        http::check_port(addr, addresses.bind_addr(), options.transport)?;
+        let addr = http::parse_addr(text, bind).map_err(locate)?;
+        http::check_port(addr, bind, options.transport)?;
         warn_if_not_local(addr);
         http::warn_if_public(addr);
     }
@@ -39,7 +40,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     let secret = policy.read().await?;
     let tags = tags::read(&options.tag, options.tags.as_deref()).await?;
     let startup = Startup::load(options, tags, OnDamage::Report)?;
-    let saved_peers = startup.state.seeds(addresses.bind_addr());
+    let saved_peers = startup.state.seeds(bind);
     let advertised = addresses.check(&saved_peers).await?;
     Files::probe(options, &startup.state)?;
     // Build a node, because only a node checks that the name and all tags fit the size limit.
@@ -48,11 +49,7 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
         .plaintext(Plaintext::Send);
     Node::new(config, Instant::ZERO).map_err(|error| Failure::Running(error.to_string()))?;
     if secret.is_none() {
-        EncryptionPolicy::warn_if_unencrypted(
-            options.plaintext,
-            &options.run,
-            addresses.bind_addr(),
-        );
+        EncryptionPolicy::warn_if_unencrypted(options.plaintext, &options.run, bind);
         #[cfg(unix)]
         if options.plaintext.is_none() {
             for handler in &options.handler {
@@ -78,9 +75,9 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
     };
     let mut text = options.settings.to_toml(&startup.layers.configured) + &sealed;
     if let Some(addr) = advertised {
-        let bind = addresses.bind_addr();
         text += &format!("# listens on {bind}, advertises {}\n", addr.ip());
     }
+    text += &describe_tuning(options);
     if let (None, Some(name)) = (&options.name, &startup.owner.name) {
         text += &format!("# name {name}, from {DEFAULT_NAME_VAR}\n");
     }
@@ -92,6 +89,18 @@ pub(crate) async fn check(options: &AgentOptions) -> Result<(), Failure> {
         );
     }
     put(&text)
+}
+
+/// Returns the effective tuning as a TOML comment, because as keys the defaults would no longer
+/// follow the profile.
+fn describe_tuning(options: &AgentOptions) -> String {
+    let config = options.tuning.apply(&options.run.profile.config());
+    format!(
+        "# probe interval {}s, pause tolerance {}s, datagram size {}\n",
+        config.probe_period.as_secs_f64(),
+        config.pause_tolerance.as_secs_f64(),
+        config.datagram_bytes_max
+    )
 }
 
 /// Warns if `addr` is not an address of this host. That is not an error, because the configuration
