@@ -1,7 +1,7 @@
 //! Join progress tracking, and warnings about unresponsive seeds.
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
+use std::fmt::{Arguments, Display};
 use std::time::Duration;
 
 use foca_core::{Instant, Status};
@@ -156,19 +156,42 @@ impl JoinProgress {
     }
 
     /// Logs that no seed responds, if a warning is due, and returns whether it did. `addr` is the
-    /// advertised address of this node.
-    pub(super) fn warn(&mut self, now: Instant, addr: impl Display) -> bool {
+    /// advertised address of this node, and `is_unresolved` tells which seeds have no address.
+    pub(super) fn warn(
+        &mut self,
+        now: Instant,
+        addr: impl Display,
+        is_unresolved: &dyn Fn(&String) -> bool,
+    ) -> bool {
         if self.due.is_none_or(|due| now < due) {
             return false;
         }
         let waited = now.duration_since(self.since);
-        tracing::warn!(
-            "no answer for {} s from {}: no member runs there, it has another secret or cluster name, it uses another \
-             transport, it runs version 0.1.0 and advertises another address, or it cannot send to our address {addr}; if \
-             this is the first member, all is well",
-            waited.as_secs(),
-            list_seeds(&self.seeds)
-        );
+        let (unresolved, contacted): (Vec<_>, Vec<_>) =
+            self.seeds.iter().cloned().partition(is_unresolved);
+        let warn = |seeds: &[String], cause: Arguments<'_>| {
+            tracing::warn!(
+                "no answer for {} s from {}: {cause}; if this is the first member, all is well",
+                waited.as_secs(),
+                list_seeds(seeds)
+            );
+        };
+        // A node without seeds has contacted its saved members.
+        if !contacted.is_empty() || self.seeds.is_empty() {
+            warn(
+                &contacted,
+                format_args!(
+                    "no member runs there, it has another secret or cluster name, it uses another transport, it runs \
+                     version 0.1.0 and advertises another address, or it cannot send to our address {addr}"
+                ),
+            );
+        }
+        if !unresolved.is_empty() {
+            warn(
+                &unresolved,
+                format_args!("name resolution has found no usable address"),
+            );
+        }
         self.due = Some(now + waited.clamp(INTERVAL_MIN, INTERVAL_MAX));
         self.log_next_join = true;
         true

@@ -168,7 +168,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         if !self.joining.is_ready {
             self.update_readiness(now);
         }
-        if self.joining.warn(now, self.foca.identity().endpoint()) {
+        let is_unresolved = |seed: &String| self.seeds.unresolved().any(|name| name == seed);
+        if self
+            .joining
+            .warn(now, self.foca.identity().endpoint(), &is_unresolved)
+        {
             self.warn_about_aliases();
         }
         if self.joining.check_at.is_some_and(|at| at <= now) {

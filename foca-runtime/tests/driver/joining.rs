@@ -47,7 +47,7 @@ fn failed_join_is_logged_until_it_succeeds() {
     let warning = |seconds: u32| {
         let seeds: [SocketAddr; 2] = [Net::addr(0), Net::addr(2)];
         format!(
-            "WARN no answer for {seconds} s from {}, {}, cache:7000: no member runs there, it has another secret or cluster \
+            "WARN no answer for {seconds} s from {}, {}: no member runs there, it has another secret or cluster \
              name, it uses another transport, it runs version 0.1.0 and advertises another address, or it cannot send to \
              our address {}; if this is the first member, all is well",
             seeds[0],
@@ -56,7 +56,14 @@ fn failed_join_is_logged_until_it_succeeds() {
         )
     };
     let joined = || "INFO joined the cluster".to_owned();
-    let expected = [warning(10), warning(20), warning(40), joined(), joined()];
+    let unresolved = |seconds: u32| {
+        format!(
+            "WARN no answer for {seconds} s from cache:7000: name resolution has found no usable address; if this is \
+             the first member, all is well"
+        )
+    };
+    let warnings = [10, 20, 40].map(|seconds| [warning(seconds), unresolved(seconds)]);
+    let expected = [warnings.concat(), vec![joined(), joined()]].concat();
     assert_eq!(lines, expected);
 }
 
