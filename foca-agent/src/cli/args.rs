@@ -17,7 +17,7 @@ use foca_runtime_tokio::Transports;
 use crate::cli::client_args as client;
 use crate::cli::config_file;
 use crate::cli::config_file::ConfigFile;
-use crate::cli::effective::{BIND, BIND_ADDR, Settings};
+use crate::cli::effective_settings::{BIND, BIND_ADDR, Settings};
 use crate::cli::tuning::Tuning;
 #[cfg(not(unix))]
 use crate::cli::unix_only;

@@ -12,7 +12,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
 use crate::Failure;
-use crate::cli::effective::{self as settings, BIND, HANDLER, TAG};
+use crate::cli::effective_settings::{self as settings, BIND, HANDLER, TAG};
 use crate::util::text_file;
 
 /// Size limit of a config file.
@@ -476,7 +476,7 @@ fn line_and_column(text: &str, start: usize) -> (usize, usize) {
 mod tests {
     use super::*;
     use crate::cli::args::lenient;
-    use crate::cli::effective::Settings;
+    use crate::cli::effective_settings::Settings;
     use crate::tags::parse::Tags;
     use crate::util::test_input::Generator;
 

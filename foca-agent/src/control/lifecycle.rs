@@ -6,7 +6,7 @@ use foca_http::{Body, Problem, json};
 use http::{Response, StatusCode};
 use tokio::time::timeout;
 
-use crate::daemon::requests::Requests;
+use crate::daemon::lifecycle_requests::Requests;
 
 /// How long a request waits for the reload to finish. A reload can block if one of its files is a
 /// pipe or is on a hung mount.

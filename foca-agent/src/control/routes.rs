@@ -19,7 +19,7 @@ use crate::control::join::post_join;
 use crate::control::lifecycle::{post_leave, post_reload};
 use crate::control::query::query;
 use crate::control::request::{WARNING_HEADER, bad_request, parse_body};
-use crate::daemon::requests::Requests;
+use crate::daemon::lifecycle_requests::Requests;
 use crate::tags::overrides::LocalTags;
 use crate::tags::parse::{NAME, Tags, checked, describe};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use foca_runtime_tokio::Handle;
 
 use crate::cli::args::AgentOptions;
-use crate::daemon::requests::Requests;
+use crate::daemon::lifecycle_requests::Requests;
 use crate::tags::overrides::LocalTags;
 
 /// The node, options and tags of a running agent. Clones share them.

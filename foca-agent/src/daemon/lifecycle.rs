@@ -9,8 +9,8 @@ use tracing::{info, warn};
 use crate::Failure;
 use crate::daemon::background_tasks::Services;
 use crate::daemon::event_log::EventLog;
+use crate::daemon::lifecycle_requests::LeaveReport;
 use crate::daemon::node::Member;
-use crate::daemon::requests::LeaveReport;
 use crate::daemon::signals::Signals;
 
 /// Timeout of a graceful leave, including the time to send pending events and tag changes.

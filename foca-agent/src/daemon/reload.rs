@@ -13,7 +13,7 @@ use crate::cli::config_file::clap_error_line;
 use crate::daemon::bind::Addresses;
 use crate::daemon::context::Context;
 use crate::daemon::http;
-use crate::daemon::requests::ReloadReport;
+use crate::daemon::lifecycle_requests::ReloadReport;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
 use crate::keyring::policy::EncryptionPolicy;
