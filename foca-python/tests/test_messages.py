@@ -43,6 +43,8 @@ def test_queries_in_asyncio() -> None:
             foca_cluster.join(ANY, seeds=[one.addr], profile="local") as other,
         ):
             responder = asyncio.create_task(respond(other))
+            # Let the task subscribe, because a member without a subscriber declines queries.
+            await asyncio.sleep(0)
             await one.wait_for_members(2, timeout=10)
             assert await one.query(other.addr, "load", "disk") == b"of disk"
             with pytest.raises(UnansweredError, match="no such thing"):

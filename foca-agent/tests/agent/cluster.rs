@@ -139,6 +139,10 @@ fn restarted_member_returns_without_seeds() {
     for agent in others.iter().chain([&a]) {
         agent.wait_for_file(&all);
     }
+    // The file also lists members whose tags are pending, and their restart is logged as a join.
+    for agent in &others {
+        agent.wait_for_line(&format!("member up {a_addr}"));
+    }
 
     a.kill();
     // It has no seeds. Peers rediscover it by probing its previous generation.

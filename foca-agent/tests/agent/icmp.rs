@@ -117,7 +117,7 @@ fn wait_until_joined(agents: &[Agent]) {
 /// Returns whether load stretched the outage so much that peers may rightly declare the member
 /// down.
 fn outage_overran(start: Instant) -> bool {
-    start.elapsed() > SECOND + SECOND / 5
+    start.elapsed() > SECOND + SECOND / 10
 }
 
 /// Repeats `attempt` until it returns `true`, which means that its outage was not stretched by

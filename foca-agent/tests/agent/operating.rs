@@ -130,7 +130,7 @@ fn join_over_the_limit_is_counted() {
 
 #[test]
 fn reload_reports_errors_and_restarts() {
-    let cluster = TestCluster::new("reload");
+    let cluster = TestCluster::new("reload-errors");
     let config = directory("reload-config").join("agent.toml");
     let write = |text: &str| fs::write(&config, text).expect("a file");
     write("tag.zone = 'a'");

@@ -111,6 +111,7 @@ fn check_stall_is_reported(others: [(&str, &Path); 2], (stopped, itself): (&Agen
         log.contains("its process was stalled for ").then_some(())
     });
     let [(_, agent), _] = others;
+    assert_eq!(cli(agent, "wait 3 --timeout 20s").0, 0);
     wait_for_identical_views(agent);
     let (_, about) = cli(agent, "info web2");
     let line = |begin: &str| about.lines().find(|line| line.starts_with(begin));

@@ -235,7 +235,8 @@ fn unit_file_allows_the_system_calls_and_sockets_in_use() {
         let Some((name, argument)) = call.and_then(|call| call.split_once('(')) else {
             continue;
         };
-        assert!(allowed.contains(name), "{line}");
+        // `???` is a call that never ran, because the process exited while a thread entered it.
+        assert!(name == "???" || allowed.contains(name), "{line}");
         if name.starts_with("socket") {
             families.insert(argument.trim_end_matches(','));
         }
