@@ -247,7 +247,7 @@ pub(crate) struct AgentOptions {
     #[arg(long, value_name = "FILE")]
     pub(crate) tags: Option<PathBuf>,
 
-    /// Write all members and their tags to this file as JSON. It is replaced atomically, at most
+    /// Write active members and their tags to this file as JSON. It is replaced atomically, at most
     /// once per second.
     #[arg(long, value_name = "FILE")]
     pub(crate) members_json: Option<PathBuf>,
