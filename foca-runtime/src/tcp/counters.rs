@@ -15,6 +15,7 @@ pub(super) enum Series {
     Accepted,
     DialRefused,
     DialFailed,
+    DialTimeout,
     AcceptFailed,
     AcceptYielded,
     OutboundEvicted,
@@ -29,6 +30,7 @@ pub(super) enum Series {
     ReconnectsExhausted,
     QueueFull,
     WaitingFull,
+    Unread,
     Undelivered,
 }
 
@@ -60,7 +62,7 @@ const FAMILIES: [Family; 5] = [
         kind: MetricKind::Counter,
         help: "Failed TCP dials and accepts, and bursts of connections that interrupted accepting.",
         label: "kind",
-        values: &["refused", "dial", "accept", "accept_burst"],
+        values: &["refused", "dial", "dial_timeout", "accept", "accept_burst"],
     },
     Family {
         name: "foca_transport_tcp_closed_total",
@@ -83,9 +85,9 @@ const FAMILIES: [Family; 5] = [
     Family {
         name: "foca_transport_tcp_dropped_total",
         kind: MetricKind::Counter,
-        help: "Datagrams dropped before they were written to a TCP connection.",
+        help: "Datagrams dropped before they were written, or left unread on an evicted connection.",
         label: "reason",
-        values: &["queue_max", "waiting_max", "no_connection"],
+        values: &["queue_max", "waiting_max", "evicted", "no_connection"],
     },
 ];
 

@@ -80,6 +80,22 @@ impl<S: Stream> Connection<S> {
             }
         }
     }
+
+    /// Counts the whole and partial frames that have arrived but were not delivered. It reads only
+    /// one more chunk, so that a flood cannot make evictions expensive.
+    fn count_unread(&mut self, chunk: &mut [u8]) -> usize {
+        if let Poll::Ready(Ok(len)) = self.stream.poll_read(&mut self.signal.context(), chunk) {
+            self.buffer.extend_from_slice(&chunk[..len]);
+        }
+        let mut frames = 0;
+        let mut rest = &self.buffer[..];
+        while let Some((prefix, tail)) = rest.split_first_chunk() {
+            frames += 1;
+            let len = usize::from(u16::from_be_bytes(*prefix));
+            rest = tail.get(len..).unwrap_or_default();
+        }
+        frames + usize::from(!rest.is_empty())
+    }
 }
 
 impl<S: Stream> Inbound<S> {
@@ -123,7 +139,7 @@ impl<S: Stream> Inbound<S> {
             }
             self.turn = 0;
             if let Some(index) = self.excess_unverified() {
-                self.close(index, Series::UnverifiedEvicted);
+                self.evict(index, Series::UnverifiedEvicted);
             }
             if self.accepts == ACCEPTS_PER_POLL_MAX {
                 self.counters.count(Series::AcceptYielded);
@@ -212,7 +228,7 @@ impl<S: Stream> Inbound<S> {
     pub(super) fn release_file(&mut self) -> bool {
         let victim = self.unverified_victim();
         if let Some(index) = victim {
-            self.close(index, Series::OutOfFiles);
+            self.evict(index, Series::OutOfFiles);
         }
         victim.is_some()
     }
@@ -236,7 +252,7 @@ impl<S: Stream> Inbound<S> {
             if self.connections.len() - self.unverified > self.limits.inbound_max
                 && let Some(index) = self.oldest_verified()
             {
-                self.close(index, Series::InboundEvicted);
+                self.evict(index, Series::InboundEvicted);
             }
         } else {
             connection.rejects += 1;
@@ -299,6 +315,12 @@ impl<S: Stream> Inbound<S> {
         (0..self.connections.len())
             .filter(|index| self.connections[*index].is_verified)
             .min_by_key(|index| self.connections[*index].expires_at)
+    }
+
+    fn evict(&mut self, index: usize, reason: Series) {
+        let unread = self.connections[index].count_unread(&mut self.chunk);
+        self.counters.add(Series::Unread, unread);
+        self.close(index, reason);
     }
 
     fn close(&mut self, index: usize, reason: Series) {

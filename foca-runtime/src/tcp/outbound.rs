@@ -8,6 +8,7 @@ use std::task::Poll;
 
 use foca_core::Instant;
 
+use crate::log_throttle::LogThrottle;
 use crate::tcp::counters::{Counters, Series};
 use crate::tcp::limits::{Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME};
 use crate::tcp::network::{Stream, is_out_of_files};
@@ -28,6 +29,7 @@ pub(super) struct Outbound<S> {
     refused: VecDeque<(Frame, SocketAddr)>,
     /// A lower bound on the time at which the next timeout expires.
     deadline: Option<Instant>,
+    dial_error_log: LogThrottle,
     limits: Limits,
     task: Task,
     counters: Arc<Counters>,
@@ -46,6 +48,7 @@ impl<S: Stream> Outbound<S> {
             waiting: VecDeque::new(),
             refused: VecDeque::new(),
             deadline: None,
+            dial_error_log: LogThrottle::new(1),
             limits,
             task,
             counters,
@@ -90,17 +93,29 @@ impl<S: Stream> Outbound<S> {
 
     /// Serves the connections that are ready, and dials for waiting frames as room becomes free.
     pub(super) fn poll(&mut self, dial: &mut Dial<'_, S>, now: Instant) {
-        // Errors are counted, and no caller waits for them.
         for index in (0..self.peers.len()).rev() {
-            if self.peers[index].signal.take() {
-                let _ = self.drive(dial, now, index);
+            let to = self.peers[index].addr;
+            if self.peers[index].signal.take()
+                && let Err(error) = self.drive(dial, now, index)
+            {
+                self.log_dial_error(now, to, &error);
             }
         }
         // Newest first, so that a burst to unreachable peers does not delay the next probe.
         while let Some(to) = self.waiting.back().map(|waiting| waiting.to)
             && self.make_room()
         {
-            let _ = self.open(dial, now, to);
+            if let Err(error) = self.open(dial, now, to) {
+                self.log_dial_error(now, to, &error);
+            }
+        }
+    }
+
+    /// Logs a dial that failed after [`send`](Self::send) returned, which the driver never sees.
+    fn log_dial_error(&mut self, now: Instant, to: SocketAddr, error: &io::Error) {
+        if self.dial_error_log.admit(now) {
+            let dials = 1 + self.dial_error_log.take_suppressed();
+            tracing::warn!(dials, %to, %error, "TCP dials failed; this is the last error");
         }
     }
 
@@ -226,7 +241,12 @@ impl<S: Stream> Outbound<S> {
         for index in (0..self.peers.len()).rev() {
             let peer = &mut self.peers[index];
             let is_idle = peer.queue.is_empty();
+            let to = peer.addr;
             if peer.expires_at() <= now {
+                if peer.is_dialling() {
+                    self.counters.count(Series::DialTimeout);
+                    self.log_dial_error(now, to, &io::ErrorKind::TimedOut.into());
+                }
                 let reason = match is_idle {
                     true => Series::Idle,
                     false => Series::SendTimeout,
@@ -235,10 +255,10 @@ impl<S: Stream> Outbound<S> {
                 continue;
             }
             peer.is_stalled = !is_idle && peer.active_at + STALL_TIME <= now;
-            let to = peer.addr;
             peer.redial(now, || {
                 self.counters.count(Series::Redialled);
-                dial(to).ok()
+                let count = |_: &io::Error| self.counters.count(Series::DialFailed);
+                dial(to).inspect_err(count).ok()
             });
             let deadline = peer.deadline();
             self.wake_by(deadline);

@@ -25,6 +25,8 @@ struct State {
 pub struct Host {
     /// How many of the next dials to this host are lost.
     pub dials_lost: usize,
+    /// The error with which dials to this host fail when they are delivered.
+    pub dial_error: Option<io::ErrorKind>,
     /// How many bytes a new connection to this host buffers. `None` is unlimited.
     pub window: Option<usize>,
     /// The number of open streams at which accepts and dials fail with `EMFILE`.
@@ -52,6 +54,7 @@ impl Host {
 struct Pipe {
     is_connected: bool,
     is_closed: bool,
+    dial_error: Option<io::ErrorKind>,
     bytes: VecDeque<u8>,
     window: Option<usize>,
     dialler: Option<Waker>,
@@ -108,6 +111,11 @@ impl Streams {
                 pipe.close();
                 continue;
             };
+            if host.dial_error.is_some() {
+                pipe.dial_error = host.dial_error;
+                pipe.close();
+                continue;
+            }
             if host.dials_lost > 0 {
                 host.dials_lost -= 1;
                 continue;
@@ -205,7 +213,10 @@ impl Stream for MemoryStream {
         let mut pipe = self.pipe.borrow_mut();
         match (pipe.is_connected, pipe.is_closed) {
             (true, _) => Poll::Ready(Ok(())),
-            (false, true) => Poll::Ready(Err(io::ErrorKind::ConnectionRefused.into())),
+            (false, true) => {
+                let kind = pipe.dial_error.unwrap_or(io::ErrorKind::ConnectionRefused);
+                Poll::Ready(Err(kind.into()))
+            }
             (false, false) => wait(&mut pipe.dialler, cx),
         }
     }

@@ -13,6 +13,8 @@ use foca_runtime::protocol::Reject;
 use foca_runtime::tcp::{self, Limits, Network as _, Stream as _, Tcp};
 use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
 
+use crate::log::Log;
+
 const MS: Duration = Duration::from_millis(1);
 
 /// A frame whose datagram the node accepts. It rejects those that start with `!`.
@@ -212,6 +214,30 @@ fn lost_dials_are_repeated_early_and_then_given_up() {
     assert_eq!(a.metric("opened_total", "redial"), 2 + 4);
     assert_eq!(a.metric("closed_total", "send_timeout"), 1);
     assert!(a.refused.is_empty());
+}
+
+#[test]
+fn late_dial_failures_are_counted_and_logged_once_a_minute() {
+    let log = Log::begin();
+    let mut a = Host::new();
+    let _peers = [1, 2].map(|n| a.peer(n));
+    let unreachable = Some(ErrorKind::HostUnreachable);
+    a.streams
+        .host(addr(1), |host| host.dial_error = unreachable);
+    a.streams.host(addr(2), |host| host.dials_lost = usize::MAX);
+    // Nothing listens at 3. That is a crashed process, which the node reports itself.
+    for to in [3, 1, 1, 2] {
+        a.send(b"ping", to);
+        a.run(Duration::from_secs(31));
+    }
+    let text = log.text();
+    let warnings = Vec::from_iter(text.lines().filter(|line| line.contains("WARN")));
+    assert_eq!(warnings.len(), 2, "{text}");
+    assert!(warnings[0].ends_with("dials=1 to=10.0.0.1:1 error=host unreachable"));
+    assert!(warnings[1].ends_with("dials=2 to=10.0.0.1:2 error=timed out"));
+    assert_eq!(a.metric("errors_total", "dial"), 2);
+    assert_eq!(a.metric("errors_total", "dial_timeout"), 1);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 3);
 }
 
 #[test]
@@ -446,6 +472,24 @@ fn least_recently_used_member_connection_is_evicted() {
     let closed: Vec<_> = (0..9).filter(|n| members[*n].is_closed()).collect();
     assert_eq!(closed, [1]);
     assert_eq!(a.metric("closed_total", "inbound_max"), 1);
+}
+
+#[test]
+fn frames_lost_with_an_evicted_connection_are_counted() {
+    let mut a = Host::new();
+    let mut members: Vec<_> = (0..8).map(|_| a.connect(VALID)).collect();
+    a.run(MS);
+    // Two whole frames and the start of a third, which the executor has not noticed yet.
+    members[0].write_unnoticed(&[VALID, VALID, &VALID[..3]].concat());
+    members.push(a.connect(VALID));
+    a.poll();
+    assert!(members[0].is_closed());
+    assert_eq!(a.metric("dropped_total", "evicted"), 3);
+
+    let unverified = [&VALID[..3], b"", b"", b"", b"", b""].map(|bytes| a.connect(bytes));
+    a.poll();
+    assert!(unverified[0].is_closed() && unverified[1].is_closed());
+    assert_eq!(a.metric("dropped_total", "evicted"), 4);
 }
 
 #[test]
