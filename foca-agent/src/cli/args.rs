@@ -401,7 +401,7 @@ pub(crate) struct KeysOptions {
     #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) cluster: Option<String>,
 
-    /// Transport of the members, as for `run`. Over TCP they respond by connecting to this host.
+    /// Transport of the members, as for `run`.
     #[arg(long, value_name = "LIST", default_value_t, requires = "members")]
     #[cfg_attr(unix, arg(conflicts_with_all = ["agent", "json"]))]
     pub(crate) transport: Transports,

@@ -6,19 +6,17 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::future::poll_fn;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_runtime_tokio::io::Io as _;
 use foca_runtime_tokio::{
     ClusterTag, Instant, KeyId, Node, NodeConfig, NodeId, Plaintext, PostcardCodec, Reject,
-    SealedEnvelope, SealingKey, TokioSockets, Transports, bind_transports,
+    SealedEnvelope, SealingKey, Transports,
 };
-use tokio::net::{UdpSocket, lookup_host};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UdpSocket, lookup_host};
 use tokio::spawn;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -30,10 +28,12 @@ use crate::keyring::policy::cluster_tag;
 use crate::keyring::source::Source;
 use crate::util::stdout::put;
 
-/// Number of times that each key is tried on a member, because datagrams can be lost.
+/// Number of times that each key is tried on a member over UDP, because datagrams can be lost.
 const ATTEMPTS: u32 = 3;
 /// Time to wait for a member's response after each attempt to test a key.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time to wait for a TCP connection, and then for the response. It covers one lost SYN.
+const TCP_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Semaphore that limits how many members are checked concurrently, because each check needs
 /// sockets.
@@ -41,11 +41,6 @@ static PERMITS: Semaphore = Semaphore::const_new(32);
 
 /// Size of the receive buffer for a member's response.
 const RECV_BUFFER_BYTES: usize = 2_048;
-
-/// Hint appended to the report of a member that did not respond, if the transport includes TCP. A
-/// firewall can block the connection that carries the response.
-const TCP_HINT: &str = "; or a firewall blocks its connection back to a random port of this host, \
-    which `foca-agent keys` without addresses does not need";
 
 /// The ID of the key that a datagram is encrypted with, or `None` for plaintext.
 type SealedWith = Option<KeyId>;
@@ -81,12 +76,7 @@ pub(crate) async fn keys(options: &KeysOptions) -> Result<(), Failure> {
         for report in task.await.map_err(runtime_failure)? {
             lines += 1;
             incomplete += usize::from(!report.is_ready(&keys));
-            let is_silent = report.accepts.is_empty() && report.problem.is_none();
-            let hint = match is_silent && options.transport != Transports::Udp {
-                true => TCP_HINT,
-                false => "",
-            };
-            put(&format!("{report}{hint}\n"))?;
+            put(&format!("{report}\n"))?;
         }
     }
     match incomplete {
@@ -231,6 +221,38 @@ async fn probe_key(
     cluster: ClusterTag,
     transports: Transports,
 ) -> io::Result<Option<SealedWith>> {
+    let new_envelope = || envelope(key_id, keys, cluster);
+    // A member responds only on its first transport, which may be either during a switch.
+    let order: &[Transports] = if transports == Transports::UdpTcp {
+        &[Transports::Udp, Transports::Tcp]
+    } else if transports == Transports::TcpUdp {
+        &[Transports::Tcp, Transports::Udp]
+    } else {
+        &[transports]
+    };
+    let mut errors = Vec::new();
+    for transport in order {
+        let outcome = match *transport == Transports::Tcp {
+            true => probe_over_tcp(target, new_envelope()?).await,
+            false => probe_over_udp(target, new_envelope).await,
+        };
+        match outcome {
+            Ok(Some(sealed_with)) => return Ok(Some(sealed_with)),
+            Ok(None) => {}
+            Err(error) => errors.push(error),
+        }
+    }
+    // If any transport was silent, a member may be listening there.
+    match errors.len() == order.len() {
+        true => Err(errors.swap_remove(0)),
+        false => Ok(None),
+    }
+}
+
+async fn probe_over_udp(
+    target: SocketAddr,
+    new_envelope: impl Fn() -> io::Result<SealedEnvelope>,
+) -> io::Result<Option<SealedWith>> {
     let any: SocketAddr = match target {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -238,86 +260,88 @@ async fn probe_key(
     // A connected socket selects the local address and reports ICMP port unreachable.
     let connected = UdpSocket::bind(any).await?;
     connected.connect(target).await?;
-    let own = connected.local_addr()?;
-    let mut any_port = own;
+    let mut any_port = connected.local_addr()?;
     any_port.set_port(0);
-    let mut attempts = ATTEMPTS;
-    if transports == Transports::Udp {
-        let envelope = envelope(key_id, keys, cluster)?;
-        let channel = Channel::Connected(connected);
-        if let Some(response) = exchange(channel, own, 1, target, envelope).await? {
-            return Ok(Some(response));
-        }
-        attempts -= 1;
+    let channel = Channel::Connected(connected);
+    if let Some(response) = exchange(channel, 1, target, new_envelope()?).await? {
+        return Ok(Some(response));
     }
-    // These sockets also receive a response sent from another address of the member.
-    let sockets = bind_transports(any_port, transports)?;
-    let own = sockets.local_addr();
-    let envelope = envelope(key_id, keys, cluster)?;
-    exchange(
-        Channel::Sockets(Box::new(sockets)),
-        own,
-        attempts,
-        target,
-        envelope,
-    )
-    .await
+    // This socket also receives a response sent from another address of the member.
+    let channel = Channel::Unconnected(UdpSocket::bind(any_port).await?);
+    exchange(channel, ATTEMPTS - 1, target, new_envelope()?).await
 }
 
-/// The sockets through which an `Announce` is sent to a member and its response is received.
+/// Announces the source address of the connection. The member then responds on that connection, and
+/// does not have to dial this host, which a firewall may forbid.
+async fn probe_over_tcp(
+    target: SocketAddr,
+    envelope: SealedEnvelope,
+) -> io::Result<Option<SealedWith>> {
+    let Ok(stream) = timeout(TCP_TIMEOUT, TcpStream::connect(target)).await else {
+        let problem = "no answer: the TCP port is blocked, or the host is down";
+        return Err(io::Error::new(io::ErrorKind::TimedOut, problem));
+    };
+    exchange(Channel::Tcp(stream?), 1, target, envelope).await
+}
+
+/// The socket through which an `Announce` is sent to a member and its response is received.
 enum Channel {
     Connected(UdpSocket),
-    Sockets(Box<TokioSockets>),
+    Unconnected(UdpSocket),
+    Tcp(TcpStream),
 }
 
 impl Channel {
-    async fn send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
         match self {
-            Self::Connected(socket) => socket.send(datagram).await.map(|_| ()),
-            Self::Sockets(sockets) => poll_fn(|cx| sockets.poll_send(cx, datagram, to)).await,
+            Self::Connected(socket) | Self::Unconnected(socket) => socket.local_addr(),
+            Self::Tcp(stream) => stream.local_addr(),
         }
     }
 
-    async fn recv(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+    async fn send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
         match self {
-            Self::Connected(socket) => socket.recv(buffer).await,
-            Self::Sockets(sockets) => poll_fn(|cx| poll_response(sockets, cx, buffer)).await,
+            Self::Connected(socket) => socket.send(datagram).await.map(|_| ()),
+            Self::Unconnected(socket) => socket.send_to(datagram, to).await.map(|_| ()),
+            Self::Tcp(stream) => {
+                let len = u16::try_from(datagram.len()).map_err(io::Error::other)?;
+                let frame = [&len.to_be_bytes(), datagram].concat();
+                stream.write_all(&frame).await
+            }
+        }
+    }
+
+    /// Receives a datagram and returns its length, or `None` if none arrives in time.
+    async fn recv(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
+        match self {
+            Self::Connected(socket) | Self::Unconnected(socket) => {
+                let received = timeout(ATTEMPT_TIMEOUT, socket.recv_from(buffer)).await;
+                Ok(received.ok().transpose()?.map(|(len, _)| len))
+            }
+            Self::Tcp(stream) => {
+                let received = timeout(TCP_TIMEOUT, read_frame(stream, buffer)).await;
+                Ok(received.ok().flatten())
+            }
         }
     }
 }
 
-/// Polls for an incoming datagram, and returns its length. Fails with `ConnectionRefused` if
-/// nothing listens at the destination of the request.
-fn poll_response(
-    sockets: &mut TokioSockets,
-    cx: &mut Context<'_>,
-    buffer: &mut [u8],
-) -> Poll<io::Result<usize>> {
-    loop {
-        if let Poll::Ready((len, _)) = sockets.poll_recv(cx, buffer)? {
-            return Poll::Ready(Ok(len));
-        }
-        if sockets.poll_refused(cx, buffer).is_ready() {
-            return Poll::Ready(Err(io::ErrorKind::ConnectionRefused.into()));
-        }
-        let Some(deadline) = sockets.deadline() else {
-            return Poll::Pending;
-        };
-        ready!(sockets.poll_sleep(cx, deadline));
-        sockets.handle_deadline(cx);
-    }
+/// Reads one datagram and returns its length, or `None` if the peer closes the connection or
+/// speaks another protocol.
+async fn read_frame(stream: &mut TcpStream, buffer: &mut [u8]) -> Option<usize> {
+    let len = usize::from(stream.read_u16().await.ok()?);
+    stream.read_exact(buffer.get_mut(..len)?).await.ok()
 }
 
 /// Sends an `Announce` up to `attempts` times. Returns the key that the first response is encrypted
 /// with, or `None` if no response arrives.
 async fn exchange(
     mut channel: Channel,
-    own: SocketAddr,
     attempts: u32,
     target: SocketAddr,
     envelope: SealedEnvelope,
 ) -> io::Result<Option<SealedWith>> {
-    let id = NodeId::starting_now(own);
+    let id = NodeId::starting_now(channel.local_addr()?);
     let config = NodeConfig::new(id, PostcardCodec).envelope(envelope);
     let mut node = Node::new(config, Instant::ZERO)?;
     let mut buffer = [0; RECV_BUFFER_BYTES];
@@ -328,10 +352,10 @@ async fn exchange(
         if let Some((_, len)) = node.poll_transmit(now, &mut buffer) {
             channel.send(&buffer[..len], target).await?;
         }
-        let Ok(received) = timeout(ATTEMPT_TIMEOUT, channel.recv(&mut buffer)).await else {
+        let Some(len) = channel.recv(&mut buffer).await? else {
             continue;
         };
-        let response = &buffer[..received?];
+        let response = &buffer[..len];
         // The response may be plaintext, or sealed with a key that is not configured here.
         match node.handle_datagram(now, response) {
             Ok(()) | Err(Reject::Unsealed | Reject::UnknownKey) => {

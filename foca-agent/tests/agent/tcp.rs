@@ -92,12 +92,17 @@ fn keys_works_over_tcp_and_names_a_mismatch() {
     };
     let a = start(&directory, "a", "127.0.0.1:0", "tcp", &[]);
     assert!(keys(&a, "tcp", &secret).contains("accepts"));
-    let report = keys(&a, "tcp", &other_secret);
-    assert!(report.contains("no answer: another secret") && report.contains("connection back"));
+    // A firewall on the client's host would block a connection back to it.
+    let dials = r#"foca_transport_tcp_opened_total{kind="dial"}"#;
+    assert_eq!(metric(&a, dials), 0);
+    assert!(keys(&a, "tcp", &other_secret).contains("no answer: another secret"));
     // This agent responds over TCP, whichever transport the request took.
     let b = start(&directory, "b", "127.0.0.1:0", "tcp,udp", &[]);
     assert!(keys(&b, "udp,tcp", &secret).contains("accepts"));
     assert!(keys(&b, "udp", &secret).contains("--transport"));
+    let c = start(&directory, "c", "127.0.0.1:0", "udp", &[]);
+    assert!(keys(&c, "tcp,udp", &secret).contains("accepts"));
+    assert!(keys(&c, "tcp", &secret).contains("--transport"));
 }
 
 // macOS allows a process 256 open files by default, which all tests share.

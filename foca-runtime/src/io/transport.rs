@@ -30,8 +30,8 @@ use crate::io::socket::{Io, WriteMetrics};
 ///   only after it has answered a challenge sent to the address that it claims. If the challenge
 ///   travels back over the sender's own connection, it proves nothing: the sender can claim any
 ///   address, and all peers list a member that they cannot dial. Reusing an accepted connection is
-///   safe only if its handshake proved the address, as mutual TLS proves a public key, and even
-///   then it does not show that other members can dial the peer.
+///   safe only if its handshake proved the address, as mutual TLS proves a public key and TCP its
+///   source IP address and port. Even then it does not show that other members can dial the peer.
 /// * **Replace a connection whose peer has restarted.** Until then the peer gets no replies and
 ///   cannot rejoin, so do not wait for an idle timeout.
 ///

@@ -28,6 +28,7 @@ pub(super) enum Series {
     OutOfFiles,
     ClosedByPeer,
     ReconnectsExhausted,
+    Responded,
     QueueFull,
     WaitingFull,
     Unread,
@@ -80,6 +81,7 @@ const FAMILIES: [Family; 5] = [
             "out_of_files",
             "peer",
             "reconnects_max",
+            "responded",
         ],
     },
     Family {

@@ -15,6 +15,7 @@ use crate::tcp::limits::{
     VERIFY_TIMEOUT,
 };
 use crate::tcp::network::{Network, Stream, is_out_of_files};
+use crate::tcp::peer::Frame;
 use crate::tcp::signal::{Signal, Task};
 
 /// Maximum size of one read.
@@ -55,6 +56,8 @@ struct Connection<S> {
     /// Whether the node has accepted a datagram from this connection.
     is_verified: bool,
     rejects: usize,
+    /// The frame to write before closing. See [`Inbound::respond`].
+    response: Option<Frame>,
     expires_at: Instant,
 }
 
@@ -162,11 +165,20 @@ impl<S: Stream> Inbound<S> {
     /// Reads the connections that have not had their turn yet, until one yields a datagram.
     fn read_remaining(&mut self, out: &mut [u8]) -> Option<(usize, SocketAddr)> {
         while let Some(connection) = self.connections.get_mut(self.turn) {
-            let polled = match connection.signal.take() {
-                true => connection.poll_datagram(&mut self.chunk, out),
-                false => Poll::Pending,
-            };
-            match polled {
+            if !connection.signal.take() {
+                self.turn += 1;
+                continue;
+            }
+            if let Some(response) = &connection.response {
+                // One write suffices, because the send buffer is empty. A failure is packet loss.
+                let cx = &mut connection.signal.context();
+                match connection.stream.poll_write(cx, response.bytes()) {
+                    Poll::Pending => self.turn += 1,
+                    Poll::Ready(_) => self.close(self.turn, Series::Responded),
+                }
+                continue;
+            }
+            match connection.poll_datagram(&mut self.chunk, out) {
                 Poll::Pending => self.turn += 1,
                 Poll::Ready(None) => self.close(self.turn, Series::ClosedByPeer),
                 Poll::Ready(Some(len)) => {
@@ -199,6 +211,7 @@ impl<S: Stream> Inbound<S> {
             buffer: Vec::new(),
             is_verified: false,
             rejects: 0,
+            response: None,
             expires_at: now + VERIFY_TIMEOUT,
         });
         self.unverified += 1;
@@ -231,6 +244,26 @@ impl<S: Stream> Inbound<S> {
             self.evict(index, Series::OutOfFiles);
         }
         victim.is_some()
+    }
+
+    /// Sends `frame` over the connection whose source is exactly `to`, and then closes it. Returns
+    /// the frame if there is no such connection.
+    ///
+    /// The TCP handshake has proved that address, so this does not defeat address verification.
+    /// Members never match, because they do not dial from the port that they listen on.
+    pub(super) fn respond(&mut self, frame: Frame, to: SocketAddr) -> Option<Frame> {
+        // A dual-stack listener reports IPv4 sources as IPv4-mapped IPv6 addresses.
+        let canonical = |addr: SocketAddr| (addr.port(), addr.ip().to_canonical());
+        let mut connections = self.connections.iter_mut();
+        let Some(connection) = connections.find(|connection| {
+            canonical(connection.from) == canonical(to) && connection.response.is_none()
+        }) else {
+            return Some(frame);
+        };
+        connection.response = Some(frame);
+        connection.signal.set();
+        self.task.wake();
+        None
     }
 
     pub(super) fn handle_verdict(&mut self, now: Instant, is_valid: bool) {

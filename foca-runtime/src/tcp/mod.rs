@@ -3,9 +3,13 @@
 //! Most programs select it with [`Transports`](crate::Transports). Use this module to change the
 //! [`Limits`], or to run TCP on another executor or inside a tunnel by implementing [`Network`].
 //!
-//! Each datagram travels unchanged behind a two-byte, big-endian length. A node writes only to
-//! connections that it has dialled, and reads only from those that it has accepted. A peer's
-//! response therefore proves its address, as it does over UDP.
+//! Each datagram travels unchanged behind a two-byte, big-endian length. A member reaches its
+//! peers only through connections that it has dialled, and reads only from those that it has
+//! accepted. A peer's response therefore proves its address, as it does over UDP.
+//!
+//! A client that cannot accept connections, such as `foca-agent keys` behind a firewall, can use
+//! the source address of its connection as its own. It gets one datagram back, and the connection
+//! is closed.
 
 mod counters;
 mod inbound;

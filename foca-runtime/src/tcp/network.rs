@@ -16,6 +16,9 @@ pub trait Network {
 
     /// Accepts a connection, and returns it with its source. This must ask the operating system,
     /// because an executor's cached readiness can be out of date.
+    ///
+    /// The source must be the remote address of this connection, not that of the peer's listener,
+    /// because a datagram to the source ends the connection.
     fn poll_accept(&mut self, cx: &mut Context<'_>)
     -> Poll<io::Result<(Self::Stream, SocketAddr)>>;
 

@@ -119,6 +119,10 @@ impl<S: Stream> Outbound<S> {
         }
     }
 
+    pub(super) fn has_peer(&self, addr: SocketAddr) -> bool {
+        self.peers.iter().any(|peer| peer.addr == addr)
+    }
+
     pub(super) fn take_refused(&mut self) -> Option<(Frame, SocketAddr)> {
         self.refused.pop_front()
     }

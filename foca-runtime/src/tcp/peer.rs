@@ -21,6 +21,10 @@ impl Frame {
         Ok(Self([&len.to_be_bytes(), datagram].concat()))
     }
 
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.0
+    }
+
     pub(super) fn datagram(&self) -> &[u8] {
         &self.0[size_of::<u16>()..]
     }

@@ -75,8 +75,14 @@ impl<N: Network> Transport for Tcp<N> {
         to: SocketAddr,
     ) -> Poll<io::Result<()>> {
         self.task.register(cx);
+        let mut frame = Frame::new(datagram)?;
+        if !self.outbound.has_peer(to) {
+            match self.inbound.respond(frame, to) {
+                Some(unsent) => frame = unsent,
+                None => return Poll::Ready(Ok(())),
+            }
+        }
         let mut dial = dialler(&mut self.network, &mut self.inbound);
-        let frame = Frame::new(datagram)?;
         Poll::Ready(self.outbound.send(&mut dial, now, frame, to))
     }
 

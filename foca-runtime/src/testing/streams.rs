@@ -56,6 +56,8 @@ struct Pipe {
     is_closed: bool,
     dial_error: Option<io::ErrorKind>,
     bytes: VecDeque<u8>,
+    /// What the acceptor wrote. `None` if the test expects it to write nothing.
+    response: Option<Vec<u8>>,
     window: Option<usize>,
     dialler: Option<Waker>,
     acceptor: Option<Waker>,
@@ -138,6 +140,12 @@ pub struct MemoryNetwork {
 }
 
 impl MemoryNetwork {
+    /// Returns the source address of dialled connections. As in TCP, it is not the listener's.
+    #[must_use]
+    pub const fn source(&self) -> SocketAddr {
+        SocketAddr::new(self.addr.ip(), !self.addr.port())
+    }
+
     fn stream(&self, pipe: Rc<RefCell<Pipe>>, is_dialler: bool) -> MemoryStream {
         self.host.borrow_mut().files += 1;
         MemoryStream {
@@ -172,7 +180,7 @@ impl Network for MemoryNetwork {
     fn dial(&mut self, to: SocketAddr) -> io::Result<MemoryStream> {
         self.host.borrow().check_files()?;
         let pipe = Rc::default();
-        let dial = (Rc::clone(&pipe), self.addr, to);
+        let dial = (Rc::clone(&pipe), self.source(), to);
         self.streams.0.borrow_mut().dials.push(dial);
         Ok(self.stream(pipe, true))
     }
@@ -200,6 +208,14 @@ impl MemoryStream {
     #[must_use]
     pub fn is_closed(&self) -> bool {
         self.pipe.borrow().is_closed
+    }
+
+    /// Returns what the acceptor has written since the last call. Before the first call, such a
+    /// write panics.
+    #[must_use]
+    pub fn take_response(&self) -> Vec<u8> {
+        let response = self.pipe.borrow_mut().response.replace(Vec::new());
+        response.unwrap_or_default()
     }
 
     /// Delivers bytes without waking the reader, as if its executor had not noticed them yet.
@@ -236,8 +252,12 @@ impl Stream for MemoryStream {
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        assert!(self.is_dialler, "a write to an accepted connection");
         let mut pipe = self.pipe.borrow_mut();
+        if !self.is_dialler {
+            let response = pipe.response.as_mut();
+            let response = response.expect("a write to an accepted connection");
+            return Poll::Ready(io::Write::write(response, buf));
+        }
         if pipe.is_closed {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }

@@ -161,6 +161,35 @@ fn datagrams_keep_their_boundaries_across_partial_writes() {
 }
 
 #[test]
+fn accepted_connection_carries_one_datagram_and_only_to_its_own_source() {
+    let mut a = Host::new();
+    let mut client = a.streams.listen(addr(1));
+    let mut stream = client.dial(addr(0)).expect("a dial");
+    a.streams.deliver();
+    write(&mut stream, VALID);
+    a.poll();
+    assert_eq!(stream.take_response(), b"");
+
+    // The handshake did not prove this port, although it is on the same host.
+    a.send(b"challenge", 1);
+    a.poll();
+    assert_eq!(stream.take_response(), b"");
+    assert_eq!(a.metric("opened_total", "dial"), 1);
+
+    a.send(b"hi", client.source().port());
+    a.poll();
+    assert_eq!(stream.take_response(), b"\0\x02hi");
+    assert!(stream.is_closed());
+    assert_eq!(a.metric("opened_total", "dial"), 1);
+    assert_eq!(a.metric("closed_total", "responded"), 1);
+
+    // A client that joined with that address would fail its first probe.
+    a.send(b"ping", client.source().port());
+    a.poll();
+    assert_eq!(a.refused, [(b"ping".to_vec(), client.source())]);
+}
+
+#[test]
 fn restarted_peer_is_redialled_and_killed_peer_is_reported() {
     let mut a = Host::new();
     for datagram in [b"one", b"two"] {
