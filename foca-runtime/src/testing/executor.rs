@@ -1,20 +1,21 @@
-//! The executor interface of the conformance suite, and helpers that wait with a timeout.
+//! Nodes on the executor under test, and helpers that wait with a timeout.
 
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use foca_core::{Config, Event};
+use foca_core::{Codec, Config, Event, Identity};
 
-use crate::io::socket::Io;
 use crate::notify::Watched;
 use crate::testing::broadcast_log::Heard;
-use crate::{Handle, NodeConfig, NodeId, PostcardCodec, start};
+use crate::testing::shell::Shell;
+use crate::testing::testbed::Testbed;
+use crate::{Addressable, Handle, NodeConfig, NodeId, PostcardCodec, start};
 
 /// Timeout for each condition in a scenario.
 pub const PATIENCE: Duration = Duration::from_secs(20);
@@ -22,56 +23,17 @@ pub const PATIENCE: Duration = Duration::from_secs(20);
 /// Polling interval for conditions that have no notification.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-const ANY_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-
-/// An executor and transport under test.
-pub trait Shell {
-    /// The executor's socket and timer type.
-    type Io: Io + Unpin + Send + 'static;
-
-    /// Binds a socket. Called within [`block_on`](Self::block_on).
-    ///
-    /// # Errors
-    ///
-    /// Returns the system error.
-    fn bind(&self, addr: SocketAddr) -> io::Result<Self::Io>;
-
-    /// Returns the local address of a socket.
-    ///
-    /// # Errors
-    ///
-    /// Returns the system error.
-    fn local_addr(&self, io: &Self::Io) -> io::Result<SocketAddr>;
-
-    /// Delivers arbitrary bytes to the node at `to` as one datagram, which may be empty. The default
-    /// uses UDP, so override it for any other transport.
-    ///
-    /// # Errors
-    ///
-    /// Returns the system error.
-    fn inject(&self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
-        UdpSocket::bind(ANY_PORT)?.send_to(datagram, to).map(|_| ())
-    }
-
-    /// Spawns a future the way that users of the executor would. Called within
-    /// [`block_on`](Self::block_on).
-    fn spawn(&self, future: impl Future<Output = ()> + Send + 'static);
-
-    /// Sleeps for `duration`.
-    fn sleep(&self, duration: Duration) -> impl Future<Output = ()>;
-
-    /// Runs a future to completion on the current thread.
-    fn block_on<T>(&self, future: impl Future<Output = T>) -> T;
-}
-
 /// A node running on the executor under test.
-pub struct Running {
+pub struct Running<I: Addressable = NodeId>
+where
+    PostcardCodec: Codec<I>,
+{
     /// The handle of the node.
-    pub handle: Handle<NodeId, PostcardCodec, Heard>,
+    pub handle: Handle<I, PostcardCodec, Heard>,
     run_state: Arc<Watched<RunState>>,
 }
 
-type Configured = NodeConfig<NodeId, PostcardCodec, Heard>;
+type Configured<I> = NodeConfig<I, PostcardCodec, Heard>;
 
 #[derive(Debug)]
 enum RunState {
@@ -80,11 +42,14 @@ enum RunState {
     Ended(io::Result<()>),
 }
 
-impl Running {
+impl<I: Addressable> Running<I>
+where
+    PostcardCodec: Codec<I>,
+{
     /// Returns the address of the node.
     #[must_use]
-    pub fn addr(&self) -> SocketAddr {
-        self.handle.identity().socket_addr()
+    pub fn addr(&self) -> I::Addr {
+        self.handle.identity().addr().clone()
     }
 
     /// Drops the driver without leaving, to simulate a crash.
@@ -107,26 +72,28 @@ impl Running {
 ///
 /// Panics if the node cannot be bound or started.
 pub fn run(shell: &impl Shell, cluster: &str, seeds: &[SocketAddr]) -> Running {
-    run_with(shell, cluster, |config| config.seeds(seeds.iter().copied()))
+    run_node(shell, cluster, seeds)
 }
 
-/// Binds a free port on loopback.
-pub(super) fn bind_any<S: Shell>(shell: &S) -> (S::Io, SocketAddr) {
-    let io = shell.bind(ANY_PORT).expect("a free port on loopback");
-    let addr = shell
-        .local_addr(&io)
-        .expect("the address of a bound socket");
-    (io, addr)
-}
-
-/// Like [`run`], but lets the caller adjust the configuration.
-pub(super) fn run_with(
-    shell: &impl Shell,
+/// Like [`run`], for any address type.
+pub(super) fn run_node<T: Testbed>(
+    testbed: &T,
     cluster: &str,
-    change: impl FnOnce(Configured) -> Configured,
-) -> Running {
-    let (io, addr) = bind_any(shell);
-    let config = NodeConfig::new(NodeId::starting_now(addr), PostcardCodec)
+    seeds: &[<T::Id as Identity>::Addr],
+) -> Running<T::Id> {
+    run_with(testbed, cluster, |config| {
+        config.seeds(seeds.iter().cloned())
+    })
+}
+
+/// Like [`run_node`], but lets the caller adjust the configuration.
+pub(super) fn run_with<T: Testbed>(
+    testbed: &T,
+    cluster: &str,
+    change: impl FnOnce(Configured<T::Id>) -> Configured<T::Id>,
+) -> Running<T::Id> {
+    let (io, id) = testbed.open();
+    let config = NodeConfig::new(id, PostcardCodec)
         .config(Config::lan())
         .cluster(cluster)
         .broadcasts(Heard::default());
@@ -134,7 +101,7 @@ pub(super) fn run_with(
     let run_state = Watched::new(RunState::Running);
     let watch = run_state.watch();
     let ended = Arc::clone(&run_state);
-    shell.spawn(async move {
+    testbed.spawn(async move {
         let end = poll_fn(|cx| {
             let killed = watch.poll(cx, |run_state| match run_state {
                 RunState::Killed => Poll::Ready(()),
@@ -157,14 +124,14 @@ pub(super) fn run_with(
 /// # Panics
 ///
 /// Panics after the [`PATIENCE`] timeout.
-pub async fn within(shell: &impl Shell, what: &str, mut check: impl FnMut() -> bool) {
+pub async fn within(testbed: &impl Testbed, what: &str, mut check: impl FnMut() -> bool) {
     let start = Instant::now();
     while !check() {
         assert!(
             start.elapsed() < PATIENCE,
             "this did not happen within {PATIENCE:?}: {what}"
         );
-        shell.sleep(POLL_INTERVAL).await;
+        testbed.sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -179,12 +146,12 @@ pub async fn next_event(shell: &impl Shell, member: &Running, what: &str) -> Opt
 
 /// Awaits a future, and panics after the [`PATIENCE`] timeout.
 pub(super) async fn with_timeout<T>(
-    shell: &impl Shell,
+    testbed: &impl Testbed,
     future: impl Future<Output = T>,
     what: &str,
 ) -> T {
     let mut future = pin!(future);
-    let mut sleep = pin!(shell.sleep(PATIENCE));
+    let mut sleep = pin!(testbed.sleep(PATIENCE));
     poll_fn(|cx| {
         if let Poll::Ready(output) = future.as_mut().poll(cx) {
             return Poll::Ready(output);
@@ -198,7 +165,10 @@ pub(super) async fn with_timeout<T>(
     .await
 }
 
-impl fmt::Debug for Running {
+impl<I: Addressable> fmt::Debug for Running<I>
+where
+    PostcardCodec: Codec<I>,
+{
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Running")
             .field("handle", &self.handle)

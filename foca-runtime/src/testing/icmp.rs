@@ -7,7 +7,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use crate::io::socket::Io;
-use crate::testing::executor::{PATIENCE, Shell, with_timeout};
+use crate::testing::executor::{PATIENCE, with_timeout};
+use crate::testing::shell::Shell;
 
 /// Number of datagrams sent to each port.
 const DATAGRAMS: u8 = 50;

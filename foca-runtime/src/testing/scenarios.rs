@@ -1,66 +1,62 @@
-//! The conformance scenarios that every executor adapter must pass.
+//! The conformance scenarios that every executor adapter and transport must pass.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
-use foca_core::{Accepted, Event, Status};
+use foca_core::{Accepted, Codec, Event, Identity as _, Status};
 
-use crate::testing::executor::{
-    Running, Shell, bind_any, next_event, run, run_with, with_timeout, within,
-};
+use crate::io::socket::Io as _;
+use crate::testing::executor::{Running, run, run_node, run_with, with_timeout, within};
+use crate::testing::shell::{Shell, bind_any};
+use crate::testing::testbed::Testbed;
+use crate::{Addressable, PostcardCodec};
 
 /// How long the slow resolver blocks unless it is released.
 const SLOW_LOOKUP: Duration = Duration::from_secs(10);
 
 /// Checks that three nodes join, that a graceful leave reaches the others, and that stopping a
 /// driver completes it and ends its event stream.
-pub fn members_meet_and_part(shell: &impl Shell) {
-    shell.block_on(async {
-        let [first, second, third] = three(shell, "meet and part").await;
-        let left = third.handle.identity();
+pub fn members_meet_and_part(testbed: &impl Testbed) {
+    testbed.block_on(async {
+        let [first, second, third] = three(testbed, "meet and part").await;
+        let left = Event::MemberLeft(third.handle.identity());
         third.handle.leave();
         for member in [&first, &second] {
-            wait_for(
-                shell,
-                member,
-                &Event::MemberLeft(left),
-                "receive the leave notice",
-            )
-            .await;
+            wait_for(testbed, member, &left, "receive the leave notice").await;
         }
-        wait_for(shell, &third, &Event::Left, "the graceful leave completes").await;
-        with_timeout(shell, third.handle.left(), "the leave completes").await;
+        wait_for(
+            testbed,
+            &third,
+            &Event::Left,
+            "the graceful leave completes",
+        )
+        .await;
+        with_timeout(testbed, third.handle.left(), "the leave completes").await;
         assert_eq!(third.handle.status(), Status::Left);
 
         third.handle.stop();
-        while next_event(shell, &third, "the end of events")
+        while with_timeout(testbed, third.handle.next_event(), "the end of events")
             .await
             .is_some()
         {}
-        within(shell, "the driver completes", || third.has_completed()).await;
+        within(testbed, "the driver completes", || third.has_completed()).await;
         assert!(third.handle.has_ended());
         assert_eq!(first.handle.members_count(), 1);
     });
 }
 
 /// Checks that all peers declare a crashed node down.
-pub fn crashes_are_detected(shell: &impl Shell) {
-    shell.block_on(async {
-        let [first, second, third] = three(shell, "crash").await;
-        let crashed = third.handle.identity();
+pub fn crashes_are_detected(testbed: &impl Testbed) {
+    testbed.block_on(async {
+        let [first, second, third] = three(testbed, "crash").await;
+        let down = Event::MemberDown(third.handle.identity());
         third.kill();
         for member in [&first, &second] {
-            wait_for(
-                shell,
-                member,
-                &Event::MemberDown(crashed),
-                "notice the crash",
-            )
-            .await;
+            wait_for(testbed, member, &down, "notice the crash").await;
         }
-        while next_event(shell, &third, "the end of events")
+        while with_timeout(testbed, third.handle.next_event(), "the end of events")
             .await
             .is_some()
         {}
@@ -69,12 +65,12 @@ pub fn crashes_are_detected(shell: &impl Shell) {
 }
 
 /// Checks that a custom broadcast reaches all peers.
-pub fn broadcasts_arrive(shell: &impl Shell) {
-    shell.block_on(async {
-        let [first, second, third] = three(shell, "broadcast").await;
+pub fn broadcasts_arrive(testbed: &impl Testbed) {
+    testbed.block_on(async {
+        let [first, second, third] = three(testbed, "broadcast").await;
         assert_eq!(second.handle.broadcast(b"hello"), Ok(Accepted::Spread));
         for member in [&first, &third] {
-            within(shell, "the broadcast arrives", || {
+            within(testbed, "the broadcast arrives", || {
                 member.handle.with_broadcasts(|heard| heard.has(b"hello"))
             })
             .await;
@@ -84,16 +80,16 @@ pub fn broadcasts_arrive(shell: &impl Shell) {
 
 /// Checks that metadata reaches all members, including a late joiner, and that a user event does
 /// too.
-pub fn metadata_and_events_arrive(shell: &impl Shell) {
+pub fn metadata_and_events_arrive(testbed: &impl Testbed) {
     const CLUSTER: &str = "metadata";
-    shell.block_on(async {
-        let [first, second, third] = three(shell, CLUSTER).await;
-        let fourth = run(shell, CLUSTER, &[first.addr()]);
+    testbed.block_on(async {
+        let [first, second, third] = three(testbed, CLUSTER).await;
+        let fourth = run_node(testbed, CLUSTER, &[first.addr()]);
         let members = [first, second, third, fourth];
         for (number, member) in (0_u32..).zip(&members) {
             member.handle.set_meta(&number).expect("four bytes");
         }
-        within(shell, "the metadata arrives", || {
+        within(testbed, "the metadata arrives", || {
             members.iter().all(|member| {
                 let view = member.handle.view();
                 let mut numbers: Vec<u32> = view.with_meta().map(|(_, number)| *number).collect();
@@ -108,7 +104,7 @@ pub fn metadata_and_events_arrive(shell: &impl Shell) {
         let event = "deploy".to_owned();
         members[1].handle.send_event(&event).expect("a short one");
         for listener in &mut listeners {
-            let received = with_timeout(shell, listener.next(), "the event arrives").await;
+            let received = with_timeout(testbed, listener.next(), "the event arrives").await;
             let received = received.expect("the driver runs");
             assert_eq!(
                 (received.from, &received.value),
@@ -119,10 +115,10 @@ pub fn metadata_and_events_arrive(shell: &impl Shell) {
 }
 
 /// Checks that handles work on threads outside the executor, and wake the driver from there.
-pub fn commands_come_from_plain_threads(shell: &impl Shell) {
-    shell.block_on(async {
-        let first = run(shell, "threads", &[]);
-        let second = run(shell, "threads", &[]);
+pub fn commands_come_from_plain_threads(testbed: &impl Testbed) {
+    testbed.block_on(async {
+        let first = run_node(testbed, "threads", &[]);
+        let second = run_node(testbed, "threads", &[]);
         let (handle, seed) = (second.handle.clone(), first.addr());
         let commands = std::thread::spawn(move || {
             handle.join(seed).expect("an address to join");
@@ -131,12 +127,12 @@ pub fn commands_come_from_plain_threads(shell: &impl Shell) {
                 .expect("an item to spread");
             handle.members_count()
         });
-        within(shell, "the members meet", || {
+        within(testbed, "the members meet", || {
             count(&first) == 1 && count(&second) == 1
         })
         .await;
         assert!(commands.join().expect("a thread that ends") <= 1);
-        within(shell, "the broadcast arrives", || {
+        within(testbed, "the broadcast arrives", || {
             first
                 .handle
                 .with_broadcasts(|heard| heard.has(b"from a thread"))
@@ -147,14 +143,14 @@ pub fn commands_come_from_plain_threads(shell: &impl Shell) {
             .join()
             .expect("a thread that ends");
         let left = Event::MemberLeft(second.handle.identity());
-        wait_for(shell, &first, &left, "receive the leave notice").await;
+        wait_for(testbed, &first, &left, "receive the leave notice").await;
     });
 }
 
 /// Checks that a seed name may resolve late, and that a slow resolver does not block the node.
 pub fn late_names(shell: &impl Shell) {
     const NAME: &str = "first.late:7946";
-    shell.block_on(async {
+    Shell::block_on(shell, async {
         let first = run(shell, "late names", &[]);
         let (lookups, seed) = (Arc::new(AtomicUsize::new(0)), first.addr());
         let slow_is_over = Arc::new(AtomicBool::new(false));
@@ -204,7 +200,7 @@ pub fn late_names(shell: &impl Shell) {
 
 /// Checks that binding a port in use fails with `AddrInUse`.
 pub fn ports_in_use_are_errors(shell: &impl Shell) {
-    shell.block_on(async {
+    Shell::block_on(shell, async {
         let (_taken, addr) = bind_any(shell);
         let error = shell.bind(addr).err().expect("the port is in use");
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
@@ -212,23 +208,24 @@ pub fn ports_in_use_are_errors(shell: &impl Shell) {
 }
 
 /// Checks that invalid datagrams are counted and have no other effect.
-pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
+pub fn garbage_is_counted_and_harmless(testbed: &impl Testbed) {
     const GARBAGE: u64 = 500;
-    shell.block_on(async {
-        let [first, second, third] = three(shell, "garbage").await;
+    testbed.block_on(async {
+        let [first, second, third] = three(testbed, "garbage").await;
         let rejected = || first.handle.stats().datagrams_rejected.total();
+        let bytes_max = testbed.open().0.datagram_bytes_max().unwrap_or(1_400);
         for number in 0..GARBAGE {
-            let length = usize::try_from(number * 7 % 1_400).unwrap_or_default();
+            let length = usize::try_from(number * 7).unwrap_or_default() % bytes_max;
             let mut garbage = vec![number.to_le_bytes()[0]; length];
             if number % 2 == 0 && length >= 2 {
                 garbage[..2].copy_from_slice(&foca_core::MAGIC);
             }
-            shell
-                .inject(&garbage, first.addr())
+            testbed
+                .inject(&garbage, first.handle.identity().endpoint())
                 .expect("loopback takes datagrams");
-            if number % 50 == 49 {
-                // Send in batches that fit into any socket buffer.
-                within(shell, "the garbage is counted", || rejected() > number).await;
+            if number % 25 == 24 {
+                // Send in batches that fit into any socket buffer or queue.
+                within(testbed, "the garbage is counted", || rejected() > number).await;
             }
         }
         for member in [&first, &second, &third] {
@@ -241,18 +238,21 @@ pub fn garbage_is_counted_and_harmless(shell: &impl Shell) {
 }
 
 /// Checks that errors from sending to a closed port do not stop the driver.
-pub fn closed_ports_are_survived(shell: &impl Shell) {
-    shell.block_on(async {
-        let [first, second, _third] = three(shell, "closed port").await;
-        let (io, closed) = bind_any(shell);
+pub fn closed_ports_are_survived(testbed: &impl Testbed) {
+    testbed.block_on(async {
+        let [first, second, _third] = three(testbed, "closed port").await;
+        let (io, closed) = testbed.open();
         drop(io);
         for _ in 0..20 {
-            first.handle.join(closed).expect("an address to join");
-            shell.sleep(Duration::from_millis(20)).await;
+            first
+                .handle
+                .join(closed.addr().clone())
+                .expect("an address to join");
+            testbed.sleep(Duration::from_millis(20)).await;
         }
         assert!(!first.handle.has_ended());
         assert_eq!(first.handle.broadcast(b"still here"), Ok(Accepted::Spread));
-        within(shell, "the broadcast arrives", || {
+        within(testbed, "the broadcast arrives", || {
             second
                 .handle
                 .with_broadcasts(|heard| heard.has(b"still here"))
@@ -262,12 +262,12 @@ pub fn closed_ports_are_survived(shell: &impl Shell) {
 }
 
 /// Starts three nodes, waits until they have joined, and drains their events.
-async fn three(shell: &impl Shell, cluster: &str) -> [Running; 3] {
-    let first = run(shell, cluster, &[]);
-    let second = run(shell, cluster, &[first.addr()]);
-    let third = run(shell, cluster, &[first.addr()]);
+async fn three<T: Testbed>(testbed: &T, cluster: &str) -> [Running<T::Id>; 3] {
+    let first = run_node(testbed, cluster, &[]);
+    let second = run_node(testbed, cluster, &[first.addr()]);
+    let third = run_node(testbed, cluster, &[first.addr()]);
     let members = [first, second, third];
-    within(shell, "all members meet", || {
+    within(testbed, "all members meet", || {
         members.iter().all(|member| count(member) == 2)
     })
     .await;
@@ -280,26 +280,29 @@ async fn three(shell: &impl Shell, cluster: &str) -> [Running; 3] {
             .collect();
         let others = members.iter().map(|other| other.handle.identity());
         for other in others.filter(|other| *other != member.handle.identity()) {
-            assert!(ids.contains(&other), "{other} is missing in {ids:?}");
+            assert!(ids.contains(&other), "{other:?} is missing in {ids:?}");
         }
         while member.handle.try_event().is_some() {}
     }
     members
 }
 
-fn count(member: &Running) -> usize {
+fn count<I: Addressable>(member: &Running<I>) -> usize
+where
+    PostcardCodec: Codec<I>,
+{
     member.handle.members_count()
 }
 
 /// Consumes events until the expected one arrives.
-async fn wait_for(
-    shell: &impl Shell,
-    member: &Running,
-    awaited: &Event<crate::NodeId>,
+async fn wait_for<T: Testbed>(
+    testbed: &T,
+    member: &Running<T::Id>,
+    awaited: &Event<T::Id>,
     what: &str,
 ) {
     loop {
-        match next_event(shell, member, what).await {
+        match with_timeout(testbed, member.handle.next_event(), what).await {
             Some(event) if event == *awaited => return,
             Some(_) => {}
             None => panic!("the events ended before this happened: {what}"),
