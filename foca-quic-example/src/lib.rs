@@ -1,21 +1,16 @@
 // SPDX-License-Identifier: CC0-1.0
 //! foca over QUIC datagrams with mutual TLS. Members are addressed by their Ed25519 public key.
 //!
-//! Every member has a [`Directory`] of the keys that it trusts, and where to dial them:
+//! Every member has a [`Directory`] of the peers that it trusts:
 //!
 //! ```no_run
-//! use foca_quic_example::{Directory, MemberId, PrivateKey, PublicKey, Quic};
-//! use foca_runtime_tokio::{NodeConfig, PostcardCodec, spawn_transport};
-//!
-//! async fn run(key: PrivateKey, peers: Directory, seed: PublicKey) -> std::io::Result<()> {
-//!     let socket = std::net::UdpSocket::bind(peers[&key.public()])?;
-//!     let config = NodeConfig::new(MemberId::starting_now(key.public()), PostcardCodec);
-//!     let (node, task) = spawn_transport(Quic::new(socket, key, peers)?, config.seeds([seed]))?;
-//!     let mut members = node.watch();
-//!     while let Some(update) = members.next().await {
-//!         update.changes.iter().for_each(|change| println!("{change}"));
-//!     }
-//!     task.await?
+//! # use foca_quic_example::*;
+//! # use foca_runtime_tokio::{NodeConfig, PostcardCodec, spawn_transport};
+//! async fn run(own: Credentials, peers: Directory, seed: PublicKey) -> Result<()> {
+//!     let quic = Quic::new(std::net::UdpSocket::bind("10.0.0.1:7946")?, &own, peers)?;
+//!     let id = MemberId::starting_now(PublicKey::from_certificate(&own.certificate)?);
+//!     let (_node, task) = spawn_transport(quic, NodeConfig::new(id, PostcardCodec).seeds([seed]))?;
+//!     Ok(task.await??)
 //! }
 //! ```
 
@@ -28,8 +23,17 @@ use std::time::UNIX_EPOCH;
 use foca_runtime_tokio::{Address, Identity};
 use serde::{Deserialize, Serialize};
 
-pub use tls::PrivateKey;
-pub use transport::{Directory, Quic};
+pub use tls::Credentials;
+pub use transport::Quic;
+
+/// A result with any error.
+pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// A self-signed certificate.
+pub type Certificate = rustls::pki_types::CertificateDer<'static>;
+
+/// The trusted members, each with the address at which to dial it.
+pub type Directory = Vec<(Certificate, std::net::SocketAddr)>;
 
 /// An Ed25519 public key, which is the address of a member.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
@@ -61,12 +65,6 @@ impl MemberId {
     }
 }
 
-impl fmt::Display for MemberId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}#{}", self.0, self.1)
-    }
-}
-
 impl Identity for MemberId {
     type Addr = PublicKey;
 
@@ -79,11 +77,7 @@ impl Identity for MemberId {
     }
 
     fn renew(&self) -> Option<Self> {
-        self.outrank(self.1)
-    }
-
-    fn outrank(&self, generation: u64) -> Option<Self> {
-        Some(Self(self.0, generation.max(self.1).checked_add(1)?))
+        Some(Self(self.0, self.1.checked_add(1)?))
     }
 
     fn placeholder(key: &PublicKey) -> Self {

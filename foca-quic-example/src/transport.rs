@@ -2,20 +2,19 @@
 //! The transport. It sends on connections that it dialled, and reads from those that it accepted.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_runtime_tokio::io::{Instant, Transport, WriteMetrics};
-use foca_runtime_tokio::metrics::MetricKind;
+use foca_runtime_tokio::io::{Instant, Transport};
 use quinn::{ClientConfig, Connection, Endpoint, TokioRuntime};
 use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::time::timeout;
 
-use crate::PublicKey;
-use crate::tls::{PrivateKey, peer_key};
+use crate::tls::SERVER_NAME;
+use crate::{Certificate, Credentials, Directory, PublicKey, Result};
 
 /// What fits into QUIC's minimum packet size of 1,200 bytes, after its header and tag.
 const DATAGRAM_BYTES_MAX: usize = 1_150;
@@ -28,40 +27,35 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// been written, and closing a connection discards those that have not.
 const LINGER: Duration = Duration::from_millis(500);
 
-/// The trusted keys, each with the address at which to dial it.
-pub type Directory = BTreeMap<PublicKey, SocketAddr>;
-
 /// A [`Transport`] over QUIC datagrams.
 pub struct Quic {
-    endpoint: Endpoint,
+    /// The endpoint, whose `stats` count accepted and refused connections.
+    pub endpoint: Endpoint,
     outboxes: BTreeMap<PublicKey, Sender<Vec<u8>>>,
     inbox: Receiver<(Vec<u8>, PublicKey)>,
     linger_until: Option<Instant>,
-    rejected: Arc<AtomicU64>,
 }
 
 impl Quic {
     /// Listens on `socket`, and admits only `peers`. Call it inside a tokio runtime.
-    pub fn new(socket: UdpSocket, key: PrivateKey, peers: Directory) -> io::Result<Self> {
-        let server = key.server_config(peers.keys().copied().collect())?;
+    pub fn new(socket: UdpSocket, own: &Credentials, peers: Directory) -> Result<Self> {
+        let server = Some(own.server_config(&peers)?);
         let runtime = Arc::new(TokioRuntime);
-        let endpoint = Endpoint::new(key.endpoint_config(), Some(server), socket, runtime)?;
+        let endpoint = Endpoint::new(own.endpoint_config(), server, socket, runtime)?;
         let mut outboxes = BTreeMap::new();
-        for (peer, addr) in peers {
+        for (peer, addr) in &peers {
             let (outbox, queue) = mpsc::channel(QUEUED_MAX);
-            let config = key.client_config(peer)?;
-            tokio::spawn(send(endpoint.clone(), config, addr, queue));
-            outboxes.insert(peer, outbox);
+            let config = own.client_config(peer)?;
+            tokio::spawn(send(endpoint.clone(), config, *addr, queue));
+            outboxes.insert(PublicKey::from_certificate(peer)?, outbox);
         }
         let (received, inbox) = mpsc::channel(QUEUED_MAX);
-        let rejected = Arc::default();
-        tokio::spawn(accept(endpoint.clone(), received, Arc::clone(&rejected)));
+        tokio::spawn(accept(endpoint.clone(), Arc::new(peers), received));
         Ok(Self {
             endpoint,
             outboxes,
             inbox,
             linger_until: None,
-            rejected,
         })
     }
 }
@@ -75,7 +69,7 @@ impl Transport for Quic {
         _: Instant,
         buf: &mut [u8],
     ) -> Poll<io::Result<(usize, PublicKey)>> {
-        let (datagram, from) = ready!(self.inbox.poll_recv(cx)).ok_or(io::ErrorKind::BrokenPipe)?;
+        let (datagram, from) = ready!(self.inbox.poll_recv(cx)).ok_or(ErrorKind::BrokenPipe)?;
         buf[..datagram.len()].copy_from_slice(&datagram);
         Poll::Ready(Ok((datagram.len(), from)))
     }
@@ -87,13 +81,9 @@ impl Transport for Quic {
         datagram: &[u8],
         to: PublicKey,
     ) -> Poll<io::Result<()>> {
-        let outbox = self
-            .outboxes
-            .get(&to)
-            .ok_or(io::ErrorKind::HostUnreachable)?;
-        outbox
-            .try_send(datagram.to_vec())
-            .or(Err(io::ErrorKind::WouldBlock))?;
+        let outbox = self.outboxes.get(&to).ok_or(ErrorKind::HostUnreachable)?;
+        let queued = outbox.try_send(datagram.to_vec());
+        queued.or(Err(ErrorKind::WouldBlock))?;
         self.linger_until = Some(now + LINGER);
         Poll::Ready(Ok(()))
     }
@@ -121,19 +111,6 @@ impl Transport for Quic {
     fn is_encrypted(&self) -> bool {
         true
     }
-
-    fn metrics(&self) -> Option<WriteMetrics> {
-        let rejected = Arc::clone(&self.rejected);
-        Some(Arc::new(move |writer| {
-            let name = "foca_transport_connections_rejected_total";
-            writer.describe(
-                name,
-                MetricKind::Counter,
-                "Refused connections and failed handshakes.",
-            );
-            writer.sample(name, &[], rejected.load(Relaxed));
-        }))
-    }
 }
 
 impl Drop for Quic {
@@ -143,27 +120,17 @@ impl Drop for Quic {
 }
 
 /// Sends the datagrams for one peer, and dials it whenever there is no open connection.
-async fn send(
-    endpoint: Endpoint,
-    config: ClientConfig,
-    addr: SocketAddr,
-    mut queue: Receiver<Vec<u8>>,
-) {
+async fn send(endpoint: Endpoint, tls: ClientConfig, to: SocketAddr, mut queue: Receiver<Vec<u8>>) {
     let dial = async || {
-        let connecting = endpoint.connect_with(config.clone(), addr, "foca").ok()?;
-        tokio::time::timeout(DIAL_TIMEOUT, connecting)
-            .await
-            .ok()?
-            .ok()
+        let connecting = endpoint.connect_with(tls.clone(), to, SERVER_NAME).ok()?;
+        timeout(DIAL_TIMEOUT, connecting).await.ok()?.ok()
     };
     let mut connection: Option<Connection> = None;
     while let Some(datagram) = queue.recv().await {
-        if connection
-            .as_ref()
-            .is_none_or(|open| open.close_reason().is_some())
-        {
-            connection = dial().await;
-        }
+        connection = match connection {
+            Some(open) if open.close_reason().is_none() => Some(open),
+            _ => dial().await,
+        };
         match &connection {
             // A failure is packet loss, which the protocol tolerates.
             Some(open) => _ = open.send_datagram(datagram.into()),
@@ -174,22 +141,21 @@ async fn send(
 }
 
 /// Accepts connections, and forwards each datagram with the key that its handshake proved.
-async fn accept(endpoint: Endpoint, inbox: Sender<(Vec<u8>, PublicKey)>, rejected: Arc<AtomicU64>) {
+async fn accept(endpoint: Endpoint, peers: Arc<Directory>, inbox: Sender<(Vec<u8>, PublicKey)>) {
     while let Some(incoming) = endpoint.accept().await {
         if endpoint.open_connections() >= CONNECTIONS_MAX {
-            rejected.fetch_add(1, Relaxed);
             incoming.refuse();
             continue;
         }
         let handshake = incoming.into_future();
+        let peers = Arc::clone(&peers);
         let inbox = inbox.clone();
-        let rejected = Arc::clone(&rejected);
         tokio::spawn(async move {
-            let Ok(connection) = handshake.await else {
-                rejected.fetch_add(1, Relaxed);
-                return None;
-            };
-            let from = peer_key(&connection)?;
+            let connection = handshake.await.ok()?;
+            let chain: Box<Vec<Certificate>> = connection.peer_identity()?.downcast().ok()?;
+            // TLS also admits certificates that a trusted member has signed for other keys.
+            let (peer, _) = peers.iter().find(|(peer, _)| chain.first() == Some(peer))?;
+            let from = PublicKey::from_certificate(peer).ok()?;
             while let Ok(datagram) = connection.read_datagram().await {
                 inbox.send((datagram.into(), from)).await.ok()?;
             }

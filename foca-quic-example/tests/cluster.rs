@@ -1,37 +1,47 @@
 // SPDX-License-Identifier: CC0-1.0
 //! Clusters over QUIC on the loopback interface.
 
+mod conformance;
+
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use foca_quic_example::{Directory, MemberId, PrivateKey, PublicKey, Quic};
+use foca_quic_example::{Credentials, Directory, MemberId, PublicKey, Quic};
 use foca_runtime_tokio::{Handle, NodeConfig, PostcardCodec, State, View, spawn_transport};
+use quinn::Endpoint;
+use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use tokio::time::{sleep, timeout};
 
 /// Shorter than quinn's idle timeout, so that no test passes by waiting for that.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Host {
-    key: PrivateKey,
+    credentials: Credentials,
     socket: UdpSocket,
 }
 
 impl Host {
     fn new() -> Self {
-        let pkcs8 = PrivateKey::generate_pkcs8().expect("entropy");
         Self {
-            key: PrivateKey::from_pkcs8(&pkcs8).expect("a valid key"),
+            credentials: Credentials::generate().expect("entropy"),
             socket: UdpSocket::bind("127.0.0.1:0").expect("a free port"),
         }
     }
 
     fn public(&self) -> PublicKey {
-        self.key.public()
+        PublicKey::from_certificate(&self.credentials.certificate).expect("a certificate")
+    }
+
+    fn open(&self, peers: Directory) -> Quic {
+        let socket = self.socket.try_clone().expect("a descriptor");
+        Quic::new(socket, &self.credentials, peers).expect("an endpoint")
     }
 
     fn start(&self, role: &str, peers: Directory, seed: &Self) -> Handle<MemberId> {
-        let socket = self.socket.try_clone().expect("a descriptor");
-        let quic = Quic::new(socket, self.key.clone(), peers).expect("an endpoint");
+        self.start_on(self.open(peers), role, seed)
+    }
+
+    fn start_on(&self, quic: Quic, role: &str, seed: &Self) -> Handle<MemberId> {
         let config = NodeConfig::new(MemberId::starting_now(self.public()), PostcardCodec)
             .seeds([seed.public()])
             .tags([("role", role)]);
@@ -39,10 +49,20 @@ impl Host {
             .expect("a valid configuration")
             .0
     }
+
+    /// Starts a seed, and returns it with its endpoint.
+    fn listen(&self, peers: Directory) -> (Handle<MemberId>, Endpoint) {
+        let quic = self.open(peers);
+        let endpoint = quic.endpoint.clone();
+        (self.start_on(quic, "seed", self), endpoint)
+    }
 }
 
 fn directory<'a>(hosts: impl IntoIterator<Item = &'a Host>) -> Directory {
-    let entry = |host: &Host| (host.public(), host.socket.local_addr().expect("an address"));
+    let entry = |host: &Host| {
+        let addr = host.socket.local_addr().expect("an address");
+        (host.credentials.certificate.clone(), addr)
+    };
     hosts.into_iter().map(entry).collect()
 }
 
@@ -62,13 +82,10 @@ async fn wait_for_role(node: &Handle<MemberId>, host: &Host, role: &str) {
     wait_until(node, has_role).await;
 }
 
-async fn wait_for_rejection(node: &Handle<MemberId>) {
-    let is_rejection = |line: &str| {
-        let count = line.strip_prefix("foca_transport_connections_rejected_total ");
-        count.is_some_and(|count| count != "0")
-    };
+/// Waits for a second handshake, which the only dialler starts if its first connection failed.
+async fn wait_for_rejection(listener: &Endpoint) {
     let rejection = async {
-        while !node.prometheus().lines().any(is_rejection) {
+        while listener.stats().accepted_handshakes < 2 {
             sleep(Duration::from_millis(50)).await;
         }
     };
@@ -102,9 +119,9 @@ async fn members_join_share_tags_and_leave_gracefully() {
 #[tokio::test]
 async fn untrusted_key_is_not_admitted() {
     let [seed, trusted, untrusted] = [(); 3].map(|()| Host::new());
-    let node = seed.start("seed", directory([&seed, &trusted]), &seed);
+    let (node, endpoint) = seed.listen(directory([&seed, &trusted]));
     let outsider = untrusted.start("web", directory([&seed, &untrusted]), &seed);
-    wait_for_rejection(&node).await;
+    wait_for_rejection(&endpoint).await;
     assert_eq!(node.driver_stats().datagrams_received, 0);
 
     let member = trusted.start("web", directory([&seed, &trusted]), &seed);
@@ -117,13 +134,31 @@ async fn untrusted_key_is_not_admitted() {
 }
 
 #[tokio::test]
+async fn key_that_a_member_has_signed_is_not_admitted() {
+    let [seed, member, mut guest] = [(); 3].map(|()| Host::new());
+    let key_pair = |host: &Host| KeyPair::try_from(&host.credentials.key).expect("a key");
+    let mut params = CertificateParams::default();
+    let subject = member.public().to_string();
+    params.distinguished_name.push(DnType::CommonName, subject);
+    let issuer = Issuer::new(params, key_pair(&member));
+    let signed = CertificateParams::default().signed_by(&key_pair(&guest), &issuer);
+    guest.credentials.certificate = signed.expect("a certificate").into();
+
+    let (node, endpoint) = seed.listen(directory([&seed, &member]));
+    let _guest = guest.start("web", directory([&seed]), &seed);
+    wait_for_rejection(&endpoint).await;
+    assert_eq!(node.driver_stats().datagrams_received, 0);
+}
+
+#[tokio::test]
 async fn other_key_at_the_dial_address_receives_nothing() {
     let [dialler, expected, other] = [(); 3].map(|()| Host::new());
     let mut peers = directory([&dialler, &other]);
-    peers.insert(expected.public(), peers[&other.public()]);
-    let listener = other.start("db", peers.clone(), &other);
+    let other_addr = other.socket.local_addr().expect("an address");
+    peers.push((expected.credentials.certificate.clone(), other_addr));
+    let (listener, endpoint) = other.listen(peers.clone());
     let _node = dialler.start("web", peers, &expected);
-    wait_for_rejection(&listener).await;
+    wait_for_rejection(&endpoint).await;
     assert_eq!(listener.driver_stats().datagrams_received, 0);
 }
 
