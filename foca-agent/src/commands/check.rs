@@ -12,7 +12,7 @@ use crate::daemon::address::is_assigned;
 use crate::daemon::bind::Addresses;
 use crate::daemon::http;
 use crate::daemon::startup::{DEFAULT_NAME_VAR, Startup};
-use crate::keyring::policy::EncryptionPolicy;
+use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
 use crate::tags::parse as tags;

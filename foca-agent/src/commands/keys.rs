@@ -24,7 +24,7 @@ use tokio::time::timeout;
 use crate::Failure;
 use crate::cli::args::KeysOptions;
 use crate::daemon::address;
-use crate::keyring::policy::cluster_tag;
+use crate::keyring::encryption_policy::cluster_tag;
 use crate::keyring::source::Source;
 use crate::util::stdout::put;
 

@@ -13,7 +13,7 @@ use crate::client::connection::Agent;
 use crate::client::output::{print_json, print_text, warn};
 use crate::client::responses::Query;
 use crate::client::schema::Response;
-use crate::keyring::policy::cluster_tag;
+use crate::keyring::encryption_policy::cluster_tag;
 use crate::keyring::report::{KEYS, Keys, PLAINTEXT};
 use crate::keyring::source::Source;
 use crate::util::member_names::{called, few, members, printable};

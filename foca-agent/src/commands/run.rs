@@ -18,7 +18,7 @@ use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
 use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
-use crate::keyring::policy::EncryptionPolicy;
+use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
 use crate::tags::overrides::LocalTags;

@@ -16,7 +16,7 @@ use crate::daemon::http;
 use crate::daemon::lifecycle_requests::ReloadReport;
 use crate::daemon::signals::Hangups;
 use crate::daemon::systemd::Notifier;
-use crate::keyring::policy::EncryptionPolicy;
+use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::keyring::rotation::Rotation;
 use crate::keyring::source::Source;
 use crate::persist::files::check_distinct_paths;
