@@ -30,10 +30,15 @@ pub(crate) struct Participant<I> {
     /// The peer's view entry at the time that it published its fencing token. The peer's tags at
     /// that time determine which elections the token belongs to.
     token_holder: MemberView<I>,
+    /// Whether any record that this node has seen from the peer said that it had yielded. Leading
+    /// in another election clears that in the record, but does not undo the handover.
+    has_yielded: bool,
 }
 
 impl<I: Addressable> Participant<I> {
     pub(crate) fn new(member: &MemberView<I>, record: Record, previous: Option<Self>) -> Self {
+        let had_yielded = |previous: &Self| previous.id == member.id && previous.has_yielded;
+        let has_yielded = record.has_yielded || previous.as_ref().is_some_and(had_yielded);
         let token_holder = match previous {
             Some(previous) if previous.record.token == record.token => previous.token_holder,
             _ => member.clone(),
@@ -43,6 +48,7 @@ impl<I: Addressable> Participant<I> {
             rank: record.rank.max(member.id.generation()),
             record,
             token_holder,
+            has_yielded,
         }
     }
 }
@@ -71,6 +77,13 @@ impl<I: Addressable> Records<I> {
             .iter()
             .map(|(addr, peer)| (Position::new(peer.rank, *addr), &peer.record))
             .chain([(self.own_position, &self.own)])
+    }
+
+    /// Returns whether a peer behind `position` has led and not yielded, and so may be a leader.
+    pub(crate) fn has_incumbent_behind(&self, position: Position) -> bool {
+        self.peers.iter().any(|(addr, peer)| {
+            Position::new(peer.rank, *addr) > position && peer.record.token > 0 && !peer.has_yielded
+        })
     }
 
     /// Returns whether some peer has demoted the member at `position`, that is, asked it to go to

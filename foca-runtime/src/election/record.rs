@@ -46,11 +46,6 @@ impl Record {
         })
     }
 
-    /// Returns whether the member has led at its current rank, and so may still be a leader.
-    pub(crate) const fn is_incumbent(&self) -> bool {
-        self.token > 0 && !self.has_yielded
-    }
-
     /// Returns whether this record asks the member at `addr`, whose election rank is `rank`, to go
     /// to the back of the line of succession.
     pub(crate) fn demotes(&self, addr: MemberKey, rank: u64) -> bool {
@@ -81,7 +76,7 @@ mod tests {
         let text = "12/34/yielded/10.0.0.1:7946@5/[2001:db8::1]:7946@6";
         let record = Record::parse(text).unwrap();
         assert_eq!((record.rank, record.token), (12, 34));
-        assert!(!record.is_incumbent() && Record::parse("12/34").unwrap().is_incumbent());
+        assert!(record.has_yielded && !Record::parse("12/34").unwrap().has_yielded);
         assert!(record.demotes("[2001:db8::1]:7946".parse().unwrap(), 6));
         assert!(!record.demotes("10.0.0.1:7946".parse().unwrap(), 6));
         assert_eq!(record.to_string(), text);

@@ -5,9 +5,6 @@
 
 use foca_core::Instant;
 
-/// The smallest generation that is taken for a Unix time in milliseconds, a day in 2004.
-const TIMESTAMP_MIN: u64 = 1 << 40;
-
 #[derive(Clone, Copy)]
 pub(crate) struct Stability {
     started_at: Instant,
@@ -48,11 +45,5 @@ impl Stability {
     pub(crate) fn clock_millis(&self, now: Instant) -> u64 {
         let elapsed = now.duration_since(self.started_at).as_millis() as u64;
         self.initial_generation.saturating_add(elapsed)
-    }
-
-    /// Returns the generation of a member that starts now, or `None` if generations are not
-    /// timestamps.
-    pub(crate) fn current_generation(&self, now: Instant) -> Option<u64> {
-        (self.initial_generation >= TIMESTAMP_MIN).then(|| self.clock_millis(now))
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::QueryError;
 
+use crate::election::HANDOVER_DELAY;
 use crate::election::down_peers::{DownPeer, DownPeers};
 use crate::election::handover::Handover;
 use crate::election::member_key::MemberKey;
@@ -48,6 +49,9 @@ pub(crate) struct ElectionState<I: Addressable> {
     handover: Handover<I>,
     /// The most recently computed generation of the next candidate that runs version 0.1.0.
     legacy_successor: Option<u64>,
+    /// After a step-down, this node also moves behind the members that it learns of until this
+    /// time, because its successor may have started without being in its view yet.
+    stays_last_until: Instant,
     /// Whether this node has yet to learn who leads. If so, it yields to any existing leader.
     is_newcomer: bool,
     /// Whether election records have changed since the previous [`run`](Self::run).
@@ -88,6 +92,7 @@ impl<I: Addressable> ElectionState<I> {
             reachability: None,
             handover: Handover::new(stability.changed_at),
             legacy_successor: None,
+            stays_last_until: Instant::ZERO,
             is_newcomer: true,
             is_dirty: true,
             version: 0,
@@ -119,6 +124,9 @@ impl<I: Addressable> ElectionState<I> {
         let addr = MemberKey::new(&member.id);
         if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
             self.handover.add_newcomer(now, addr);
+            if now < self.stays_last_until {
+                self.rank_behind(member.id.generation());
+            }
         }
         let known = self.remove_record(addr);
         if let Some(record) = record {
@@ -249,10 +257,8 @@ impl<I: Addressable> ElectionState<I> {
         self.down_peers.retain(|addr| node.member(addr).is_some());
         self.list_demotions();
         let own = self.records.own_position;
-        let leads_behind_us = |(position, record): (Position, &Record)| {
-            position > own && record.is_incumbent() && self.is_newcomer
-        };
-        if self.records.is_demoted(own) || self.records.iter().any(leads_behind_us) {
+        let must_yield = self.is_newcomer && self.records.has_incumbent_behind(own);
+        if must_yield || self.records.is_demoted(own) {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, node, own.rank);
             self.settle(now, stability);
@@ -354,12 +360,8 @@ impl<I: Addressable> ElectionState<I> {
         let generations = node.all_members().map(|member| member.id.generation());
         let ranks = self.records.peers.values().map(|peer| peer.rank);
         let known = generations.chain(ranks).chain(self.down_peers.ranks());
-        let last = known.fold(floor, u64::max);
+        self.rank_behind(known.fold(floor, u64::max));
         let records = Arc::make_mut(&mut self.records);
-        if last >= records.own_position.rank {
-            records.own.rank = last.saturating_add(1);
-            records.own_position.rank = records.own.rank;
-        }
         records.own.has_yielded = true;
         // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
@@ -371,8 +373,19 @@ impl<I: Addressable> ElectionState<I> {
         self.is_dirty = true;
     }
 
+    /// Raises this node's rank above `rank` if necessary.
+    fn rank_behind(&mut self, rank: u64) {
+        if rank >= self.records.own_position.rank {
+            let records = Arc::make_mut(&mut self.records);
+            records.own.rank = rank.saturating_add(1);
+            records.own_position.rank = records.own.rank;
+        }
+    }
+
     fn adopt(&mut self, identity: &I) {
         self.identity = identity.clone();
+        // Peers take this for a new member, so two that step down would keep overtaking each other.
+        self.stays_last_until = Instant::ZERO;
         let records = Arc::make_mut(&mut self.records);
         let rank = records.own.rank.max(identity.generation());
         records.own_position = Position::new(rank, MemberKey::new(identity));
@@ -404,11 +417,9 @@ impl<I: Addressable> ElectionState<I> {
         &mut self,
         now: Instant,
         node: &Node<I, C, B>,
-        stability: &Stability,
     ) {
-        // The floor also puts us behind a member that has started but is not in our view yet.
-        let floor = stability.current_generation(now).unwrap_or(0);
-        self.move_to_back(now, node, floor);
+        self.move_to_back(now, node, 0);
+        self.stays_last_until = now + HANDOVER_DELAY;
     }
 
     /// Raises the fencing token after a store has rejected it. This covers stores that do not

@@ -140,9 +140,7 @@ where
         // Determines whether the next candidate is a version that cannot read our rank.
         self.evaluate();
         let shared = self.node.shared();
-        shared.elect(|election_state, now, node, stability| {
-            election_state.step_down(now, node, stability)
-        });
+        shared.elect(|election_state, now, node, _| election_state.step_down(now, node));
     }
 
     fn evaluate(&self) -> Outcome<I> {
@@ -238,7 +236,7 @@ where
     /// [`Election::rejected`], or [`Election::step_down`] for a planned handover.
     pub fn step_down(&self) {
         self.shared().elect(|election_state, now, node, stability| {
-            election_state.step_down(now, node, stability);
+            election_state.step_down(now, node);
             election_state.on_rejected_blindly(now, stability);
         });
     }

@@ -358,8 +358,8 @@ fn newcomer_with_a_slow_clock_goes_to_the_back() {
     assert_eq!(workers.leader(), (0, EPOCH));
 }
 
-/// A rolling deployment: the replacement starts, and the leader hands over to it. Until the leader
-/// has heard of the replacement, only their clocks can order the two.
+/// A rolling deployment: the replacement starts, and the leader hands over to it, perhaps before
+/// it has heard of it.
 #[test]
 fn leader_hands_over_to_a_member_that_has_just_joined() {
     let successors = [0, 50, 1_000, 2_500].map(|millis| {
@@ -373,6 +373,19 @@ fn leader_hands_over_to_a_member_that_has_just_joined() {
         (successor, next_token > token)
     });
     assert_eq!(successors, [(2, true); 4]);
+}
+
+#[test]
+fn handover_to_a_newcomer_survives_leading_another_election() {
+    let mut workers = Workers::sole_candidate();
+    assert_eq!(workers.leader().0, 0);
+    workers.add(EPOCH + 6_000);
+    workers.members[0].handle.election(is_worker).step_down();
+    for _ in 0..600 {
+        workers.run(SECOND / 100);
+        let _ = workers.members[0].handle.leading(|member| member.is_me);
+    }
+    assert_eq!(workers.leader().0, 2);
 }
 
 #[test]
@@ -436,7 +449,7 @@ fn wire_without_metadata_hands_over_by_generation() {
     net.run(&mut [&mut first, &mut second], 10 * SECOND);
     assert_eq!(first.handle.leading(|_| true), None);
     assert_eq!(second.handle.leading(|_| true), Some(11));
-    assert_eq!(first.handle.identity().generation(), 12, "still a counter");
+    assert_eq!(first.handle.identity().generation(), 12);
 }
 
 #[test]

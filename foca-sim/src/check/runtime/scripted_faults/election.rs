@@ -45,7 +45,7 @@ pub(super) fn handover_to_newcomer(run: &mut Run<'_>) {
     let seed = run.random_host();
     let seed = run.cluster.addr(seed);
     run.cluster.start_with(newcomer, vec![seed], true);
-    // Only their clocks can order members that have not heard of each other.
+    // A newcomer with a slow clock moves behind the leader, which would race with the step-down.
     if run.cluster.plan.has(Feature::Jumps) {
         run.advance_until(FAILOVER_WITHIN, |cluster| cluster.view_mismatch().is_none());
         run.advance(SECOND / 2);
