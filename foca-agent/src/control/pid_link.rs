@@ -5,7 +5,7 @@
 
 use std::os::unix::fs::symlink;
 use std::path::{self, Path, PathBuf};
-use std::{fs, process};
+use std::{env, fs, process};
 
 use tracing::warn;
 
@@ -23,6 +23,8 @@ impl PidLink {
 
     /// Links this process to `socket`, if it runs in a systemd unit.
     pub(super) fn create(socket: &Path) -> Option<Self> {
+        // Containers set `RUNTIME_DIRECTORY` too, and may share it although each runs as PID 1.
+        env::var_os("INVOCATION_ID")?;
         let link = Self::path(process::id())?;
         // A killed agent may have had the same process ID.
         let _ = fs::remove_file(&link);

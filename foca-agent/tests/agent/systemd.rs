@@ -152,11 +152,17 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
     fs::create_dir_all(&runtime).expect("a directory");
     let config = directory.join("agent.toml");
     let write = |text: &str| fs::write(&config, format!("bind = '127.0.0.1:0'\n{text}"));
-    let controls = ["", "control = 'custom'", "control = 'none'"];
+    let container = "control = 'container'";
+    let controls = ["", "control = 'custom'", "control = 'none'", container];
     let agents = controls.map(|control| {
         write(control).expect("a file");
         let mut run = command(&["run", "--config", config.to_str().expect("UTF-8")]);
         run.env("RUNTIME_DIRECTORY", &runtime).current_dir(&runtime);
+        // Only systemd sets this. Containers that share the directory must not link their PID 1.
+        match control == container {
+            true => run.env_remove("INVOCATION_ID"),
+            false => run.env("INVOCATION_ID", "1"),
+        };
         Agent::spawn(run, directory.join("members"))
     });
     let reload = |agent: &Agent| {
@@ -175,7 +181,8 @@ fn unit_reloads_its_own_agent_with_any_control_setting() {
         write("zone = 'b'").expect("a file");
         assert_eq!(reload(agent).status.code(), Some(1));
     }
-    for (agent, cause) in agents.iter().zip(["reload", "reload", "SIGHUP"]) {
+    wait_for_text(|| agents[3].log(), "control socket at ");
+    for (agent, cause) in agents.iter().zip(["reload", "reload", "SIGHUP", "SIGHUP"]) {
         write("control = 'moved'\ntag.zone = 'b'").expect("a file");
         let output = reload(agent);
         assert!(output.status.success(), "{output:?}");
