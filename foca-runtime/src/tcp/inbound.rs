@@ -55,6 +55,8 @@ struct Connection<S> {
     buffer: Vec<u8>,
     /// Whether the node has accepted a datagram from this connection.
     is_verified: bool,
+    /// Number of datagrams delivered to the node, valid or not.
+    delivered: usize,
     rejects: usize,
     /// The frame to write before closing. See [`Inbound::respond`].
     response: Option<Frame>,
@@ -75,6 +77,7 @@ impl<S: Stream> Connection<S> {
                 if self.buffer.is_empty() {
                     self.buffer = Vec::new();
                 }
+                self.delivered = self.delivered.saturating_add(1);
                 return Poll::Ready(Some(len));
             }
             match ready!(self.stream.poll_read(&mut self.signal.context(), chunk)) {
@@ -97,7 +100,12 @@ impl<S: Stream> Connection<S> {
             let len = usize::from(u16::from_be_bytes(*prefix));
             rest = tail.get(len..).unwrap_or_default();
         }
-        frames + usize::from(!rest.is_empty())
+        frames += usize::from(!rest.is_empty());
+        // Garbage can look like thousands of frames.
+        match self.is_verified {
+            true => frames,
+            false => frames.min(1),
+        }
     }
 }
 
@@ -172,10 +180,15 @@ impl<S: Stream> Inbound<S> {
             if let Some(response) = &connection.response {
                 // One write suffices, because the send buffer is empty. A failure is packet loss.
                 let cx = &mut connection.signal.context();
-                match connection.stream.poll_write(cx, response.bytes()) {
-                    Poll::Pending => self.turn += 1,
-                    Poll::Ready(_) => self.close(self.turn, Series::Responded),
+                let Poll::Ready(written) = connection.stream.poll_write(cx, response.bytes())
+                else {
+                    self.turn += 1;
+                    continue;
+                };
+                if written.is_ok_and(|len| len == response.bytes().len()) {
+                    connection.response = None;
                 }
+                self.evict(self.turn, Series::Responded);
                 continue;
             }
             match connection.poll_datagram(&mut self.chunk, out) {
@@ -210,6 +223,7 @@ impl<S: Stream> Inbound<S> {
             signal: self.task.signal(),
             buffer: Vec::new(),
             is_verified: false,
+            delivered: 0,
             rejects: 0,
             response: None,
             expires_at: now + VERIFY_TIMEOUT,
@@ -246,17 +260,20 @@ impl<S: Stream> Inbound<S> {
         victim.is_some()
     }
 
-    /// Sends `frame` over the connection whose source is exactly `to`, and then closes it. Returns
-    /// the frame if there is no such connection.
+    /// Sends `frame` over the connection whose source is exactly `to` and that has delivered
+    /// exactly one datagram, and then closes it. Returns the frame if there is no such connection.
     ///
     /// The TCP handshake has proved that address, so this does not defeat address verification.
-    /// Members never match, because they do not dial from the port that they listen on.
+    /// The datagram count spares a member's busy connection, whose source can equal another address
+    /// through port reuse or NAT, or be claimed by a plaintext `Announce`.
     pub(super) fn respond(&mut self, frame: Frame, to: SocketAddr) -> Option<Frame> {
         // A dual-stack listener reports IPv4 sources as IPv4-mapped IPv6 addresses.
         let canonical = |addr: SocketAddr| (addr.port(), addr.ip().to_canonical());
         let mut connections = self.connections.iter_mut();
         let Some(connection) = connections.find(|connection| {
-            canonical(connection.from) == canonical(to) && connection.response.is_none()
+            connection.delivered == 1
+                && connection.response.is_none()
+                && canonical(connection.from) == canonical(to)
         }) else {
             return Some(frame);
         };
@@ -363,6 +380,9 @@ impl<S: Stream> Inbound<S> {
         self.judged = None;
         if !connection.is_verified {
             self.uncount_unverified(connection.from.ip());
+        }
+        if connection.response.is_some() {
+            self.counters.count(Series::Undelivered);
         }
         self.counters.count(reason);
         self.update_gauges();

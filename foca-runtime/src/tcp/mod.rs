@@ -8,8 +8,8 @@
 //! accepted. A peer's response therefore proves its address, as it does over UDP.
 //!
 //! A client that cannot accept connections, such as `foca-agent keys` behind a firewall, can use
-//! the source address of its connection as its own. It gets one datagram back, and the connection
-//! is closed.
+//! the source address of its connection as its own. It sends one datagram and gets one back, and
+//! the connection is closed.
 
 mod counters;
 mod inbound;

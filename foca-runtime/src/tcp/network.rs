@@ -18,7 +18,7 @@ pub trait Network {
     /// because an executor's cached readiness can be out of date.
     ///
     /// The source must be the remote address of this connection, not that of the peer's listener,
-    /// because a datagram to the source ends the connection.
+    /// because a datagram to the source can end the connection.
     fn poll_accept(&mut self, cx: &mut Context<'_>)
     -> Poll<io::Result<(Self::Stream, SocketAddr)>>;
 

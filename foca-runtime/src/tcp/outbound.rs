@@ -178,7 +178,12 @@ impl<S: Stream> Outbound<S> {
             if let Err(error) = outcome
                 && peer.is_dialling()
             {
-                return self.fail_dial(index, error);
+                // A dead host is packet loss, as over UDP. Reporting it would make every member
+                // warn for as long as it announces to that host.
+                return match self.fail_dial(index, error) {
+                    Err(error) if is_unreachable(&error) => Ok(()),
+                    outcome => outcome,
+                };
             }
             if peer.queue.is_empty() || peer.reconnects == RECONNECTS_MAX {
                 let reason = match peer.queue.is_empty() {
@@ -249,7 +254,7 @@ impl<S: Stream> Outbound<S> {
             if peer.expires_at() <= now {
                 if peer.is_dialling() {
                     self.counters.count(Series::DialTimeout);
-                    self.log_dial_error(now, to, &io::ErrorKind::TimedOut.into());
+                    tracing::debug!(%to, "dialling timed out");
                 }
                 let reason = match is_idle {
                     true => Series::Idle,
@@ -273,4 +278,15 @@ impl<S: Stream> Outbound<S> {
     fn wake_by(&mut self, at: Instant) {
         self.deadline = Some(self.deadline.map_or(at, |deadline| deadline.min(at)));
     }
+}
+
+/// Returns whether a dial that had started did not reach its host. A missing local route is not
+/// among these errors, because it keeps the dial from starting.
+fn is_unreachable(error: &io::Error) -> bool {
+    use io::ErrorKind::{HostUnreachable, NetworkUnreachable, TimedOut};
+
+    matches!(
+        error.kind(),
+        HostUnreachable | NetworkUnreachable | TimedOut
+    )
 }

@@ -190,6 +190,58 @@ fn accepted_connection_carries_one_datagram_and_only_to_its_own_source() {
 }
 
 #[test]
+fn source_of_a_silent_or_busy_connection_is_dialled() {
+    for frames in [0, 2] {
+        let mut a = Host::new();
+        let mut client = a.streams.listen(addr(1));
+        let mut stream = client.dial(addr(0)).expect("a dial");
+        a.streams.deliver();
+        write(&mut stream, &VALID.repeat(frames));
+        a.poll();
+        assert_eq!(stream.take_response(), b"");
+
+        a.send(b"announce", client.source().port());
+        a.poll();
+        assert_eq!(a.refused, [(b"announce".to_vec(), client.source())]);
+        assert_eq!(stream.take_response(), b"");
+        assert!(!stream.is_closed());
+    }
+}
+
+#[test]
+fn frames_left_unread_by_a_response_are_counted() {
+    let mut a = Host::new();
+    let mut client = a.streams.listen(addr(1));
+    let mut stream = client.dial(addr(0)).expect("a dial");
+    a.streams.deliver();
+    write(&mut stream, VALID);
+    a.poll();
+    assert_eq!(stream.take_response(), b"");
+    write(&mut stream, &VALID.repeat(2));
+    a.send(b"hi", client.source().port());
+    a.poll();
+    assert_eq!(stream.take_response(), b"\0\x02hi");
+    assert_eq!(a.metric("dropped_total", "evicted"), 2);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 0);
+}
+
+#[test]
+fn response_lost_with_its_connection_is_counted() {
+    let mut a = Host::new();
+    let mut client = a.streams.listen(addr(1));
+    let mut stream = client.dial(addr(0)).expect("a dial");
+    a.streams.deliver();
+    write(&mut stream, INVALID);
+    a.poll();
+    a.send(b"challenge", client.source().port());
+    a.tcp
+        .handle_deadline(&mut cx(), a.now + tcp::VERIFY_TIMEOUT);
+    assert!(stream.is_closed());
+    assert_eq!(a.metric("opened_total", "dial"), 0);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 1);
+}
+
+#[test]
 fn restarted_peer_is_redialled_and_killed_peer_is_reported() {
     let mut a = Host::new();
     for datagram in [b"one", b"two"] {
@@ -250,10 +302,12 @@ fn late_dial_failures_are_counted_and_logged_once_a_minute() {
     let log = Log::begin();
     let mut a = Host::new();
     let _peers = [1, 2].map(|n| a.peer(n));
-    let unreachable = Some(ErrorKind::HostUnreachable);
-    a.streams
-        .host(addr(1), |host| host.dial_error = unreachable);
-    a.streams.host(addr(2), |host| host.dials_lost = usize::MAX);
+    for (n, kind) in [
+        (1, ErrorKind::PermissionDenied),
+        (2, ErrorKind::AddrNotAvailable),
+    ] {
+        a.streams.host(addr(n), |host| host.dial_error = Some(kind));
+    }
     // Nothing listens at 3. That is a crashed process, which the node reports itself.
     for to in [3, 1, 1, 2] {
         a.send(b"ping", to);
@@ -262,11 +316,37 @@ fn late_dial_failures_are_counted_and_logged_once_a_minute() {
     let text = log.text();
     let warnings = Vec::from_iter(text.lines().filter(|line| line.contains("WARN")));
     assert_eq!(warnings.len(), 2, "{text}");
-    assert!(warnings[0].ends_with("dials=1 to=10.0.0.1:1 error=host unreachable"));
-    assert!(warnings[1].ends_with("dials=2 to=10.0.0.1:2 error=timed out"));
-    assert_eq!(a.metric("errors_total", "dial"), 2);
-    assert_eq!(a.metric("errors_total", "dial_timeout"), 1);
+    assert!(warnings[0].ends_with("dials=1 to=10.0.0.1:1 error=permission denied"));
+    assert!(warnings[1].ends_with("dials=2 to=10.0.0.1:2 error=address not available"));
+    assert_eq!(a.metric("errors_total", "dial"), 3);
     assert_eq!(a.metric("dropped_total", "no_connection"), 3);
+}
+
+#[test]
+fn dials_to_a_dead_host_are_counted_without_a_warning() {
+    let log = Log::begin();
+    let mut a = Host::new();
+    let _peer = a.peer(1);
+    a.streams.host(addr(1), |host| host.dials_lost = usize::MAX);
+    a.send(b"announce", 1);
+    a.run(tcp::SEND_TIMEOUT);
+    for kind in [
+        ErrorKind::HostUnreachable,
+        ErrorKind::NetworkUnreachable,
+        ErrorKind::TimedOut,
+    ] {
+        a.streams.host(addr(1), |host| host.dial_error = Some(kind));
+        a.send(b"announce", 1);
+        a.poll();
+        // The next send may be the first to see the failure, and the driver logs send errors.
+        a.send(b"announce", 1);
+        a.streams.deliver();
+        a.send(b"announce", 1);
+    }
+    assert!(!log.text().contains("WARN"), "{}", log.text());
+    assert_eq!(a.metric("errors_total", "dial_timeout"), 1);
+    assert_eq!(a.metric("errors_total", "dial"), 6);
+    assert_eq!(a.metric("dropped_total", "no_connection"), 10);
 }
 
 #[test]
@@ -519,6 +599,19 @@ fn frames_lost_with_an_evicted_connection_are_counted() {
     a.poll();
     assert!(unverified[0].is_closed() && unverified[1].is_closed());
     assert_eq!(a.metric("dropped_total", "evicted"), 4);
+}
+
+#[test]
+fn garbage_on_an_evicted_connection_counts_as_one_frame() {
+    let mut a = Host::new();
+    let _peer = a.peer(1);
+    let garbage = a.connect(b"");
+    a.poll();
+    garbage.write_unnoticed(&[0; 4_096]);
+    a.streams.host(addr(0), |host| host.files_max = Some(1));
+    a.send(b"ping", 1);
+    assert!(garbage.is_closed());
+    assert_eq!(a.metric("dropped_total", "evicted"), 1);
 }
 
 #[test]
