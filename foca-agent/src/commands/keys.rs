@@ -19,6 +19,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket, lookup_host};
 use tokio::spawn;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::Failure;
@@ -28,12 +29,14 @@ use crate::keyring::encryption_policy::cluster_tag;
 use crate::keyring::source::Source;
 use crate::util::stdout::put;
 
-/// Number of times that each key is tried on a member over UDP, because datagrams can be lost.
+/// Number of times that each key is tried on a member, because datagrams can be lost, and a loaded
+/// member may evict a connection.
 const ATTEMPTS: u32 = 3;
 /// Time to wait for a member's response after each attempt to test a key.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Time to wait for a TCP connection, and then for the response. It covers one lost SYN.
-const TCP_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// Time to wait for a TCP connection. It covers one lost SYN, and the 2 s that Windows takes to
+/// report a refused connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Semaphore that limits how many members are checked concurrently, because each check needs
 /// sockets.
@@ -141,6 +144,7 @@ struct KeyReport {
     accepts: Vec<SealedWith>,
     seals: BTreeSet<SealedWith>,
     problem: Option<io::Error>,
+    tried_tcp: bool,
 }
 
 impl KeyReport {
@@ -150,6 +154,7 @@ impl KeyReport {
             accepts: Vec::new(),
             seals: BTreeSet::new(),
             problem,
+            tried_tcp: false,
         }
     }
 
@@ -162,6 +167,7 @@ impl KeyReport {
     ) -> Self {
         let _permit = PERMITS.acquire().await;
         let mut report = Self::empty(member, None);
+        report.tried_tcp = transports != Transports::Udp;
         for key in keys.iter() {
             report
                 .try_key(addr, Some(key.id()), &keys, cluster, transports)
@@ -233,7 +239,7 @@ async fn probe_key(
     let mut errors = Vec::new();
     for transport in order {
         let outcome = match *transport == Transports::Tcp {
-            true => probe_over_tcp(target, new_envelope()?).await,
+            true => probe_over_tcp(target, new_envelope).await,
             false => probe_over_udp(target, new_envelope).await,
         };
         match outcome {
@@ -273,15 +279,34 @@ async fn probe_over_udp(
 
 /// Announces the source address of the connection. The member then responds on that connection, and
 /// does not have to dial this host, which a firewall may forbid.
+///
+/// Each attempt needs a new connection, because a member responds only to the first datagram on it.
+/// Earlier connections stay open, so that a slow response still counts.
 async fn probe_over_tcp(
     target: SocketAddr,
-    envelope: SealedEnvelope,
+    new_envelope: impl Fn() -> io::Result<SealedEnvelope>,
 ) -> io::Result<Option<SealedWith>> {
-    let Ok(stream) = timeout(TCP_TIMEOUT, TcpStream::connect(target)).await else {
-        let problem = "no answer: the TCP port is blocked, or the host is down";
-        return Err(io::Error::new(io::ErrorKind::TimedOut, problem));
-    };
-    exchange(Channel::Tcp(stream?), 1, target, envelope).await
+    let mut exchanges = JoinSet::new();
+    for _ in 0..ATTEMPTS {
+        let Ok(stream) = timeout(CONNECT_TIMEOUT, TcpStream::connect(target)).await else {
+            let problem = "no answer: the TCP port is blocked, or the host is down";
+            return Err(io::Error::new(io::ErrorKind::TimedOut, problem));
+        };
+        exchanges.spawn(exchange(Channel::Tcp(stream?), 1, target, new_envelope()?));
+        let first_response = async {
+            while let Some(outcome) = exchanges.join_next().await {
+                // An error, such as a reset connection, costs only that attempt.
+                if let Ok(Ok(Some(sealed_with))) = outcome {
+                    return Some(sealed_with);
+                }
+            }
+            None
+        };
+        if let Ok(Some(sealed_with)) = timeout(ATTEMPT_TIMEOUT, first_response).await {
+            return Ok(Some(sealed_with));
+        }
+    }
+    Ok(None)
 }
 
 /// The socket through which an `Announce` is sent to a member and its response is received.
@@ -311,17 +336,15 @@ impl Channel {
         }
     }
 
-    /// Receives a datagram and returns its length, or `None` if none arrives in time.
+    /// Receives a datagram and returns its length, or `None` if none arrives. Over TCP, the caller
+    /// limits the time.
     async fn recv(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
         match self {
             Self::Connected(socket) | Self::Unconnected(socket) => {
                 let received = timeout(ATTEMPT_TIMEOUT, socket.recv_from(buffer)).await;
                 Ok(received.ok().transpose()?.map(|(len, _)| len))
             }
-            Self::Tcp(stream) => {
-                let received = timeout(TCP_TIMEOUT, read_frame(stream, buffer)).await;
-                Ok(received.ok().flatten())
-            }
+            Self::Tcp(stream) => Ok(read_frame(stream, buffer).await),
         }
     }
 }
@@ -401,9 +424,17 @@ impl fmt::Display for KeyReport {
                 )
             }
             ([], Some(error)) => write!(f, "{error}"),
-            ([], None) => f.write_str(
-                "no answer: another secret, another --cluster or --transport, or out of reach",
-            ),
+            ([], None) => {
+                f.write_str("no answer: another secret, another --cluster or --transport, ")?;
+                f.write_str(match self.tried_tcp {
+                    false => "or out of reach",
+                    true if cfg!(unix) => {
+                        "out of reach, or behind NAT or a proxy, where `foca-agent keys` without \
+                         addresses works on a member's host"
+                    }
+                    true => "out of reach, or behind NAT or a proxy",
+                })
+            }
             (accepts, _) => {
                 let accepts: Vec<String> = accepts.iter().map(name).collect();
                 let seals: Vec<String> = self.seals.iter().map(name).collect();

@@ -1,7 +1,9 @@
 //! `--transport`: gossip over TCP, and the switch between transports.
 
-use std::fs;
+use std::io::Write as _;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
+use std::{fs, thread};
 
 use crate::harness::{Agent, TIMEOUT, command, directory, run_to_completion};
 use crate::http::get;
@@ -95,21 +97,48 @@ fn keys_works_over_tcp_and_names_a_mismatch() {
     // A firewall on the client's host would block a connection back to it.
     let dials = r#"foca_transport_tcp_opened_total{kind="dial"}"#;
     assert_eq!(metric(&a, dials), 0);
-    assert!(keys(&a, "tcp", &other_secret).contains("no answer: another secret"));
+    let report = keys(&a, "tcp", &other_secret);
+    assert!(report.contains("no answer: another secret"), "{report}");
+    assert!(report.contains("NAT or a proxy"), "{report}");
+    assert_eq!(report.contains("without addresses"), cfg!(unix), "{report}");
     // This agent responds over TCP, whichever transport the request took.
     let b = start(&directory, "b", "127.0.0.1:0", "tcp,udp", &[]);
     assert!(keys(&b, "udp,tcp", &secret).contains("accepts"));
-    assert!(keys(&b, "udp", &secret).contains("--transport"));
+    let report = keys(&b, "udp", &secret);
+    assert!(report.contains("--transport") && !report.contains("NAT"));
     let c = start(&directory, "c", "127.0.0.1:0", "udp", &[]);
     assert!(keys(&c, "tcp,udp", &secret).contains("accepts"));
     assert!(keys(&c, "tcp", &secret).contains("--transport"));
+}
+
+#[test]
+fn keys_retries_on_a_new_connection_and_accepts_a_late_response() {
+    let (_, secret) = with_secret("tcp-keys-retry");
+    for is_evicted in [true, false] {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let addr = listener.local_addr().expect("an address").to_string();
+        // It responds only once a second connection arrives, and its result keeps the sockets open.
+        let _member = thread::spawn(move || {
+            let accept = || listener.accept().expect("a connection").0;
+            let first = Some(accept()).filter(|_| !is_evicted);
+            let second = accept();
+            let mut stream = first.as_ref().unwrap_or(&second);
+            // A frame of 64 bytes, sealed with an unknown key.
+            let frame = [&b"\0\x40\xf0\xca\x02"[..], &[0; 61]].concat();
+            stream.write_all(&frame).expect("a write");
+            (listener, first, second)
+        });
+        let keys = command(&["keys", &addr, "--transport=tcp", "--secret-file", &secret]);
+        let text = String::from_utf8(run_to_completion(TIMEOUT, keys).stdout).expect("UTF-8");
+        assert!(text.contains("accepts"), "{text}");
+        assert!(!text.contains("plaintext"), "{text}");
+    }
 }
 
 // macOS allows a process 256 open files by default, which all tests share.
 #[cfg(target_os = "linux")]
 #[test]
 fn garbage_connections_stop_neither_members_nor_a_newcomer() {
-    use std::io::Write as _;
     use std::net::TcpStream;
 
     use crate::harness::wait_until;
