@@ -77,7 +77,12 @@ impl Identity for MemberId {
     }
 
     fn renew(&self) -> Option<Self> {
-        Some(Self(self.0, self.1.checked_add(1)?))
+        self.outrank(self.1)
+    }
+
+    /// The default tries 65,536 generations, which a clock that is set back 66 s already exceeds.
+    fn outrank(&self, generation: u64) -> Option<Self> {
+        Some(Self(self.0, generation.max(self.1).checked_add(1)?))
     }
 
     fn placeholder(key: &PublicKey) -> Self {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
-use quinn::{ClientConfig, EndpointConfig, ServerConfig};
+use quinn::{ClientConfig, EndpointConfig, ServerConfig, TransportConfig};
 use quinn_proto::RandomConnectionIdGenerator;
 use rcgen::{CertificateParams, DnType, KeyPair, PKCS_ED25519};
 use ring::hmac;
@@ -17,6 +17,9 @@ use crate::{Certificate, Directory, PublicKey, Result};
 
 /// The name in every certificate. Members are told apart by their keys.
 pub(crate) const SERVER_NAME: &str = "foca";
+
+/// The DER bytes that precede an Ed25519 key in a `SubjectPublicKeyInfo` (RFC 8410).
+const ED25519_PREFIX: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 
 /// The Ed25519 key of a member. Store it, because a new key is a new address.
 pub struct Credentials {
@@ -59,7 +62,9 @@ impl Credentials {
             .with_client_cert_verifier(verifier.clear_root_hint_subjects().build()?)
             .with_single_cert(vec![self.certificate.clone()], self.key.clone_key().into())?;
         let tls = QuicServerConfig::try_from(tls)?;
-        Ok(ServerConfig::with_crypto(Arc::new(tls)))
+        let mut config = ServerConfig::with_crypto(Arc::new(tls));
+        config.transport_config(datagrams_only());
+        Ok(config)
     }
 
     /// Trusts only `peer`, so that another member at its dial address cannot stand in for it.
@@ -71,8 +76,18 @@ impl Credentials {
             .with_root_certificates(roots)
             .with_client_auth_cert(vec![self.certificate.clone()], self.key.clone_key().into())?;
         let tls = QuicClientConfig::try_from(tls)?;
-        Ok(ClientConfig::new(Arc::new(tls)))
+        let mut config = ClientConfig::new(Arc::new(tls));
+        config.transport_config(datagrams_only());
+        Ok(config)
     }
+}
+
+/// Forbids streams. Nothing reads them, so a peer could fill 250 MB of buffers per connection.
+fn datagrams_only() -> Arc<TransportConfig> {
+    let mut config = TransportConfig::default();
+    config.max_concurrent_bidi_streams(0u8.into());
+    config.max_concurrent_uni_streams(0u8.into());
+    Arc::new(config)
 }
 
 /// rustls deprecates ring, which has no post-quantum key exchange. It compiles quickly, though.
@@ -85,6 +100,36 @@ impl PublicKey {
     /// Returns the key in an Ed25519 certificate.
     pub fn from_certificate(certificate: &Certificate) -> Result<Self> {
         let info = ParsedCertificate::try_from(certificate)?.subject_public_key_info();
-        Ok(Self(*info.last_chunk().ok_or("not an Ed25519 key")?))
+        let key = info.strip_prefix(ED25519_PREFIX);
+        Ok(Self(key.ok_or("not an Ed25519 key")?.try_into()?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use quinn::Endpoint;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn neither_side_may_open_a_stream() -> Result<()> {
+        let own = Credentials::generate()?;
+        let any_port = "127.0.0.1:0".parse()?;
+        let peers = vec![(own.certificate.clone(), any_port)];
+        let server = Endpoint::server(own.server_config(&peers)?, any_port)?;
+        let client = Endpoint::client(any_port)?;
+        let config = own.client_config(&own.certificate)?;
+        let dial = client.connect_with(config, server.local_addr()?, SERVER_NAME)?;
+        let accepted = server.accept().await.ok_or("closed")?.await?;
+        for connection in &[dial.await?, accepted] {
+            // The handshake carries the stream limits, so a permitted stream opens at once.
+            let bidi = timeout(Duration::ZERO, connection.open_bi()).await;
+            let uni = timeout(Duration::ZERO, connection.open_uni()).await;
+            assert!(bidi.is_err() && uni.is_err());
+        }
+        Ok(())
     }
 }

@@ -7,7 +7,9 @@ use std::net::UdpSocket;
 use std::time::Duration;
 
 use foca_quic_example::{Credentials, Directory, MemberId, PublicKey, Quic};
-use foca_runtime_tokio::{Handle, NodeConfig, PostcardCodec, State, View, spawn_transport};
+use foca_runtime_tokio::{
+    Handle, Identity as _, NodeConfig, PostcardCodec, State, View, spawn_transport,
+};
 use quinn::Endpoint;
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use tokio::time::{sleep, timeout};
@@ -92,6 +94,25 @@ async fn wait_for_rejection(listener: &Endpoint) {
     timeout(TIMEOUT, rejection)
         .await
         .expect("a failed handshake");
+}
+
+#[test]
+fn member_outranks_a_predecessor_whose_clock_was_an_hour_ahead() {
+    let id = MemberId::starting_now(PublicKey([0; 32]));
+    let remembered = id.generation() + 3_600_000;
+    let next = id.outrank(remembered).expect("an identity");
+    assert_eq!(next.generation(), remembered + 1);
+}
+
+#[test]
+fn certificate_with_another_key_type_is_not_an_address() {
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("entropy");
+    let certificate = CertificateParams::default().self_signed(&key);
+    let address = PublicKey::from_certificate(certificate.expect("a certificate").der());
+    assert_eq!(
+        address.expect_err("P-256").to_string(),
+        "not an Ed25519 key"
+    );
 }
 
 #[tokio::test]
