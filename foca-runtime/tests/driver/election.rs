@@ -38,7 +38,7 @@ impl Workers {
     fn sole_candidate() -> Self {
         let mut workers = Self::start(2);
         let other = &workers.members[1].handle;
-        other.set_tags([("role", "web")]).unwrap();
+        other.set_tags([("role", "web")]).expect("valid tags");
         workers.run(SECOND);
         workers
     }
