@@ -77,10 +77,9 @@ pub(crate) fn log(options: &LogOptions) -> Result<(), Failure> {
         let tip = tip.map_or_else(String::new, |word| {
             format!("; did you mean `--type {word}`?")
         });
-        note(format!(
-            "{what} happened to {}{when}{tip}",
-            options.selectors.join(" ")
-        ));
+        let selectors = options.selectors.join(" ");
+        let message = format!("{what} happened to {selectors}{when}{tip}");
+        note(selector.explain_no_match(&message, &agent.all_members()?));
     }
     Ok(())
 }

@@ -62,7 +62,15 @@ fn check_condition(options: &WaitOptions, start: Instant) -> Result<Option<Strin
         .filter(|member| selector.matches_name(&member.name, &member.addr))
         .count();
     if alive < count {
-        return Ok(Some(format!("{alive} of {count} members are alive")));
+        let message = format!("{alive} of {count} members are alive");
+        // Only the last message is shown, and the full list is large.
+        let is_last = |timeout| start.elapsed() + POLL_INTERVAL >= timeout;
+        if members.is_empty() && options.timeout.is_some_and(is_last) {
+            return Ok(Some(
+                selector.explain_no_match(&message, &agent.all_members()?),
+            ));
+        }
+        return Ok(Some(message));
     }
     // Check the filters last, because tags may still be arriving during the wait.
     if !selector.filters.is_empty() {

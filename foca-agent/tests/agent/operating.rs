@@ -44,6 +44,10 @@ fn members_join_are_found_and_leave() {
     assert_eq!(names(&socket, "query load name~w* --dry-run"), "web1");
     assert_eq!(names(&socket, "members role=db --state down"), "");
     assert_eq!(cli(&socket, "members role=none --state down").0, 11);
+    for command in ["log", "wait 1 --timeout 1s"] {
+        let (_, _, message) = cli_output(&socket, &format!("{command} role=web,db"));
+        assert!(message.contains("\"role~web,db\""), "{message}");
+    }
     for command in ["members", "ping", "forget"] {
         let (code, message) = cli(&socket, &format!("{command} role=web|db"));
         assert!(
