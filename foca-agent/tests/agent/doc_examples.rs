@@ -1,4 +1,4 @@
-//! Configuration examples, extracted from the documentation.
+//! Configuration examples and scripts, extracted from the documentation.
 
 use std::fs;
 use std::path::Path;
@@ -39,4 +39,31 @@ fn toml_examples_pass_the_config_check() {
             assert!(output.status.success(), "{page}:\n{example}\n{stderr}");
         }
     }
+}
+
+/// Runs the `roll` function of SECURITY.md, with an `ssh` that appends its input to a file.
+#[cfg(unix)]
+#[test]
+fn rotation_script_sends_whole_secret_files_or_nothing() {
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/SECURITY.md");
+    let page = fs::read_to_string(page).expect("a page");
+    let (_, rest) = page.split_once("roll() {").expect("the function");
+    let (body, _) = rest.split_once("```").expect("a closing fence");
+    let roll = |agent_status: u8, files: &str| {
+        let directory = directory("doc-roll");
+        for (name, text) in [("hosts.txt", "a\n"), ("old", "1"), ("new", "2\n")] {
+            fs::write(directory.join(name), text).expect("a file");
+        }
+        let function = format!("roll() {{{body}").replace("foca-agent", "agent");
+        let mocks = format!("ssh() {{ cat >>sent; }}; agent() {{ return {agent_status}; }}");
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &format!("{mocks}\n{function}\nroll {files}")]);
+        shell.current_dir(&directory);
+        let succeeded = run_to_completion(TIMEOUT, shell).status.success();
+        let sent = fs::read_to_string(directory.join("sent")).unwrap_or_default();
+        (succeeded, sent)
+    };
+    assert_eq!(roll(0, "old new"), (true, "1\n2\n".to_owned()));
+    assert_eq!(roll(0, "odl new"), (false, String::new()));
+    assert_eq!(roll(10, "old new"), (false, String::new()), "no agent");
 }
