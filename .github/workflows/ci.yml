@@ -1,4 +1,4 @@
-# What `.ci/run` cannot check on one Linux host. Nothing is published; see RELEASING.md.
+# What the gate, `.ci/run`, does not check. Nothing is published; see RELEASING.md.
 name: CI
 
 on:
@@ -54,9 +54,16 @@ jobs:
           fetch-depth: 0
       - run: ci/check-install
 
+  release-checks:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/run benchmarks report package
+
   release:
     if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
-    needs: [test, advisories, install]
+    needs: [test, advisories, install, release-checks]
     strategy:
       fail-fast: false
       matrix:
