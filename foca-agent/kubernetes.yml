@@ -38,7 +38,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: foca-agent
-        image: foca-agent:0.1.1   # build it from the Dockerfile
+        image: foca-agent:0.1.2   # build it from the Dockerfile
         command: [foca-agent, run]
         args:
         - --identity=$(POD_IP)
