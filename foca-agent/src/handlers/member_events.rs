@@ -1,9 +1,10 @@
 //! Handlers for serf's `member-*` events, derived from changes of the roster.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_runtime_tokio::{ChangeKind, MemberView, RosterChange, Update, Updates};
+use foca_runtime_tokio::{ChangeKind, MemberView, NodeId, RosterChange, Update, Updates};
 use tokio::time::{Instant, sleep_until};
 
 use crate::handlers::metrics::Counters;
@@ -55,12 +56,13 @@ async fn check_filters(runner: &Runner) {
 
 async fn run_batches(runner: &Runner) {
     let mut updates = runner.handle.watch();
+    let mut joined = LastJoined::default();
     // No queue is needed, because updates coalesce while the command runs.
     let mut next = updates.next().await;
     while let Some(update) = next {
         let start = Instant::now();
         let interval = batch_interval(update.view.len());
-        let events = events(&runner.handler, &update);
+        let events = events(&runner.handler, &update, &mut joined);
         if let Some((_, me)) = events.iter().find(|(_, member)| member.is_me) {
             runner.set_me(me);
         }
@@ -110,8 +112,41 @@ fn batch_interval(members: usize) -> Duration {
 /// The name of a serf member event, and the member that it concerns.
 type MemberEvent = (&'static str, Arc<MemberView>);
 
-fn events(handler: &Handler, update: &Update) -> Vec<MemberEvent> {
-    let filtered = update.roster_changes(|member| handler.accepts(member));
+/// For each name, the active member for which `member-join` ran last.
+#[derive(Default)]
+struct LastJoined(BTreeMap<String, NodeId>);
+
+impl LastJoined {
+    /// Records a change. Returns whether it affects the member that joined last under its name.
+    fn record(&mut self, change: &RosterChange) -> bool {
+        let before = change.before.as_deref();
+        let last = before.filter(|before| self.0.get(before.name()) == Some(&before.id));
+        let was_last = last.and_then(|last| self.0.remove(last.name())).is_some();
+        if let Some(after) = change
+            .after
+            .as_ref()
+            .filter(|after| after.state.is_active())
+            && (was_last || matches!(change.kind, ChangeKind::Joined | ChangeKind::Moved))
+        {
+            self.0.insert(after.name().to_owned(), after.id);
+        }
+        was_last
+    }
+}
+
+fn events(handler: &Handler, update: &Update, joined: &mut LastJoined) -> Vec<MemberEvent> {
+    let mut filtered = update.roster_changes(|member| handler.accepts(member));
+    for change in &mut filtered {
+        if joined.record(change) && change.kind == ChangeKind::Replaced {
+            // The handler has the address of the departed member, so the name moves back.
+            let name = change.member().name();
+            change.after = update.view.roster().find(|member| {
+                member.state.is_active() && member.name() == name && handler.accepts(member)
+            });
+            change.kind = ChangeKind::Moved;
+            joined.record(change);
+        }
+    }
     // Diff without the filters, because a tag change that makes a member match is also an update.
     let updated = update
         .roster_changes(|_| true)

@@ -60,6 +60,20 @@ fn handlers_report_no_failure_for_a_restart_or_a_move() {
     );
 }
 
+/// A handler that replaces entries by name must end up with the address that works.
+#[test]
+fn member_that_outlives_a_newer_duplicate_joins_again() {
+    let cluster = TestCluster::new("roster-duplicate");
+    let (handler, out) = recorder("roster-duplicate-out");
+    let (lb, _) = cluster.start("lb", &["--handler", &handler]);
+    let _web = start_at(&cluster, "web1", "127.0.0.1:0", &lb);
+    wait_for_events(&out, &["lb member-join web1"]);
+    let duplicate = start_at(&cluster, "web1", "127.0.0.1:0", &lb);
+    wait_for_events(&out, &["lb member-join web1"; 2]);
+    duplicate.signal("TERM");
+    wait_for_events(&out, &["lb member-join web1"; 3]);
+}
+
 #[test]
 fn handlers_run_for_the_agents_own_leave() {
     let cluster = TestCluster::new("roster-leave");

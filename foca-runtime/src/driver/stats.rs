@@ -52,8 +52,8 @@ foca_core::counters! {
         /// Metadata values and user events that did not decode as the requested type.
         pub undecodable: u64,
         /// Recent membership changes dropped because more than 1,024 occurred within seconds, as on
-        /// joining a large cluster. An election may take two seconds longer, and a replaced member
-        /// may stay in `View::gone`.
+        /// joining a large cluster. An election may take two seconds longer, and a forgotten
+        /// member may return to `View::gone`.
         pub changes_forgotten: u64,
         /// Times that this node became ready with metadata missing, because none had arrived for
         /// five seconds.

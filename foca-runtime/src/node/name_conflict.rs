@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Foca, Instant, Member, Status};
+use foca_core::{Broadcasts, Codec, Foca, Instant, Member, State, Status};
 use foca_meta::Meta;
 
 use crate::Addressable;
@@ -12,14 +12,14 @@ use crate::text::sanitize;
 
 /// How long two members may share a name before that counts as a conflict. Some overlap is normal,
 /// because a member that restarts at another address appears before its old identity is declared
-/// down.
+/// down. That takes as long as the pause tolerance, so time does not count while either is suspect.
 pub(crate) const NAME_OVERLAP_MAX: Duration = Duration::from_secs(30);
 
 /// Interval between name conflict checks.
 const CHECK_PERIOD: Duration = Duration::from_secs(10);
 
 pub(crate) struct NameConflict<I> {
-    /// The peer with our name, and when it was first seen.
+    /// The peer with our name, and when it was first seen, postponed by the time it was suspect.
     found: Option<(I, Instant)>,
     check_at: Instant,
 }
@@ -68,10 +68,12 @@ impl<I: Addressable> NameConflict<I> {
             Some((peer.id.clone(), now))
         });
         self.check_at = now + CHECK_PERIOD;
-        if let Some((id, since)) = &self.found
-            && now >= *since + NAME_OVERLAP_MAX
-            && foca.status() == Status::Joined
-        {
+        let Some((id, since)) = &mut self.found else {
+            return;
+        };
+        if foca.member(id.addr()).map(|peer| peer.state) == Some(State::Suspect) {
+            *since = *since + CHECK_PERIOD;
+        } else if now >= *since + NAME_OVERLAP_MAX && foca.status() == Status::Joined {
             tracing::warn!(
                 "{} is called {} as well: give each member its own name",
                 id.endpoint(),

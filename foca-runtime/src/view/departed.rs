@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Identity, Instant, State};
-use siphasher::sip::SipHasher13;
 
-use crate::node::name_conflict::NAME_OVERLAP_MAX;
+use crate::view::names::Names;
 use crate::view::treap::{self, Tree};
-use crate::{GoneReason, MemberView, View};
+use crate::{GoneReason, MemberView};
 
 /// Maximum number of departed members in [`View::gone`](crate::View::gone). Members that left
 /// gracefully are evicted before failed ones, oldest first.
@@ -18,10 +17,6 @@ pub const GONE_MAX: usize = 1_024;
 /// Maximum total size of the metadata in [`View::gone`](crate::View::gone), in bytes. Members are
 /// evicted in the same order as for [`GONE_MAX`].
 pub const GONE_BYTES_MAX: usize = 4_194_304;
-
-/// Maximum number of members remembered as having recently acquired a name. They are tracked to
-/// recognise when a replacement has taken over the name of a departing member.
-const NAMED_MAX: usize = 1_024;
 
 /// How long a member that the application has forgotten is kept out of the list of departed
 /// members. The delay is needed because this node may not have detected the failure yet, or a
@@ -39,19 +34,6 @@ pub(crate) struct Retention {
 /// Departed members with their expiry times, earliest first.
 type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;
 
-/// A member that has acquired a name.
-#[derive(Clone)]
-struct Named<I> {
-    id: I,
-    /// A hash of the member's name. It is compared first, to avoid a view lookup for each member
-    /// with a different name.
-    name_hash: u64,
-}
-
-fn name_hash<I>(member: &MemberView<I>) -> u64 {
-    SipHasher13::new().hash(member.name().as_bytes())
-}
-
 pub(crate) struct Departed<I: Identity> {
     retention: Retention,
     /// The members in `failed` and `left`, indexed by address for views.
@@ -59,26 +41,25 @@ pub(crate) struct Departed<I: Identity> {
     failed: Queue<I>,
     left: Queue<I>,
     meta_bytes: usize,
-    /// Active members that recently acquired a name, and when.
-    named: VecDeque<(Instant, Named<I>)>,
+    names: Names,
     /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
     /// [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,
     /// Number of members evicted before their retention time.
     pub(crate) dropped: u64,
-    /// Number of entries evicted from `named` and `forgotten`.
+    /// Number of entries evicted from `forgotten`.
     pub(crate) names_forgotten: u64,
 }
 
 impl<I: Identity> Departed<I> {
-    pub(crate) const fn new(retention: Retention) -> Self {
+    pub(crate) fn new(retention: Retention) -> Self {
         Self {
             retention,
             members: None,
             failed: VecDeque::new(),
             left: VecDeque::new(),
             meta_bytes: 0,
-            named: VecDeque::new(),
+            names: Names::default(),
             forgotten: VecDeque::new(),
             dropped: 0,
             names_forgotten: 0,
@@ -117,31 +98,24 @@ impl<I: Identity> Departed<I> {
         true
     }
 
-    /// Retains a member that is no longer active, unless it was forgotten or its name has moved to
-    /// another member.
-    pub(crate) fn on_departed(&mut self, now: Instant, member: MemberView<I>, view: &View<I>) {
+    /// Retains the `listed` peer, which has departed in `state`, unless it was forgotten or its name
+    /// has moved to another member.
+    pub(crate) fn on_departed(&mut self, now: Instant, listed: &MemberView<I>, state: State) {
+        let has_moved = self.names.remove(now, listed);
         let is_forgotten = self
             .forgotten
             .iter()
-            .any(|(at, id)| *id == member.id && now < *at + FORGET_WINDOW);
-        let name_hash = name_hash(&member);
-        let has_moved = self
-            .named
-            .iter()
-            .filter(|(at, named)| named.name_hash == name_hash && now < *at + NAME_OVERLAP_MAX)
-            .map(|(_, named)| &named.id)
-            .filter(|&id| is_later(id, &member.id))
-            .filter_map(|id| view.get(id.addr()).filter(|other| other.id == *id))
-            .any(|other| other.name() == member.name());
+            .any(|(at, id)| *id == listed.id && now < *at + FORGET_WINDOW);
         if is_forgotten || has_moved {
-            self.forget(&member.id);
-        } else {
-            self.add(now, member, Duration::ZERO);
+            self.forget(&listed.id);
+        } else if !listed.is_me {
+            self.add(now, listed.to_departed(state), Duration::ZERO);
         }
     }
 
     /// Removes the entries of departed members that the active `member` replaces, now that its name
-    /// is known. `before` is the entry previously listed at its address.
+    /// is known. `before` is the entry previously listed at its address, which has departed unless
+    /// `member` continues it.
     pub(crate) fn on_identified(
         &mut self,
         now: Instant,
@@ -151,24 +125,24 @@ impl<I: Identity> Departed<I> {
         if self.retention.failed.is_zero() && self.retention.left.is_zero() {
             return;
         }
+        let before = before.filter(|before| member.continues(before));
         let has_name = |other: &MemberView<I>| other.name() == member.name();
-        if before.is_some_and(|before| before.id == member.id && has_name(before)) {
-            return;
-        }
-        let continued = self.remove_if(|other| member.continues(other));
+        let continued = match before {
+            Some(before) if before.id == member.id && has_name(before) => Vec::new(),
+            Some(_) | None => self.remove_if(|other| member.continues(other)),
+        };
         // A restart alone must not take over a departed entry that happens to have the same name.
         let had_name =
             before.is_some_and(has_name) || continued.iter().any(|other| has_name(other));
+        // Insert first, because removing one of two holders of a name ends their overlap.
+        self.names.insert(now, member, !had_name);
+        if let Some(before) = before {
+            self.names.remove(now, before);
+        }
         if had_name || member.name().is_empty() {
             return;
         }
-        let named = Named {
-            id: member.id.clone(),
-            name_hash: name_hash(member),
-        };
-        self.names_forgotten +=
-            push_recent(&mut self.named, now, &named, NAME_OVERLAP_MAX, NAMED_MAX);
-        for moved in self.remove_if(|other| has_name(other) && is_later(&member.id, &other.id)) {
+        for moved in self.remove_if(has_name) {
             moved.set_gone_reason(GoneReason::Replaced);
         }
     }
@@ -197,7 +171,13 @@ impl<I: Identity> Departed<I> {
     /// Keeps the member with this identity out of the departed list if it departs within
     /// [`FORGET_WINDOW`].
     pub(crate) fn forget_on_departure(&mut self, now: Instant, id: &I) {
-        self.names_forgotten += push_recent(&mut self.forgotten, now, id, FORGET_WINDOW, GONE_MAX);
+        let expired = self
+            .forgotten
+            .partition_point(|(at, _)| *at + FORGET_WINDOW <= now);
+        let is_full = self.forgotten.len() - expired == GONE_MAX;
+        self.forgotten.drain(..expired + usize::from(is_full));
+        self.forgotten.push_back((now, id.clone()));
+        self.names_forgotten += u64::from(is_full);
     }
 
     pub(crate) fn remove_if(
@@ -241,27 +221,6 @@ impl<I: Identity> Departed<I> {
     }
 }
 
-/// Returns whether `id` started after `other`. A member can replace another one with the same name
-/// only if it started later.
-fn is_later<I: Identity>(id: &I, other: &I) -> bool {
-    (id.generation(), id.addr()) > (other.generation(), other.addr())
-}
-
-/// Appends to a bounded list of recent identities. Returns the number of unexpired entries evicted.
-fn push_recent<I: Clone>(
-    recent: &mut VecDeque<(Instant, I)>,
-    now: Instant,
-    id: &I,
-    window: Duration,
-    limit: usize,
-) -> u64 {
-    let expired = recent.partition_point(|(at, _)| *at + window <= now);
-    let is_full = recent.len() - expired == limit;
-    recent.drain(..expired + usize::from(is_full));
-    recent.push_back((now, id.clone()));
-    u64::from(is_full)
-}
-
 fn value_bytes<I>(member: &MemberView<I>) -> usize {
     member.value().map_or(0, <[u8]>::len)
 }
@@ -270,7 +229,6 @@ fn value_bytes<I>(member: &MemberView<I>) -> usize {
 mod tests {
     use super::*;
     use crate::NodeId;
-    use crate::metadata::tags::LocalMetadata;
 
     const MINUTE: Duration = Duration::from_secs(60);
     const RETENTION: Retention = Retention {
@@ -328,17 +286,12 @@ mod tests {
     }
 
     #[test]
-    fn forgotten_names_are_counted() {
+    fn evictions_of_forgotten_members_are_counted() {
         let mut gone = Departed::new(RETENTION);
-        for n in 0..NAMED_MAX as u16 + 2 {
-            let own = LocalMetadata {
-                name: Some(n.to_string()),
-                ..LocalMetadata::default()
-            };
-            let value = own.to_value().expect("it is short").into();
-            gone.on_identified(Instant::ZERO, &member(n, &value), None);
+        for n in 0..GONE_MAX as u16 + 2 {
+            gone.forget_on_departure(Instant::ZERO, &member(n, &Arc::default()).id);
         }
-        assert_eq!((gone.named.len(), gone.names_forgotten), (NAMED_MAX, 2));
+        assert_eq!((gone.forgotten.len(), gone.names_forgotten), (GONE_MAX, 2));
     }
 
     #[test]

@@ -27,8 +27,8 @@ pub enum GoneReason {
     Down,
     /// The member left gracefully. On `Wire::Foca2` this is reported as `Down`.
     Left,
-    /// A later generation is active at the member's address, after a restart or a rejoin, or a
-    /// newer member has taken the member's name.
+    /// A later generation is active at the member's address, after a restart or a rejoin, or
+    /// another member has taken the member's name.
     Replaced,
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod departed;
 pub(crate) mod json;
 pub(crate) mod member;
+mod names;
 pub(crate) mod pending_metadata;
 pub(crate) mod publisher;
 pub(crate) mod ring;

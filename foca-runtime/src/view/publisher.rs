@@ -202,12 +202,8 @@ impl<I: Addressable> Publisher<I> {
         if is_pending {
             return self.view.insert(next.pending(listed));
         }
-        if let Some(displaced) = listed
-            .as_ref()
-            .filter(|listed| !listed.is_me && !next.continues(listed))
-        {
-            self.departed
-                .on_departed(now, displaced.to_departed(State::Down), &self.view);
+        if let Some(displaced) = listed.as_ref().filter(|listed| !next.continues(listed)) {
+            self.departed.on_departed(now, displaced, State::Down);
         }
         self.departed.on_identified(now, &next, listed.as_deref());
         self.view.insert(next);
@@ -230,13 +226,12 @@ impl<I: Addressable> Publisher<I> {
         }
         // A process whose metadata never arrived is most likely a failed restart of the previous
         // member at its address.
-        let departed = match current.listed() {
-            Some(previous) if current.is_pending() => Some(previous.to_departed(State::Down)),
-            None if self.departed.has_failed_at(addr) => None,
-            Some(_) | None => Some(current.to_departed(state)),
-        };
-        if let Some(departed) = departed.filter(|departed| !departed.is_me) {
-            self.departed.on_departed(now, departed, &self.view);
+        match current.listed() {
+            Some(previous) if current.is_pending() => {
+                self.departed.on_departed(now, &previous, State::Down);
+            }
+            None if self.departed.has_failed_at(addr) => {}
+            Some(_) | None => self.departed.on_departed(now, current, state),
         }
         self.pending.remove(addr);
         self.view.remove(addr);

@@ -153,7 +153,7 @@ impl<I: Identity> View<I> {
         &self,
         pairs: &[Pair<I>],
         filter: impl Fn(&MemberView<I>) -> bool,
-    ) -> BTreeSet<&str> {
+    ) -> BTreeSet<String> {
         let vanished: BTreeSet<&str> = pairs
             .iter()
             .filter_map(|(before, after)| before.as_deref().filter(|_| after.is_none()))
@@ -163,9 +163,11 @@ impl<I: Identity> View<I> {
         if vanished.is_empty() {
             return BTreeSet::new();
         }
-        self.iter()
-            .filter(|member| vanished.contains(member.name()) && filter(member))
-            .map(MemberView::name)
+        // The roster also has the name of a member that is restarting.
+        self.roster()
+            .filter(|member| member.state.is_active() && vanished.contains(member.name()))
+            .filter(|member| filter(member))
+            .map(|member| member.name().to_owned())
             .collect()
     }
 

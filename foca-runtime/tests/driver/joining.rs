@@ -124,6 +124,26 @@ fn name_conflict_is_logged_once_a_minute() {
 }
 
 #[test]
+fn suspect_predecessor_is_no_name_conflict() {
+    let net = Net::new();
+    let named = |n: u16, name: &str| {
+        net.member_with(n, |config| {
+            config
+                .seeds([Net::addr(0)])
+                .pause_tolerance(Duration::from_secs(90))
+                .name(name)
+        })
+    };
+    let lines = lines(|| {
+        let mut first = named(0, "a");
+        run(&net, &mut [&mut first, &mut named(1, "b")], 5);
+        run(&net, &mut [&mut first, &mut named(2, "b")], 80);
+        assert_eq!(first.handle.members_count(), 2);
+    });
+    assert!(!lines.concat().contains("is called"), "{lines:?}");
+}
+
+#[test]
 fn dead_saved_members_do_not_delay_joining() {
     for saved in [0..0, 5..6, 5..25, 0..25] {
         let net = Net::new();

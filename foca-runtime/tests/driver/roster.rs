@@ -42,6 +42,12 @@ impl Observer {
         }
     }
 
+    fn tolerating(net: &Net, seconds: u32) -> Self {
+        let observer = Self::new(net);
+        observer.member.tolerate(seconds);
+        observer
+    }
+
     /// Runs the cluster, and returns the changes other than `Updated`, such as `Joined web1`.
     fn run<'a>(
         &'a mut self,
@@ -164,12 +170,72 @@ fn roster_never_fails_a_name_that_has_moved() {
     assert_eq!(observer.roster(), ["web1 web Alive"]);
 }
 
+/// The generations of two hosts come from different clocks, so either may be higher.
 #[test]
-fn crash_of_the_newer_of_two_members_with_one_name_is_a_failure() {
+fn move_is_no_failure_with_any_pause_tolerance_or_clock() {
+    for tolerance in [0, 40, 300] {
+        // The new host starts before the old one is suspected, or while it is.
+        for (generation, pause) in [(1, 0), (9, 0), (1, 6), (9, 6)] {
+            let net = Net::new();
+            let mut observer = Observer::tolerating(&net, tolerance);
+            observer.run([&mut start(&net, 1, 5, "web1")], 40);
+            observer.run([], pause);
+            let mut moved = start(&net, 2, generation, "web1");
+            moved.tolerate(tolerance);
+            let changes = observer.run([&mut moved], tolerance + 30);
+            let case = format!("{tolerance} s, generation {generation}, after {pause} s");
+            assert_eq!(changes.last().expect("a change"), "Replaced web1", "{case}");
+            assert_eq!(observer.roster(), ["web1 web Alive"], "{case}");
+            assert_eq!(moved.handle.view().gone().count(), 0, "{case}");
+        }
+    }
+}
+
+#[test]
+fn failed_member_is_replaced_by_a_host_with_a_slower_clock() {
+    let net = Net::new();
+    let mut observer = Observer::new(&net);
+    observer.run([&mut start(&net, 1, 5, "web1")], 5);
+    assert_eq!(observer.run([], 60), ["Failed web1"]);
+    assert_eq!(
+        observer.run([&mut start(&net, 2, 1, "web1")], 5),
+        ["Joined web1"]
+    );
+    assert_eq!(observer.roster(), ["web1 web Alive"]);
+}
+
+#[test]
+fn member_that_stays_alive_replaces_a_brief_duplicate() {
     let net = Net::new();
     let mut observer = Observer::new(&net);
     let mut older = start(&net, 1, 1, "web1");
+    observer.run([&mut older], 40);
     observer.run([&mut older, &mut start(&net, 2, 2, "web1")], 5);
+    assert_eq!(observer.run([&mut older], 60), ["Replaced web1"]);
+    assert_eq!(observer.run([], 60), ["Failed web1"]);
+}
+
+#[test]
+fn suspicion_pauses_the_overlap_of_a_name_without_restarting_it() {
+    for (seconds, expected) in [(1, "Replaced web1"), (20, "Failed web1")] {
+        let net = Net::new();
+        let mut observer = Observer::tolerating(&net, 60);
+        let [mut first, mut second] = [1, 2].map(|n| start(&net, n, 1, "web1"));
+        first.tolerate(60);
+        second.tolerate(60);
+        observer.run([&mut first, &mut second], 12);
+        observer.run([&mut second], 40);
+        observer.run([&mut first, &mut second], seconds);
+        assert_eq!(observer.run([&mut second], 100), [expected]);
+    }
+}
+
+#[test]
+fn crash_of_one_of_two_members_with_one_name_is_a_failure() {
+    let net = Net::new();
+    let mut observer = Observer::new(&net);
+    let mut older = start(&net, 1, 1, "web1");
+    observer.run([&mut older, &mut start(&net, 2, 2, "web1")], 35);
     assert_eq!(observer.run([&mut older], 20), ["Failed web1"]);
     assert_eq!(observer.run([], 60), ["Failed web1"]);
 

@@ -338,6 +338,16 @@ impl Member {
         panic!("the driver of {:?} spins", self.handle);
     }
 
+    /// Sets the pause tolerance.
+    pub(crate) fn tolerate(&self, seconds: u32) {
+        let tolerance = Duration::from_secs(seconds.into());
+        let config = self.handle.config();
+        let config = config.with(|settings| settings.pause_tolerance = tolerance);
+        self.handle
+            .set_config(config.expect("a valid tolerance"))
+            .expect("a change that is allowed");
+    }
+
     pub(crate) fn events(&self) -> Vec<MemberEvent> {
         std::iter::from_fn(|| self.handle.try_event()).collect()
     }
