@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 
 use crate::wire::join_handshake::JoinSignals;
-use crate::{Broadcasts, Codec, Foca, Identity, Instant, JoinSignal};
+use crate::{Broadcasts, Codec, Foca, Identity, Instant, JoinSignal, RoundTrip};
 
 /// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide
 /// when a node is ready.
@@ -16,6 +16,7 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
             Box::new(JoinSignals {
                 is_newcomer: false,
                 pending: None,
+                round_trip: None,
             })
         });
     }
@@ -25,6 +26,16 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     #[must_use]
     pub fn take_join_signal(&mut self) -> Option<JoinSignal<I>> {
         self.machine.join.as_mut()?.pending.take()
+    }
+
+    /// Takes the most recent request that was sent or response that was received, with the address
+    /// of the peer. A transport with connections needs this to notice a broken path. Call it after
+    /// each [`handle_datagram`](Self::handle_datagram) and [`poll_transmit`](Self::poll_transmit).
+    ///
+    /// Needs [`enable_join_signals`](Self::enable_join_signals) and the feature `extensions`.
+    #[must_use]
+    pub fn take_round_trip(&mut self) -> Option<(I::Addr, RoundTrip)> {
+        self.machine.join.as_mut()?.round_trip.take()
     }
 
     /// Sets whether this node is still looking for the cluster. If so, it says so to peers that use

@@ -61,3 +61,4 @@ pub use stats::{Reject, Rejects, Stats};
 pub use time::Instant;
 pub use wire::join_handshake::JoinSignal;
 pub use wire::message::{Header, Member, Message, State};
+pub use wire::round_trip::RoundTrip;

@@ -4,8 +4,8 @@
 
 pub use foca_core::{
     Accept, Accepted, Broadcasts, Check, Codec, Damping, Decay, Detector, LocalHealth, Member,
-    MissedNacks, NoBroadcasts, Pace, Periodic, Reject, Rules, Scaled, Settings, Timer, Unsent,
-    Verdict, Wire,
+    MissedNacks, NoBroadcasts, Pace, Periodic, Reject, RoundTrip, Rules, Scaled, Settings, Timer,
+    Unsent, Verdict, Wire,
 };
 
 pub use crate::node::Node;

@@ -12,7 +12,7 @@ use crate::membership::updates::Written;
 use crate::wire::accuser::Accuser;
 use crate::wire::addressing::EnvelopeBytes;
 use crate::wire::native;
-use crate::{Codec, Identity, Instant, JoinSignal, Message, Reject};
+use crate::{Codec, Identity, Instant, JoinSignal, Message, Reject, RoundTrip};
 
 impl<T: Types> Machine<T> {
     /// Decodes only the header of a datagram, and advances `payload` past it.
@@ -35,6 +35,13 @@ impl<T: Types> Machine<T> {
     pub(crate) fn signal(&mut self, signal: JoinSignal<T::I>) {
         if let Some(join) = &mut self.join {
             join.pending = Some(signal);
+        }
+    }
+
+    pub(crate) fn signal_round_trip(&mut self, peer: &T::I, step: RoundTrip) {
+        // The feature keeps this out of firmware.
+        if let (true, Some(join)) = (cfg!(feature = "extensions"), &mut self.join) {
+            join.round_trip = Some((peer.addr().clone(), step));
         }
     }
 

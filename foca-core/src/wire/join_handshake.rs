@@ -1,6 +1,6 @@
 //! Signals of the join handshake that the core reports to its caller.
 
-use crate::Identity;
+use crate::{Identity, RoundTrip};
 
 /// A step of the join handshake, reported by
 /// [`Foca::take_join_signal`](crate::Foca::take_join_signal).
@@ -50,4 +50,6 @@ pub(crate) struct JoinSignals<I: Identity> {
     pub(crate) is_newcomer: bool,
     /// The join signal from the most recent datagram that raised one, until the caller takes it.
     pub(crate) pending: Option<JoinSignal<I>>,
+    /// The most recent request or response and its peer, until the caller takes it.
+    pub(crate) round_trip: Option<(I::Addr, RoundTrip)>,
 }

@@ -271,6 +271,26 @@ impl<T> Message<T> {
         matches!(self, Self::Gossip | Self::Broadcast | Self::Compare { .. })
     }
 
+    /// Returns whether this is a probe or a join request, to which the receiver responds at once.
+    pub(crate) const fn is_request(&self) -> bool {
+        matches!(
+            self,
+            Self::Ping { .. } | Self::IndirectPing { .. } | Self::Announce { .. }
+        )
+    }
+
+    /// Returns whether this is a response to a probe or a join request.
+    pub(crate) const fn is_response(&self) -> bool {
+        matches!(
+            self,
+            Self::Ack { .. }
+                | Self::IndirectAck { .. }
+                | Self::Feed { .. }
+                | Self::Challenge { .. }
+                | Self::TurnUndead { .. }
+        )
+    }
+
     /// Returns the token that a response must echo, or 0 if there is none.
     pub(crate) const fn nonce(&self) -> u32 {
         if let Self::Announce { nonce, .. }

@@ -10,3 +10,4 @@ pub(crate) mod join_handshake;
 pub(crate) mod local_identity;
 pub(crate) mod message;
 pub(crate) mod native;
+pub(crate) mod round_trip;

@@ -211,7 +211,11 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             false => state.node.handle_datagram_from(now, from, datagram),
         };
         let datagrams_old = state.node.stats().datagrams_old;
+        let round_trip = state.node.take_round_trip();
         drop(state);
+        if let Some((peer, step)) = round_trip {
+            self.io.handle_round_trip(peer, step);
+        }
         // The node accepts an old datagram any number of times, to correct its sender's clock. It
         // must not vouch for a connection, because anyone may have recorded it.
         let is_old = std::mem::replace(&mut self.datagrams_old, datagrams_old) < datagrams_old;
@@ -379,6 +383,11 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
                         }
                     }
                 }
+            }
+            let round_trip = state.node.take_round_trip();
+            drop(state);
+            if let Some((peer, step)) = round_trip {
+                self.io.handle_round_trip(peer, step);
             }
             work = Work::Done;
         }

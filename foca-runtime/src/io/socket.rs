@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_core::{Instant, Reject};
+use foca_core::{Instant, Reject, RoundTrip};
 
 use crate::io::clock::Clock;
 use crate::metrics::text_format::PrometheusWriter;
@@ -100,6 +100,9 @@ pub trait Io<A = SocketAddr> {
 
     /// See [`Transport::handle_verdict`](crate::io::Transport::handle_verdict).
     fn handle_verdict(&mut self, _verdict: Result<(), Reject>) {}
+
+    /// See [`Transport::handle_round_trip`](crate::io::Transport::handle_round_trip).
+    fn handle_round_trip(&mut self, _peer: A, _step: RoundTrip) {}
 
     /// See [`Transport::deadline`](crate::io::Transport::deadline).
     fn deadline(&self) -> Option<Instant> {

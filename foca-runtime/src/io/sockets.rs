@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{fmt, io};
 
-use foca_core::{Instant, Reject};
+use foca_core::{Instant, Reject, RoundTrip};
 
 use crate::io::clock::{Clock, TimeSource};
 use crate::io::socket::{Io, WriteMetrics};
@@ -140,6 +140,12 @@ impl<U: Io, S: TimeSource> Io for Sockets<U, S> {
     fn handle_verdict(&mut self, verdict: Result<(), Reject>) {
         if let (true, Some(tcp)) = (self.received_tcp, &mut self.tcp) {
             tcp.handle_verdict(self.time.now(), verdict);
+        }
+    }
+
+    fn handle_round_trip(&mut self, peer: SocketAddr, step: RoundTrip) {
+        if let Some(tcp) = &mut self.tcp {
+            tcp.handle_round_trip(self.time.now(), peer, step);
         }
     }
 

@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{fmt, io};
 
-use foca_core::{Instant, Reject};
+use foca_core::{Instant, Reject, RoundTrip};
 
 use crate::io::clock::{Clock, TimeSource};
 use crate::io::socket::{Io, WriteMetrics};
@@ -113,6 +113,14 @@ pub trait Transport {
     /// is a member. Members also cause occasional rejections, such as [`Reject::NotForMe`] after a
     /// restart. An encrypted datagram that is too old to check for replay is [`Reject::Replayed`].
     fn handle_verdict(&mut self, _now: Instant, _verdict: Result<(), Reject>) {}
+
+    /// Tells the transport that the datagram that it was just given is a probe or a join request,
+    /// or that the one that it just received is a response. `peer` is the member's own address, not
+    /// the source of the datagram.
+    ///
+    /// A successful write proves nothing, because a firewall can drop a connection silently and a
+    /// proxy keeps accepting data. Replace a connection whose requests get no response.
+    fn handle_round_trip(&mut self, _now: Instant, _peer: Self::Addr, _step: RoundTrip) {}
 
     /// Returns when [`handle_deadline`](Self::handle_deadline) is next due. The driver asks again
     /// before each time that it sleeps, so keep this cheap.
@@ -226,6 +234,11 @@ impl<T: Transport, S: TimeSource> Io<T::Addr> for TransportIo<T, S> {
 
     fn handle_verdict(&mut self, verdict: Result<(), Reject>) {
         self.transport.handle_verdict(self.time.now(), verdict);
+    }
+
+    fn handle_round_trip(&mut self, peer: T::Addr, step: RoundTrip) {
+        self.transport
+            .handle_round_trip(self.time.now(), peer, step);
     }
 
     fn deadline(&self) -> Option<Instant> {

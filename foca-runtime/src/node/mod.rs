@@ -14,7 +14,7 @@ use std::sync::Arc;
 use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
     Accepted, AnnounceError, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Foca,
-    IdentityError, Instant, Member, NoBroadcasts, Setup, Stats, Status, Unsent,
+    IdentityError, Instant, Member, NoBroadcasts, RoundTrip, Setup, Stats, Status, Unsent,
 };
 use foca_meta::{Meta, MetaSettings};
 
@@ -308,6 +308,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             .as_mut()?
             .poll_transmit(now, &mut self.foca, out)?;
         Some((to.to_endpoint(), len))
+    }
+
+    /// Takes the most recent request or response, for
+    /// [`Transport::handle_round_trip`](crate::io::Transport::handle_round_trip). Call it after
+    /// each datagram that is sent or received.
+    #[must_use]
+    pub fn take_round_trip(&mut self) -> Option<(Endpoint<I>, RoundTrip)> {
+        let (peer, step) = self.foca.take_round_trip()?;
+        Some((peer.to_endpoint(), step))
     }
 
     /// Returns the next membership event.

@@ -29,6 +29,8 @@ pub(super) enum Series {
     ClosedByPeer,
     ReconnectsExhausted,
     Responded,
+    Unresponsive,
+    Unproven,
     QueueFull,
     WaitingFull,
     Unread,
@@ -82,6 +84,8 @@ const FAMILIES: [Family; 5] = [
             "peer",
             "reconnects_max",
             "responded",
+            "unresponsive",
+            "unproven",
         ],
     },
     Family {

@@ -20,6 +20,10 @@ pub const STALL_TIME: Duration = Duration::from_millis(500);
 /// a connection is also closed if its data stays unacknowledged for this long.
 pub const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Minimum age, in probe timeouts, at which a connection is replaced because a request on another
+/// one got no response. This limits the dials that a failing peer can cause.
+pub const UNPROVEN_AGE_MIN: u32 = 4;
+
 /// How long an unused dialled connection stays open.
 pub const OUTBOUND_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -24,7 +24,7 @@ pub(crate) mod transport;
 pub use crate::tcp::limits::{
     ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, OUTBOUND_IDLE_TIMEOUT,
     RECONNECTS_MAX, REDIAL_DELAY, REJECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL,
-    VERIFY_TIMEOUT,
+    UNPROVEN_AGE_MIN, VERIFY_TIMEOUT,
 };
 pub use crate::tcp::network::{Network, Stream};
 pub use crate::tcp::socket::{dial, listen};

@@ -6,13 +6,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::Poll;
 
-use foca_core::Instant;
+use foca_core::{Instant, RoundTrip};
 
 use crate::log_throttle::LogThrottle;
 use crate::tcp::counters::{Counters, Series};
-use crate::tcp::limits::{Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME};
+use crate::tcp::limits::{Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME, UNPROVEN_AGE_MIN};
 use crate::tcp::network::{Stream, is_out_of_files};
-use crate::tcp::peer::{Frame, Peer};
+use crate::tcp::peer::{Frame, Peer, Request};
 use crate::tcp::signal::Task;
 
 /// A function that starts a connection.
@@ -27,6 +27,9 @@ pub(super) struct Outbound<S> {
     /// Frames whose destination refused the connection. The driver drains this queue after each
     /// batch of sends.
     refused: VecDeque<(Frame, SocketAddr)>,
+    /// The latest overdue request on a connection that existed before it. Whatever broke that
+    /// connection may have broken the others too.
+    unanswered: Option<Request>,
     /// A lower bound on the time at which the next timeout expires.
     deadline: Option<Instant>,
     dial_error_log: LogThrottle,
@@ -47,6 +50,7 @@ impl<S: Stream> Outbound<S> {
             peers: Vec::new(),
             waiting: VecDeque::new(),
             refused: VecDeque::new(),
+            unanswered: None,
             deadline: None,
             dial_error_log: LogThrottle::new(1),
             limits,
@@ -63,7 +67,8 @@ impl<S: Stream> Outbound<S> {
         frame: Frame,
         to: SocketAddr,
     ) -> io::Result<()> {
-        let Some(index) = self.peers.iter().position(|peer| peer.addr == to) else {
+        self.close_if_broken(now, to);
+        let Some(index) = self.position(to) else {
             if self.waiting.len() >= self.limits.waiting_max && self.waiting.pop_front().is_some() {
                 self.counters.count(Series::WaitingFull);
             }
@@ -120,7 +125,65 @@ impl<S: Stream> Outbound<S> {
     }
 
     pub(super) fn has_peer(&self, addr: SocketAddr) -> bool {
-        self.peers.iter().any(|peer| peer.addr == addr)
+        self.position(addr).is_some()
+    }
+
+    fn position(&self, addr: SocketAddr) -> Option<usize> {
+        self.peers.iter().position(|peer| peer.addr == addr)
+    }
+
+    pub(super) fn handle_round_trip(&mut self, now: Instant, to: SocketAddr, step: RoundTrip) {
+        let Some(peer) = self.peers.iter_mut().find(|peer| peer.addr == to) else {
+            return;
+        };
+        match step {
+            RoundTrip::Started { timeout } => {
+                let sent_at = now;
+                peer.request.get_or_insert(Request {
+                    to,
+                    sent_at,
+                    timeout,
+                });
+            }
+            RoundTrip::Completed => {
+                peer.proven_at = now;
+                // A response that was merely late casts no doubt on other connections.
+                if peer.request.take() == self.unanswered {
+                    self.unanswered = None;
+                }
+            }
+        }
+    }
+
+    /// Closes the connection to `to` if a request on it is overdue, or if it has not been proven
+    /// since an [unanswered](Self::unanswered) request on another one. The second case repairs the
+    /// connections that carry only this node's acks, which nothing else would check in time.
+    ///
+    /// This runs just before a send, so it needs no timer and causes no burst of dials.
+    fn close_if_broken(&mut self, now: Instant, to: SocketAddr) {
+        let overdue = self.peers.iter().filter_map(|peer| {
+            let request = peer.overdue_request(now)?;
+            (peer.dialled_at < request.sent_at).then_some(request)
+        });
+        self.unanswered = overdue
+            .chain(self.unanswered)
+            .max_by_key(|request| request.sent_at);
+        // A dial or a blocked write has its own timeout.
+        let Some(index) = self
+            .position(to)
+            .filter(|index| self.peers[*index].queue.is_empty())
+        else {
+            return;
+        };
+        let peer = &self.peers[index];
+        if peer.overdue_request(now).is_some() {
+            self.close(index, Series::Unresponsive);
+        } else if let Some(request) = self.unanswered
+            && peer.proven_at < request.sent_at
+            && peer.dialled_at + request.timeout * UNPROVEN_AGE_MIN <= now
+        {
+            self.close(index, Series::Unproven);
+        }
     }
 
     pub(super) fn take_refused(&mut self) -> Option<(Frame, SocketAddr)> {

@@ -30,6 +30,14 @@ impl Frame {
     }
 }
 
+/// A probe or join request that awaits its response.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) struct Request {
+    pub(super) to: SocketAddr,
+    pub(super) sent_at: Instant,
+    pub(super) timeout: Duration,
+}
+
 pub(super) struct Peer<S> {
     pub(super) addr: SocketAddr,
     pub(super) signal: Signal,
@@ -40,6 +48,11 @@ pub(super) struct Peer<S> {
     pub(super) is_stalled: bool,
     /// Reconnects since a frame was last written.
     pub(super) reconnects: usize,
+    pub(super) dialled_at: Instant,
+    /// When the peer last responded to a request, or else `dialled_at`.
+    pub(super) proven_at: Instant,
+    /// The first request since `proven_at`.
+    pub(super) request: Option<Request>,
     /// The connection, or the first connection attempt. That attempt continues when a second one
     /// starts, because the path may just be slow.
     stream: Option<S>,
@@ -64,6 +77,9 @@ impl<S: Stream> Peer<S> {
             active_at: now,
             is_stalled: false,
             reconnects: 0,
+            dialled_at: now,
+            proven_at: now,
+            request: None,
             stream: None,
             redial: None,
             written: 0,
@@ -100,6 +116,11 @@ impl<S: Stream> Peer<S> {
 
     pub(super) const fn is_dialling(&self) -> bool {
         self.redial.is_some()
+    }
+
+    pub(super) fn overdue_request(&self, now: Instant) -> Option<Request> {
+        self.request
+            .filter(|request| request.sent_at + request.timeout <= now)
     }
 
     /// Completes the dial and writes the queue. Returns `Ready` when the connection has ended.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::{fmt, io};
 
-use foca_core::{Instant, Reject};
+use foca_core::{Instant, Reject, RoundTrip};
 
 use crate::io::socket::WriteMetrics;
 use crate::io::transport::Transport;
@@ -105,6 +105,10 @@ impl<N: Network> Transport for Tcp<N> {
 
     fn handle_verdict(&mut self, now: Instant, verdict: Result<(), Reject>) {
         self.inbound.handle_verdict(now, verdict.is_ok());
+    }
+
+    fn handle_round_trip(&mut self, now: Instant, peer: SocketAddr, step: RoundTrip) {
+        self.outbound.handle_round_trip(now, peer, step);
     }
 
     fn deadline(&self) -> Option<Instant> {

@@ -31,6 +31,7 @@ mod sim;
 mod socket_errors;
 mod stalled_process;
 mod tcp;
+mod tcp_lost_flows;
 mod termination;
 mod verdicts;
 mod watching;

@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use foca_runtime::io::{Instant, Transport as _};
 use foca_runtime::metrics::PrometheusWriter;
-use foca_runtime::protocol::Reject;
+use foca_runtime::protocol::{Reject, RoundTrip};
 use foca_runtime::tcp::{self, Limits, Network as _, Stream as _, Tcp};
 use foca_runtime::testing::streams::{MemoryNetwork, MemoryStream, Streams};
 
 use crate::log::Log;
 
 const MS: Duration = Duration::from_millis(1);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A frame whose datagram the node accepts. It rejects those that start with `!`.
 const VALID: &[u8] = b"\0\x02ok";
@@ -67,6 +68,26 @@ impl Host {
 
     fn send(&mut self, datagram: &[u8], to: u16) {
         assert_eq!(self.try_send(datagram, to), Ok(()));
+    }
+
+    /// Sends a request whose response is due after [`TIMEOUT`].
+    fn request(&mut self, to: u16) {
+        self.send(b"ping", to);
+        let step = RoundTrip::Started { timeout: TIMEOUT };
+        self.tcp.handle_round_trip(self.now, addr(to), step);
+    }
+
+    fn handle_response(&mut self, from: u16) {
+        self.tcp
+            .handle_round_trip(self.now, addr(from), RoundTrip::Completed);
+    }
+
+    /// Sends a datagram to each peer, and returns how many of them had to be dialled.
+    fn count_dials(&mut self, peers: &[u16]) -> usize {
+        let before = self.metric("opened_total", "dial");
+        peers.iter().for_each(|to| self.send(b"gossip", *to));
+        self.poll();
+        self.metric("opened_total", "dial") - before
     }
 
     fn poll(&mut self) {
@@ -258,6 +279,64 @@ fn restarted_peer_is_redialled_and_killed_peer_is_reported() {
     assert_eq!(a.refused, refused);
     assert_eq!(a.metric("errors_total", "refused"), 1);
     assert_eq!(a.metric("connections", "outbound"), 0);
+}
+
+#[test]
+fn unanswered_request_replaces_its_connection_and_the_unproven_ones() {
+    let mut a = Host::new();
+    let _peers = [1, 2, 3].map(|n| a.peer(n));
+    assert_eq!(a.count_dials(&[1, 2, 3]), 3);
+    a.run(10 * TIMEOUT);
+    a.request(1);
+    a.request(2);
+    a.handle_response(2);
+    a.run(TIMEOUT - MS);
+    assert_eq!(a.count_dials(&[1, 2, 3]), 0);
+    a.run(MS);
+    assert_eq!([1, 2, 3].map(|n| a.count_dials(&[n])), [1, 0, 1]);
+    assert_eq!(a.metric("closed_total", "unresponsive"), 1);
+    assert_eq!(a.metric("closed_total", "unproven"), 1);
+    a.run(10 * TIMEOUT);
+    assert_eq!(a.count_dials(&[1, 2, 3]), 0);
+}
+
+#[test]
+fn late_response_keeps_all_connections() {
+    let mut a = Host::new();
+    let _peers = [1, 2, 3].map(|n| a.peer(n));
+    assert_eq!(a.count_dials(&[1, 2]), 2);
+    a.run(10 * TIMEOUT);
+    a.request(1);
+    a.run(TIMEOUT);
+    assert_eq!(a.count_dials(&[3]), 1);
+    a.handle_response(1);
+    assert_eq!(a.count_dials(&[1, 2]), 0);
+}
+
+#[test]
+fn unanswered_request_on_a_new_connection_spares_the_others() {
+    let mut a = Host::new();
+    let _peers = [1, 2].map(|n| a.peer(n));
+    assert_eq!(a.count_dials(&[2]), 1);
+    for _ in 0..10 {
+        a.request(1);
+        a.run(TIMEOUT);
+        assert_eq!(a.count_dials(&[2]), 0);
+    }
+    assert_eq!(a.metric("closed_total", "unresponsive"), 9);
+}
+
+#[test]
+fn replacement_of_unproven_connections_is_rate_limited() {
+    let mut a = Host::new();
+    let _peers = [1, 2].map(|n| a.peer(n));
+    for _ in 0..=3 * tcp::UNPROVEN_AGE_MIN {
+        a.count_dials(&[1, 2]);
+        a.run(MS);
+        a.request(1);
+        a.run(TIMEOUT);
+    }
+    assert_eq!(a.metric("closed_total", "unproven"), 3);
 }
 
 #[test]
