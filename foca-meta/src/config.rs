@@ -54,9 +54,9 @@ pub struct MetaSettings {
     /// Rate limit on the traffic that metadata changes cause at each member, in bytes per second.
     /// Defaults to 32,768.
     ///
-    /// Above this rate, members delay publishing their changes. Values that are replaced while they
-    /// wait are counted in `changes_coalesced`. After an idle period a change is published
-    /// immediately.
+    /// Above this rate, members delay publishing their changes, unless they have stayed within an
+    /// equal share of it. Delays of more than five seconds are counted in `changes_delayed`, and
+    /// values that are replaced while they wait in `changes_coalesced`.
     pub spread_bytes_per_second: NonZeroU32,
     /// Rate limit on responses to queries, to anti-entropy and to requests for metadata or events,
     /// in bytes per second. Defaults to 262,144.

@@ -116,7 +116,7 @@ impl<I: Identity> Meta<I> {
             hashes,
             local_id,
             local_key,
-            local: LocalValue::new(),
+            local: LocalValue::new(settings.spread_bytes_per_second),
             local_items: LocalItems::new(),
             flush: None,
             expects_peers: false,
@@ -167,8 +167,7 @@ impl<I: Identity> Meta<I> {
         if self.local().is_some_and(|local| **local == *bytes) {
             return Ok(());
         }
-        let replaced = self.local.draft.replace(bytes.into());
-        self.stats.changes_coalesced += u64::from(replaced.is_some());
+        self.local.set(now, bytes.into());
         self.changes.insert(self.local_id.addr().clone());
         self.publish_value(now, foca);
         Ok(())
@@ -190,8 +189,14 @@ impl<I: Identity> Meta<I> {
 
     /// Returns this node's latest metadata, published or not.
     fn local(&self) -> Option<&Arc<[u8]>> {
-        let published = || self.store.any(self.local_key).map(|item| &item.bytes);
-        self.local.draft.as_ref().or_else(published)
+        self.local.draft.as_ref().or_else(|| self.published())
+    }
+
+    /// Returns the metadata that this node offers to its peers. It lags behind [`get`](Self::get)
+    /// while the rate limit delays a change.
+    #[must_use]
+    pub fn published(&self) -> Option<&Arc<[u8]>> {
+        self.store.any(self.local_key).map(|item| &item.bytes)
     }
 
     /// Broadcasts an event to all current members, including this node.
@@ -302,7 +307,6 @@ impl<I: Identity> Meta<I> {
     /// Returns when to call [`handle_timeout`](Self::handle_timeout) next.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let local = self.local.due(self.settings.spread_bytes_per_second);
         let next = [
             self.gossip_at,
             self.anti_entropy_at,
@@ -311,7 +315,7 @@ impl<I: Identity> Meta<I> {
             self.outgoing.due(),
             self.mtu.due,
             self.flush.as_ref().map_or(Instant::MAX, |flush| flush.due),
-            local,
+            self.local.due(),
         ];
         next.into_iter().min().filter(|next| *next != Instant::MAX)
     }
@@ -405,6 +409,13 @@ impl<I: Identity> Meta<I> {
         self.mtu.unreported.take()
     }
 
+    /// Returns how long the rate limit delays this node's latest change, if that is more than five
+    /// seconds. At most one delay is reported in a minute, for the caller to warn the operator.
+    #[must_use]
+    pub const fn poll_long_delay(&mut self) -> Option<Duration> {
+        self.local.unreported.take()
+    }
+
     /// Returns the address of a member whose metadata has changed, which may be this node. Read the
     /// new value with [`get`](Self::get).
     #[must_use]
@@ -422,6 +433,8 @@ impl<I: Identity> Meta<I> {
     #[must_use]
     pub const fn stats(&self) -> MetaStats {
         let mut stats = self.stats;
+        stats.changes_coalesced = self.local.coalesced;
+        stats.changes_delayed = self.local.delayed;
         stats.pulls_repeated = self.pulls.repeated;
         stats.pulls_dropped = self.pulls.dropped;
         stats.answers_limited += self.outbox.dropped;

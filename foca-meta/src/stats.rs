@@ -49,5 +49,7 @@ foca_core::counters! {
         /// Number of times that the path to a peer was found to drop full-size datagrams. Each
         /// time, metadata is limited to datagrams of 1,024 bytes for ten minutes.
         pub mtu_black_holes: u64,
+        /// Local metadata changes that the rate limit delayed for more than five seconds.
+        pub changes_delayed: u64,
     }
 }

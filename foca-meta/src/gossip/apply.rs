@@ -67,7 +67,7 @@ impl<I: Identity> Meta<I> {
         self.stats.values_learnt += 1;
         self.has_new_value |= !is_change;
         if is_change {
-            self.local.on_change(item.bytes.len());
+            self.local.on_change(now, item.bytes.len(), &self.store);
         }
         self.store.insert(key, item);
         if !is_hidden {

@@ -38,10 +38,12 @@ impl<I: Identity> Meta<I> {
         now: Instant,
         foca: &Foca<I, C, B>,
     ) {
-        if self.local.due(self.settings.spread_bytes_per_second) > now {
-            return;
-        }
-        if let Some(bytes) = self.local.publish(now, &mut self.random) {
+        if let Some(bytes) = self.local.publish(now) {
+            if self.published().is_some() {
+                let members = self.peers_with_value() + 1;
+                self.local.on_change(now, bytes.len(), &self.store);
+                self.local.charge_share(now, bytes.len(), members);
+            }
             let id = self.local_id.clone();
             let key = self.local_key;
             let item = self.item(key, id, self.local.version, bytes, None);

@@ -101,7 +101,7 @@ impl<I: Identity> Meta<I> {
         self.note_holder(now, &from.id, version);
         let key = version.key;
         if key == self.local_key {
-            return self.handle_local_version(version);
+            return self.handle_local_version(now, version);
         }
         if let Some(item) = self.store.any(key) {
             let ours = Version::new(key, item);
@@ -129,7 +129,7 @@ impl<I: Identity> Meta<I> {
 
     /// Supersedes a conflicting version of our own metadata that a peer holds, for example from
     /// before a restart.
-    fn handle_local_version(&mut self, version: Version) {
+    fn handle_local_version(&mut self, now: Instant, version: Version) {
         // Higher versions can only be forged. Adopting one could exhaust the version space, even
         // for our next generation.
         if version.version > REPORTED_VERSION_MAX {
@@ -142,8 +142,9 @@ impl<I: Identity> Meta<I> {
         };
         if version.version >= item.version && version.digest != item.digest {
             self.local.version = version.version;
-            let bytes = item.bytes.clone();
-            self.local.draft.get_or_insert(bytes);
+            if self.local.draft.is_none() {
+                self.local.set(now, item.bytes.clone());
+            }
             self.local.is_frozen = false;
         }
     }

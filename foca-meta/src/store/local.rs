@@ -1,4 +1,8 @@
 //! The local node's metadata, and the rate limit on publishing new versions.
+//!
+//! A change waits until the limit has allowed the changes that preceded it, like a packet in a
+//! queue. It skips that queue if this node has stayed within an equal share of the limit. Neither
+//! deadline moves while a value waits, so no peer can starve this node.
 
 use alloc::sync::Arc;
 use core::num::NonZeroU32;
@@ -6,84 +10,110 @@ use core::time::Duration;
 
 use foca_core::Instant;
 
-use foca_base::random::Random;
+use crate::store::Store;
 
 /// Estimated bytes that each member sends to spread one metadata change, besides the value itself:
 /// the announcement, the request and a share of the headers.
-const CHANGE_BYTES: u64 = 200;
+const CHANGE_BYTES: usize = 200;
 
-/// Returns the bytes that each member sends to spread a changed value of `len` bytes.
-const fn cost(len: usize) -> u64 {
-    len as u64 + CHANGE_BYTES
-}
+/// A value that has to wait for longer is counted in `changes_delayed`.
+const LONG_DELAY: Duration = Duration::from_secs(5);
+
+/// Minimum interval between reports of a long delay.
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(crate) struct LocalValue {
     /// The version number of the most recently published metadata.
     pub(crate) version: u32,
     /// The value that will be published as the next version.
     pub(crate) draft: Option<Arc<[u8]>>,
+    /// When the rate limit allows `draft` to be published.
+    draft_due: Instant,
     /// Whether new metadata is held back, because the node is delivering its current metadata to
     /// all peers before it leaves.
     pub(crate) is_frozen: bool,
-    /// When this node most recently published its metadata.
-    changed_at: Instant,
-    /// The estimated traffic, in bytes, of all peers' metadata changes since this node last
-    /// published.
-    spent: u64,
-    /// The percentage by which the rate limit's delay is scaled. It is random, so that members do
-    /// not publish in lockstep.
-    jitter_percent: u64,
+    bytes_per_second: NonZeroU32,
+    /// When the whole limit has allowed all members' changes so far.
+    backlog_until: Instant,
+    /// When this node's share of the limit has allowed its most recent change.
+    share_until: Instant,
+    /// A long delay, until it is reported to the application.
+    pub(crate) unreported: Option<Duration>,
+    report_at: Instant,
+    pub(crate) coalesced: u64,
+    pub(crate) delayed: u64,
 }
 
 impl LocalValue {
-    pub(crate) const fn new() -> Self {
+    pub(crate) const fn new(bytes_per_second: NonZeroU32) -> Self {
         Self {
             version: 0,
             draft: None,
+            draft_due: Instant::ZERO,
             is_frozen: false,
-            changed_at: Instant::ZERO,
-            spent: 0,
-            jitter_percent: 100,
+            bytes_per_second,
+            backlog_until: Instant::ZERO,
+            share_until: Instant::ZERO,
+            unreported: None,
+            report_at: Instant::ZERO,
+            coalesced: 0,
+            delayed: 0,
         }
     }
 
-    /// Adds a peer's metadata change of `len` bytes to the traffic that delays this node's next
-    /// change under the rate limit.
-    pub(crate) const fn on_change(&mut self, len: usize) {
-        self.spent += cost(len);
+    /// Sets the value to publish next. If it replaces a waiting one, it inherits the deadline.
+    pub(crate) fn set(&mut self, now: Instant, bytes: Arc<[u8]>) {
+        if self.draft.replace(bytes).is_some() {
+            self.coalesced += 1;
+            return;
+        }
+        self.draft_due = self.backlog_until.min(self.share_until);
+        let delay = self.draft_due.duration_since(now);
+        self.delayed += u64::from(delay > LONG_DELAY);
+        if delay > LONG_DELAY && self.report_at <= now {
+            self.unreported = Some(delay);
+            self.report_at = now + REPORT_INTERVAL;
+        }
     }
 
-    /// Lets the next version be published immediately.
+    /// Charges any member's change of `len` bytes to the limit.
+    pub(crate) fn on_change<I>(&mut self, now: Instant, len: usize, store: &Store<I>) {
+        // Each member has at most one change in the queue. A longer backlog comes from peers with a
+        // higher limit, and would outlast their changes.
+        let longest = self.time_for(store.bytes() + store.visible() * CHANGE_BYTES);
+        let backlog = self.backlog_until.duration_since(now).min(longest);
+        self.backlog_until = now + backlog + self.time_for(len + CHANGE_BYTES);
+    }
+
+    /// Charges this node's change of `len` bytes to its share, as one of `members`.
+    pub(crate) fn charge_share(&mut self, now: Instant, len: usize, members: usize) {
+        self.share_until = now + self.time_for(members.saturating_mul(len + CHANGE_BYTES));
+    }
+
+    fn time_for(&self, bytes: usize) -> Duration {
+        Duration::from_secs(bytes as u64) / self.bytes_per_second.get()
+    }
+
+    /// Lets the waiting value be published immediately.
     pub(crate) const fn reset_delay(&mut self) {
-        self.changed_at = Instant::ZERO;
-        self.spent = 0;
+        self.draft_due = Instant::ZERO;
         self.is_frozen = false;
     }
 
-    /// Returns when the pending metadata value may be published.
-    ///
-    /// The delay, counted from our previous version, is a byte count divided by `bytes_per_second`.
-    /// That count is the size of this value plus the size of all changes that peers have made
-    /// since.
-    pub(crate) fn due(&self, bytes_per_second: NonZeroU32) -> Instant {
-        let Some(draft) = self.draft.as_ref().filter(|_| !self.is_frozen) else {
-            return Instant::MAX;
-        };
-        if self.version == 0 {
-            return Instant::ZERO;
+    /// Returns when the waiting value may be published.
+    pub(crate) const fn due(&self) -> Instant {
+        match self.draft.is_some() && !self.is_frozen {
+            true => self.draft_due,
+            false => Instant::MAX,
         }
-        let bytes = self.spent + cost(draft.len());
-        let micros = bytes * 10_000 * self.jitter_percent / u64::from(bytes_per_second.get());
-        self.changed_at + Duration::from_micros(micros)
     }
 
-    /// Takes the unpublished value and assigns it the next version number.
-    pub(crate) fn publish(&mut self, now: Instant, random: &mut Random) -> Option<Arc<[u8]>> {
-        let bytes = self.draft.take()?;
+    /// Takes the waiting value if it is due, and assigns it the next version number.
+    pub(crate) fn publish(&mut self, now: Instant) -> Option<Arc<[u8]>> {
+        if self.due() > now {
+            return None;
+        }
         self.version = self.version.saturating_add(1);
-        self.changed_at = now;
-        self.spent = 0;
-        self.jitter_percent = 75 + u64::from(random.below(50));
-        Some(bytes)
+        self.draft.take()
     }
 }

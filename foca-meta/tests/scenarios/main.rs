@@ -9,5 +9,6 @@ mod gossip;
 mod large_cluster;
 mod limits;
 mod queries;
+mod rate_limit;
 mod support;
 mod user_events;

@@ -71,6 +71,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         let value = own.to_value()?;
         let (meta, foca) = self.enable_meta(now).ok_or(MetaError::NeedsNative)?;
         meta.set(now, &value, foca)?;
+        if let Some(delay) = meta.poll_long_delay() {
+            tracing::warn!(
+                "peers will see this member's metadata change only after {delay:.0?}, because the cluster's changes \
+                 exceed the rate limit: change tags and metadata less often, make them smaller, or raise \
+                 `spread_bytes_per_second` on all members"
+            );
+        }
         self.own = own;
         Ok(())
     }

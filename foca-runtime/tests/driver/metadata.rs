@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use foca_runtime::metadata::MetaSettings;
 use foca_runtime::{
     Change, Config, ConfigError, EventError, MetaError, NodeConfig, NodeId, PostcardCodec,
     StartError, State, View, start,
 };
 use serde::{Deserialize, Serialize};
 
+use crate::log::Log;
 use crate::sim::Net;
 use crate::termination::now_or_never;
 
@@ -249,4 +251,21 @@ fn listeners_receive_events_sent_after_subscribing() {
     assert_eq!(late.undecodable(), 1);
     drop(second);
     assert!(matches!(now_or_never(late.next()), Some(None)));
+}
+
+#[test]
+fn long_delay_by_the_rate_limit_is_logged_once() {
+    let net = Net::new();
+    let log = Log::begin();
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = 10.try_into().expect("positive");
+    let mut member = net.member_with(0, |config| config.meta_settings(settings).name("a"));
+    for load in 0..4 {
+        member.handle.set_meta(&metadata("a", load)).expect("short");
+        net.run_until(&mut [&mut member], 15 * SECOND, |_| false);
+    }
+    let text = log.text();
+    assert_eq!(text.matches("exceed the rate limit").count(), 1, "{text}");
+    // Each change costs 21 s, so all but the first wait: for 6, 12 and 18 s.
+    assert_eq!(member.handle.meta_stats().changes_delayed, 3);
 }
