@@ -11,5 +11,5 @@ pub use crate::crypto::error::SecretError;
 pub use crate::driver::shutdown_deadline::LeaveError;
 pub use crate::driver::start_error::StartError;
 pub use crate::io::advertised_addr::AdvertisedError;
-pub use crate::io::transports::TransportsError;
+pub use crate::io::selection::TransportsError;
 pub use crate::join::seed::SeedError;

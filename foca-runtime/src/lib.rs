@@ -46,7 +46,7 @@ pub use foca_meta::QueryError;
 pub use handle::Handle;
 pub use handle::leader::{Election, Leadership};
 pub use handle::query::{Queries, Query};
-pub use io::transports::Transports;
+pub use io::selection::Transports;
 pub use join::readiness::Readiness;
 pub use join::seed::Seed;
 pub use join::seed_list::SeedStatus;

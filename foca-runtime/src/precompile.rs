@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::task::{Context, Poll};
 
 use crate::io::Instant;
-use crate::io::socket::Io;
+use crate::io::adapter::Io;
 use crate::{NodeConfig, NodeId, PostcardCodec, start};
 
 /// A pointer to a function that starts a default node. The function is never called, but this

@@ -16,7 +16,7 @@ use crate::address::error::AddressError;
 use crate::address::interfaces::Selector;
 use crate::address::parse::Advertise;
 use crate::io::advertised_addr::advertised;
-use crate::io::transports::{BoundSockets, Transports};
+use crate::io::selection::{BoundSockets, Transports};
 use crate::join::resolver::Resolver;
 use crate::join::seed::PORT_DEFAULT;
 use crate::{NodeConfig, NodeId, Seed};

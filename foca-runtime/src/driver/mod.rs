@@ -23,7 +23,7 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::driver::poll::{IoLoop, POLL_TIME_MAX, Work};
 use crate::driver::shared::{Phase, Shared};
-use crate::io::socket::Io;
+use crate::io::adapter::Io;
 use crate::join::resolver::Resolver;
 use crate::{Addressable, Endpoint, NodeId};
 

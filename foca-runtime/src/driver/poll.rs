@@ -9,8 +9,8 @@ use std::time::Duration;
 use foca_core::{Broadcasts, Codec, Instant, Reject, Unsent};
 
 use crate::driver::shared::Shared;
+use crate::io::adapter::Io;
 use crate::io::send_grace::SendGrace;
-use crate::io::socket::Io;
 use crate::io::socket_error::SocketError;
 use crate::io::transport::PeerBlocked;
 use crate::join::resolver::{Lookup, Resolver};

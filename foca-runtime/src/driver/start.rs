@@ -8,7 +8,7 @@ use foca_core::{Broadcasts, Codec};
 use crate::driver::shared::Shared;
 
 use crate::driver::start_error::StartError;
-use crate::io::socket::Io;
+use crate::io::adapter::Io;
 use crate::node::{Node, limit_datagrams};
 use crate::{Address as _, Addressable, Driver, Endpoint, Handle, NodeConfig};
 

@@ -7,10 +7,10 @@ use std::{fmt, io};
 
 use foca_core::{Instant, Reject, RoundTrip};
 
+use crate::io::adapter::{Io, WriteMetrics};
 use crate::io::clock::{Clock, TimeSource};
-use crate::io::socket::{Io, WriteMetrics};
+use crate::io::selection::BoundSockets;
 use crate::io::transport::{PeerBlocked, Transport};
-use crate::io::transports::BoundSockets;
 
 /// An [`Io`] that uses UDP, TCP or both, as selected by [`Transports`](crate::Transports).
 ///

@@ -7,8 +7,8 @@ use std::{fmt, io};
 
 use foca_core::{Instant, Reject, RoundTrip};
 
+use crate::io::adapter::{Io, WriteMetrics};
 use crate::io::clock::{Clock, TimeSource};
-use crate::io::socket::{Io, WriteMetrics};
 
 /// A way to exchange datagrams with peers, in place of UDP.
 ///

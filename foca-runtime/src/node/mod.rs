@@ -22,7 +22,7 @@ use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
 use crate::driver::start_error::StartError;
 use crate::election::isolation::IsolationDetector;
-use crate::io::socket::WriteMetrics;
+use crate::io::adapter::WriteMetrics;
 use crate::join::progress::JoinProgress;
 use crate::join::redirects::Redirects;
 use crate::join::schedule::Seeds;

@@ -10,12 +10,12 @@ use std::task::{Poll, ready};
 use foca_core::Instant;
 
 use crate::tcp::counters::{Counters, Series};
+use crate::tcp::dialled_peer::Frame;
 use crate::tcp::limits::{
     ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, REJECTS_MAX, SWEEP_INTERVAL,
     VERIFY_TIMEOUT,
 };
 use crate::tcp::network::{Network, Stream, is_out_of_files};
-use crate::tcp::peer::Frame;
 use crate::tcp::signal::{Signal, Task};
 
 /// Maximum size of one read.

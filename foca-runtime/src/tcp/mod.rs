@@ -12,13 +12,13 @@
 //! the connection is closed.
 
 mod counters;
+mod dialled_peer;
 mod inbound;
 mod limits;
 mod network;
 mod outbound;
-mod peer;
 mod signal;
-pub(crate) mod socket;
+pub(crate) mod socket_options;
 pub(crate) mod transport;
 
 pub use crate::tcp::limits::{
@@ -27,5 +27,5 @@ pub use crate::tcp::limits::{
     UNPROVEN_AGE_MIN, VERIFY_TIMEOUT,
 };
 pub use crate::tcp::network::{Network, Stream};
-pub use crate::tcp::socket::{dial, listen};
+pub use crate::tcp::socket_options::{dial, listen};
 pub use crate::tcp::transport::Tcp;

@@ -10,9 +10,9 @@ use foca_core::{Instant, RoundTrip};
 
 use crate::log_throttle::LogThrottle;
 use crate::tcp::counters::{Counters, Series};
+use crate::tcp::dialled_peer::{Frame, Peer, Request};
 use crate::tcp::limits::{Limits, RECONNECTS_MAX, SEND_TIMEOUT, STALL_TIME, UNPROVEN_AGE_MIN};
 use crate::tcp::network::{Stream, is_out_of_files};
-use crate::tcp::peer::{Frame, Peer, Request};
 use crate::tcp::signal::Task;
 
 /// A function that starts a connection.

@@ -7,14 +7,14 @@ use std::{fmt, io};
 
 use foca_core::{Instant, Reject, RoundTrip};
 
-use crate::io::socket::WriteMetrics;
+use crate::io::adapter::WriteMetrics;
 use crate::io::transport::Transport;
 use crate::tcp::counters::Counters;
+use crate::tcp::dialled_peer::Frame;
 use crate::tcp::inbound::Inbound;
 use crate::tcp::limits::Limits;
 use crate::tcp::network::{Network, is_out_of_files};
 use crate::tcp::outbound::Outbound;
-use crate::tcp::peer::Frame;
 use crate::tcp::signal::Task;
 
 /// A [`Transport`] that carries datagrams over TCP. It spawns no tasks.

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use crate::io::socket::Io;
+use crate::io::adapter::Io;
 use crate::testing::executor::{PATIENCE, with_timeout};
 use crate::testing::shell::Shell;
 

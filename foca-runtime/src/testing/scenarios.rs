@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use foca_core::{Accepted, Codec, Event, Identity as _, Status};
 
-use crate::io::socket::Io as _;
+use crate::io::adapter::Io as _;
 use crate::testing::executor::{Running, run, run_node, run_with, with_timeout, within};
 use crate::testing::shell::{Shell, bind_any};
 use crate::testing::testbed::Testbed;

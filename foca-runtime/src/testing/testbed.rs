@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::io::socket::Io;
+use crate::io::adapter::Io;
 use crate::{Addressable, Endpoint};
 
 /// An executor, a transport and an identity under test, for
