@@ -9,7 +9,6 @@ use foca_core::{Instant, State};
 use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::random::Dice;
 
-use super::api::{self, Elector};
 use super::invariant::{Invariant, Violation};
 use super::process::{Endpoint, Flag, Process, host_addr};
 use super::roster::Replicas;
@@ -163,12 +162,14 @@ impl<'a> Cluster<'a> {
             .tags(tags(number, is_candidate, 0, self.padding));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
-        let elector = match self.election_api {
+        let election = match self.election_api {
             ElectionApi::Polling => {
                 let _ = node.leading(super::process::is_candidate);
                 None
             }
-            ElectionApi::Election { quorum } => Some(Elector::new(&node, quorum)),
+            ElectionApi::Election { quorum } => {
+                Some(node.election(super::process::is_candidate).quorum(quorum))
+            }
         };
         let process = Process {
             number,
@@ -177,7 +178,7 @@ impl<'a> Cluster<'a> {
             is_ready: false,
             is_candidate,
             version: 0,
-            elector,
+            election,
             election_changed: Flag::raised(),
             leads: false,
             has_written: false,
@@ -225,7 +226,9 @@ impl<'a> Cluster<'a> {
     /// Starts a graceful leave. The process exits when it completes.
     pub(super) fn leave(&mut self, host: u16) {
         let number = self.call(host, |process, node| {
-            let mut leaving = Box::pin(api::leave(node.clone(), LEAVE_TIMEOUT));
+            let node = node.clone();
+            let mut leaving =
+                Box::pin(async move { node.leave_gracefully(LEAVE_TIMEOUT).await.is_ok() });
             if process.leaving.is_none() {
                 let _ = leaving
                     .as_mut()

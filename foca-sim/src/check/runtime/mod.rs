@@ -5,7 +5,6 @@
 //! the faults of the [`plan`], recovery, and a few *drills*. A drill injects one scripted fault
 //! into the recovered cluster, to test an [`Invariant`] that needs a known starting state.
 
-mod api;
 mod cluster;
 mod faults;
 mod fenced_store;

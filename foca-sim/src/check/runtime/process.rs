@@ -8,9 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use foca_core::Instant;
-use foca_runtime::{Handle, MemberView, NodeId, Queries, Updates, UserEvents};
+use foca_runtime::{Election, Handle, MemberView, NodeId, Queries, Updates, UserEvents};
 
-use super::api::Elector;
 use super::roster::Replicas;
 use crate::Machine;
 use crate::levels::DriverMachine;
@@ -94,7 +93,7 @@ pub(super) struct Process {
     pub(super) version: u32,
     /// The handle on the leader election, or `None` if the application polls with `leading` and
     /// `step_down` instead.
-    pub(super) elector: Option<Elector>,
+    pub(super) election: Option<Election>,
     pub(super) election_changed: Arc<Flag>,
     /// Whether the process was the leader at the most recent tick.
     pub(super) leads: bool,
@@ -110,8 +109,8 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn step_down(&mut self) {
-        match &self.elector {
-            Some(elector) => elector.step_down(),
+        match &self.election {
+            Some(election) => election.step_down(),
             None => self.node.step_down(),
         }
         self.leads = false;

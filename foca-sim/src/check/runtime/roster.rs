@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use foca_runtime::{MemberView, State, Update};
+use foca_runtime::{MemberView, RosterChange, State, Update};
 
-use super::api;
 use super::invariant::Invariant;
 use super::process::is_candidate;
 
@@ -33,12 +32,15 @@ impl Replicas {
         forgotten: &BTreeSet<String>,
     ) -> Vec<(Invariant, String)> {
         let mut violations = Vec::new();
-        let roster: Entries = api::roster(&update.view)
+        let roster: Entries = update
+            .view
+            .roster()
+            .filter(|member| !member.is_pending())
             .map(|member| (key(&member), member))
             .collect();
         for (replica, filter) in self.replayed.iter_mut().zip(FILTERS) {
             let mut is_consistent = true;
-            for (before, after) in api::roster_changes(update, filter) {
+            for RosterChange { before, after, .. } in update.roster_changes(filter) {
                 is_consistent &=
                     before.is_none_or(|before| replica.remove(&key(&before)) == Some(before));
                 is_consistent &=

@@ -154,8 +154,9 @@ impl<'a> Run<'a> {
         let hosts: Vec<u16> = cluster.processes.keys().copied().collect();
         hosts.into_iter().find_map(|host| {
             let named =
-                cluster.call(host, |process, _| process.elector.as_ref()?.dissent(leader))??;
-            Some(format!("{leader} leads, but {host} names {named}"))
+                cluster.call(host, |process, _| Some(process.election.as_ref()?.leader()))??;
+            let named = named.map(|member| member.id);
+            (named != Some(leader)).then(|| format!("{leader} leads, but {host} names {named:?}"))
         })
     }
 

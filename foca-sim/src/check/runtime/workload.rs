@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use foca_runtime::{Change, GoneReason, MemberView};
 
-use super::api;
 use super::cluster::{Cluster, ProcessState};
 use super::fenced_store::{Store, Write};
 use super::invariant::Invariant;
@@ -118,7 +117,9 @@ impl Workload {
         let sent = &mut process.queries_sent;
         sent.retain_mut(|query| query.as_mut().poll(cx).is_pending());
         for member in forgets {
-            cluster.call(host, |_, node| api::forget(node, member));
+            cluster.call(host, |_, node| {
+                node.forget_member(member.name(), &member.id)
+            });
         }
         if let Some(event) = duplicate {
             let seen = format!("{host} receives event {event} again");
@@ -188,17 +189,19 @@ impl Workload {
         let has_changed = process.election_changed.take();
         let led = process.leads;
         let had_written = process.has_written;
-        if !has_changed && !led && process.elector.is_some() {
+        if !has_changed && !led && process.election.is_some() {
             return;
         }
         let attempt = cluster.call(host, |process, node| {
-            let credentials = match &mut process.elector {
-                Some(elector) => {
-                    if has_changed {
-                        elector.subscribe(&process.election_changed.clone().into());
+            let credentials = match &mut process.election {
+                Some(election) => {
+                    let waker = process.election_changed.clone().into();
+                    while has_changed
+                        && poll_once(election.changed(), &waker) == Poll::Ready(Ok(()))
+                    {
                     }
-                    let leadership = elector.leadership();
-                    leadership.map(|(token, holder)| (token, Some(holder)))
+                    let leadership = election.leadership();
+                    leadership.map(|term| (term.token, Some(term.holder)))
                 }
                 None => node.leading(is_candidate).map(|token| (token, None)),
             };
@@ -206,8 +209,8 @@ impl Workload {
             process.has_written = false;
             let (token, holder) = credentials.filter(|_| self.cut_off_from_store != Some(host))?;
             let write = self.store.write(process.number, token, holder);
-            match (&write, &process.elector) {
-                (Write::Rejected(stored), Some(elector)) => elector.rejected(*stored),
+            match (&write, &process.election) {
+                (Write::Rejected(stored), Some(election)) => election.rejected(*stored),
                 (Write::Rejected(_), None) => node.step_down(),
                 (Write::Accepted | Write::SharedWith(_), _) => process.has_written = true,
             }

@@ -3,10 +3,11 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use foca_runtime::Liveness;
+
 use super::FAULT;
 use crate::check::heals_within;
 use crate::check::process_faults::ProcessFault;
-use crate::check::runtime::api;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
 
@@ -27,7 +28,11 @@ pub(super) fn stall(run: &mut Run<'_>) {
     let longer = run.random_time(10 * SECOND);
     run.advance(15 * SECOND + longer);
     for (host, expected) in [(stalled, false), (isolated, true)] {
-        if run.cluster.call(host, |_, node| api::is_live(node)) != Some(expected) {
+        if run
+            .cluster
+            .call(host, |_, node| node.liveness() == Liveness::Live)
+            != Some(expected)
+        {
             let seen = format!("{host} is live: {}", !expected);
             run.cluster.violate(Invariant::Liveness, seen);
         }

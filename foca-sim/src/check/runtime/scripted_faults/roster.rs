@@ -7,7 +7,6 @@ use std::time::Duration;
 use foca_runtime::{MemberView, NodeId, State};
 
 use super::FAULT;
-use crate::check::runtime::api;
 use crate::check::runtime::cluster::Cluster;
 use crate::check::runtime::invariant::Invariant;
 use crate::check::runtime::run::Run;
@@ -21,7 +20,8 @@ const DETECTS_WITHIN: Duration = Duration::from_secs(60);
 const KEYS: u8 = 24;
 
 fn entry(cluster: &Cluster<'_>, host: u16, id: NodeId) -> Option<Arc<MemberView>> {
-    api::roster(&cluster.processes[&host].node.view()).find(|member| member.id == id)
+    let mut roster = cluster.processes[&host].node.view().roster();
+    roster.find(|member| member.id == id && !member.is_pending())
 }
 
 /// Crashes a member and starts one with a different name at the same address. Checks that the
