@@ -78,7 +78,8 @@ features! {
     Replays => "replays", 40;
     /// Unknown peers flood members with requests.
     Floods => "floods", 30;
-    /// The application sends custom broadcasts.
+    /// The application sends custom broadcasts. In a liveness check, it changes its metadata faster
+    /// than the rate limit allows.
     Broadcasts => "broadcasts", 30;
     /// Members are split between two regions with extra latency between them.
     Regions => "regions", 25;

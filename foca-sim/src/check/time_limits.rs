@@ -19,18 +19,23 @@ use super::bad_datagrams::UNKNOWN_PEERS;
 #[must_use]
 pub fn heals_within(config: &Config, nodes: u16) -> Duration {
     let members = usize::from(nodes + UNKNOWN_PEERS);
-    let period = config.probe_period;
     let every = |task: Option<foca_core::Periodic>| task.map_or(Duration::ZERO, |task| task.every);
     let anti_entropy = config
         .reconciliation
         .map_or(Duration::ZERO, |pause| pause.at(members));
-    let decay = config.detector.decay.map_or(1, |decay| decay.factor.into());
     every(config.periodic_announce_to_down) * 3
         + every(config.periodic_announce) * 4
         + config.lonely_retry_max * 2
-        + period * (2 * u32::from(nodes + UNKNOWN_PEERS) + 10)
-        + config.suspicion.at(members) * 2 * decay
+        + detects_within(config, nodes + UNKNOWN_PEERS)
         + anti_entropy * 16
+}
+
+/// Returns the time within which a member declares a dead peer down, without a pause tolerance: a
+/// full probe cycle and two maximum suspicion timeouts.
+pub(crate) fn detects_within(config: &Config, nodes: u16) -> Duration {
+    let decay = config.detector.decay.map_or(1, |decay| decay.factor.into());
+    config.probe_period * (2 * u32::from(nodes) + 10)
+        + config.suspicion.at(nodes.into()) * 2 * decay
 }
 
 /// Returns how long views must stay converged to count as stable.

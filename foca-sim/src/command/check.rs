@@ -26,6 +26,10 @@ pub(crate) struct Args {
     /// queries
     #[arg(long, conflicts_with = "coverage")]
     runtime: bool,
+    /// Check that a healthy majority makes progress while the other members' faults and the
+    /// metadata load never end
+    #[arg(long, requires = "runtime")]
+    liveness: bool,
     /// Number of seeds to run
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: u64,
@@ -147,7 +151,9 @@ impl Args {
     }
 
     fn plan(&self, seed: u64, selection: &Selection) -> Plan {
-        if self.runtime {
+        if self.liveness {
+            foca_sim::check::runtime::liveness::plan(seed, self.nodes_max(), selection)
+        } else if self.runtime {
             foca_sim::check::runtime::plan(seed, self.nodes_max(), selection)
         } else {
             Plan::new(seed, self.nodes_max(), selection)
@@ -312,6 +318,9 @@ impl Args {
         let mut command = format!("foca-sim check --seed {seed} --nodes {nodes}");
         if self.runtime {
             command += " --runtime";
+        }
+        if self.liveness {
+            command += " --liveness";
         }
         if let Some(nodes_max) = self.nodes_max {
             command += &format!(" --nodes-max {nodes_max}");

@@ -10,6 +10,7 @@ use foca_runtime::{Handle, NodeConfig, NodeId, PostcardCodec};
 use foca_sim_network::random::Dice;
 
 use super::invariant::{Invariant, Violation};
+use super::load::Load;
 use super::process::{Endpoint, Flag, Process, host_addr};
 use super::roster::Replicas;
 use crate::Network;
@@ -66,6 +67,8 @@ pub(super) struct Cluster<'a> {
     pub(super) process_states: Vec<ProcessState>,
     /// How often each host has changed its address.
     pub(super) moves: BTreeMap<u16, u8>,
+    /// The greatest generation of the processes that have exited at each address.
+    pub(super) last_generations: BTreeMap<SocketAddr, u64>,
     /// Hosts that restart as soon as their graceful leave completes.
     pub(super) restarts_pending: BTreeSet<u16>,
     /// Overrides the member name of the next process to start. By default a process is named after
@@ -73,6 +76,9 @@ pub(super) struct Cluster<'a> {
     pub(super) next_name: Option<String>,
     /// Length of the `padding` tag, in bytes.
     pub(super) padding: usize,
+    pub(super) load: Load,
+    /// Whether each process has its own clock skew. Otherwise each host has one.
+    pub(super) resets_clocks: bool,
     /// The pause tolerance of all members.
     pub(super) pause_tolerance: Duration,
     /// Every reported failure, as (observer, failed host).
@@ -92,23 +98,25 @@ impl<'a> Cluster<'a> {
             },
         };
         let pause_tolerance = Duration::from_secs([0, 0, 3, 10][rng.below(4) as usize]);
-        let setup = format!("{election_api:?}, pause tolerance {pause_tolerance:?}");
         Self {
             plan,
             network: Network::new(plan.seed).with_link(plan.link.clone()),
             process_faults: ProcessFaults::default(),
             padding: [0, 0, 200, 3_000][rng.below(4) as usize],
+            load: Load::default(),
+            resets_clocks: false,
             pause_tolerance,
             rng,
             election_api,
             processes: BTreeMap::new(),
             process_states: Vec::new(),
             moves: BTreeMap::new(),
+            last_generations: BTreeMap::new(),
             restarts_pending: BTreeSet::new(),
             next_name: None,
             declared_down: Vec::new(),
             violations: Vec::new(),
-            log: vec![(Instant::ZERO, setup)],
+            log: Vec::new(),
         }
     }
 
@@ -144,13 +152,20 @@ impl<'a> Cluster<'a> {
         let number = self.process_states.len();
         let mut generation = self.clock_millis();
         if self.plan.has(Feature::Jumps) {
-            let mut skew = Dice::new(self.plan.seed).aside(u64::from(host) + 2);
+            let clock = if self.resets_clocks {
+                number as u64
+            } else {
+                host.into()
+            };
+            let mut skew = Dice::new(self.plan.seed).aside(clock + 2);
             generation = generation + skew.below(2 * SKEW_MILLIS_MAX) - SKEW_MILLIS_MAX;
         }
+        let padding = self.padding + self.load.padding(host);
         let config = NodeConfig::new(NodeId::new(addr, generation), PostcardCodec)
             .config(self.plan.config.clone())
             .random_seed(self.rng.below(u64::MAX))
             .pause_tolerance(self.pause_tolerance)
+            .meta_settings(self.load.settings.clone())
             .events_max(1)
             .seeds(seeds)
             .retain_departed(RETENTION)
@@ -159,7 +174,7 @@ impl<'a> Cluster<'a> {
                     .take()
                     .unwrap_or_else(|| format!("host-{host}")),
             )
-            .tags(tags(number, is_candidate, 0, self.padding));
+            .tags(tags(number, is_candidate, 0, padding));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
         let election = match self.election_api {
@@ -177,9 +192,10 @@ impl<'a> Cluster<'a> {
             started: self.now(),
             is_ready: false,
             is_candidate,
-            version: 0,
+            replaced_at: Vec::new(),
             election,
             election_changed: Flag::raised(),
+            named: None,
             leads: false,
             has_written: false,
             updates: node.watch(),
@@ -213,11 +229,20 @@ impl<'a> Cluster<'a> {
 
     /// Updates the metadata tags of the process on `host`, and increments its `version` tag.
     pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
-        let padding = self.padding;
+        let padding = self.padding + self.load.padding(host);
+        let now = self.now();
+        if self.processes[&host].is_candidate != is_candidate {
+            self.note(format!("{host} is a candidate: {is_candidate}"));
+        }
         self.call(host, |process, node| {
-            let next = tags(process.number, is_candidate, process.version + 1, padding);
+            let next = tags(
+                process.number,
+                is_candidate,
+                process.replaced_at.len() + 1,
+                padding,
+            );
             if node.set_tags(next).is_ok() {
-                process.version += 1;
+                process.replaced_at.push(now);
                 process.is_candidate = is_candidate;
             }
         });
@@ -261,6 +286,8 @@ impl<'a> Cluster<'a> {
             return;
         };
         self.process_faults.clear(process.addr);
+        let generation = self.last_generations.entry(process.addr).or_default();
+        *generation = process.node.identity().generation().max(*generation);
         match self.rng.below(2) {
             0 => self.network.kill(&process.addr),
             _ => self.network.remove(&process.addr),
@@ -273,7 +300,12 @@ impl<'a> Cluster<'a> {
         let running: Vec<_> = self
             .processes
             .values()
-            .map(|process| (process.node.identity(), process.version.to_string()))
+            .map(|process| {
+                (
+                    process.node.identity(),
+                    process.replaced_at.len().to_string(),
+                )
+            })
             .collect();
         self.processes.iter().find_map(|(host, process)| {
             let view = process.node.view();
@@ -301,9 +333,12 @@ impl<'a> Cluster<'a> {
         first_other.is_some_and(|other| first_seed.is_none_or(|seed| other + START_WINDOW < seed))
     }
 
-    /// Returns the hosts that were leaders at the most recent tick.
+    /// Returns the hosts that were leaders at the most recent tick, and are not paused.
     pub(super) fn leaders(&self) -> Vec<u16> {
-        let leading = self.processes.iter().filter(|(_, process)| process.leads);
+        let leading = self
+            .processes
+            .iter()
+            .filter(|(_, process)| process.leads && !self.process_faults.is_paused(process.addr));
         leading.map(|(host, _)| *host).collect()
     }
 
@@ -333,7 +368,7 @@ impl<'a> Cluster<'a> {
 fn tags(
     process: usize,
     is_candidate: bool,
-    version: u32,
+    version: usize,
     padding: usize,
 ) -> [(&'static str, String); 4] {
     let role = if is_candidate { "worker" } else { "web" };

@@ -83,6 +83,22 @@ invariants! {
     Replay => "replay";
     /// Nothing panics or busy-loops.
     Panic => "panic";
+    /// A majority of healthy, fully connected members list each other, however long the other
+    /// members' faults last.
+    Core => "core";
+    /// While those faults last, exactly one candidate leads without interruption, or at least one
+    /// if the election requires no quorum.
+    Progress => "progress";
+    /// Healthy members see each other's tag changes in time, even above the rate limit.
+    Staleness => "staleness";
+    /// A leader that keeps its majority quorum is not interrupted by what happens to other members,
+    /// nor by its own metadata changes.
+    Tenure => "tenure";
+    /// An older member takes over when it becomes a candidate.
+    Seniority => "seniority";
+    /// Without network faults or pauses, a member that has returned at another address is not
+    /// reported as failed.
+    Moved => "moved";
 }
 
 /// A violation of a runtime [`Invariant`].

@@ -4,15 +4,19 @@
 //! Each process is a real driver with a name, tags and a small application. A run has three phases:
 //! the faults of the [`plan`], recovery, and a few *drills*. A drill injects one scripted fault
 //! into the recovered cluster, to test an [`Invariant`] that needs a known starting state.
+//! [`liveness`] checks progress while faults and load last.
 
 mod cluster;
 mod faults;
 mod fenced_store;
 mod invariant;
+pub mod liveness;
+mod load;
 mod process;
 mod roster;
 mod run;
 mod scripted_faults;
+mod staleness;
 mod workload;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -29,8 +33,8 @@ use super::{Feature, Plan, Selection};
 /// Default maximum cluster size without [`Feature::Crowds`].
 pub const NODES_MAX: u16 = 9;
 
-/// Maximum delay of a reordered datagram.
-const DELAY_MAX: Duration = Duration::from_secs(60);
+/// Maximum delay of a reordered datagram, in probe periods.
+const DELAY_PERIODS_MAX: u32 = 60;
 
 /// The test features that may be enabled in runs with a reliable network: membership churn and
 /// clock skew.
@@ -70,6 +74,8 @@ pub struct Outcome {
     /// A timestamped log of process starts and exits, leader changes, drills and membership
     /// changes.
     pub log: Vec<(Instant, String)>,
+    /// A hash of the [`log`](Self::log).
+    pub log_hash: u64,
     /// Total number of datagrams sent.
     pub datagrams: u64,
     /// The length of the run in virtual time.
@@ -83,6 +89,11 @@ pub struct Outcome {
 /// faults nor pauses.
 #[must_use]
 pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
+    plan_with(Config::lan(), seed, nodes_max, selection)
+}
+
+fn plan_with(config: Config, seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
+    let delay_max = config.probe_period * DELAY_PERIODS_MAX;
     let is_reliable = seed.is_multiple_of(4);
     let unsupported = Feature::ALL
         .iter()
@@ -91,9 +102,9 @@ pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
         .filter(|feature| is_reliable || !UNRELIABLE.contains(feature));
     let mut selection = selection.clone();
     selection.without.extend(unsupported);
-    let mut plan = Plan::with_config(seed, nodes_max, &selection, Some(Config::lan()));
+    let mut plan = Plan::with_config(seed, nodes_max, &selection, Some(config));
     if plan.has(Feature::Reordering) {
-        plan.link.reordered_by = DELAY_MAX * (1 + Dice::new(seed).below(100) as u32) / 100;
+        plan.link.reordered_by = delay_max * (1 + Dice::new(seed).below(100) as u32) / 100;
     }
     plan
 }
@@ -101,8 +112,12 @@ pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
 /// Runs a plan. Every eighth seed runs twice, to check that runs are reproducible.
 #[must_use]
 pub fn check(plan: &Plan) -> Outcome {
-    let mut outcome = run(plan);
-    if plan.seed % 8 == 1 && run(plan) != outcome {
+    check_with(plan, |run| run.execute())
+}
+
+fn check_with(plan: &Plan, execute: fn(&mut Run<'_>)) -> Outcome {
+    let mut outcome = run(plan, execute);
+    if plan.seed % 8 == 1 && run(plan, execute) != outcome {
         outcome.violations.push(Violation {
             invariant: Invariant::Replay,
             at: Instant::ZERO,
@@ -122,16 +137,25 @@ pub fn shrink(
     invariant: Invariant,
 ) -> Option<(Selection, Violation)> {
     let plan_of = |selection: &Selection| plan(seed, nodes_max, selection);
-    let (selection, violation, _) = minimize(selection, &plan_of, &mut |_, plan| {
+    shrink_with(&plan_of, check, selection, invariant)
+}
+
+fn shrink_with(
+    plan_of: &dyn Fn(&Selection) -> Plan,
+    check: fn(&Plan) -> Outcome,
+    selection: &Selection,
+    invariant: Invariant,
+) -> Option<(Selection, Violation)> {
+    let (selection, violation, _) = minimize(selection, plan_of, &mut |_, plan| {
         let mut violations = check(plan).violations.into_iter();
         violations.find(|violation| violation.invariant == invariant)
     })?;
     Some((selection, violation))
 }
 
-fn run(plan: &Plan) -> Outcome {
+fn run(plan: &Plan, execute: fn(&mut Run<'_>)) -> Outcome {
     let mut run = Run::new(plan);
-    if let Err(payload) = catch_unwind(AssertUnwindSafe(|| run.execute())) {
+    if let Err(payload) = catch_unwind(AssertUnwindSafe(|| execute(&mut run))) {
         let message = payload
             .downcast_ref::<String>()
             .map(String::as_str)

@@ -89,12 +89,14 @@ pub(super) struct Process {
     pub(super) started: Instant,
     pub(super) is_ready: bool,
     pub(super) is_candidate: bool,
-    /// The current value of the `version` tag.
-    pub(super) version: u32,
+    /// When each value of the `version` tag was replaced. The length is the current value.
+    pub(super) replaced_at: Vec<Instant>,
     /// The handle on the leader election, or `None` if the application polls with `leading` and
     /// `step_down` instead.
     pub(super) election: Option<Election>,
     pub(super) election_changed: Arc<Flag>,
+    /// The leader that the election most recently named.
+    pub(super) named: Option<NodeId>,
     /// Whether the process was the leader at the most recent tick.
     pub(super) leads: bool,
     pub(super) has_written: bool,

@@ -12,9 +12,6 @@ use super::{Outcome, UNRELIABLE};
 use crate::Link;
 use crate::check::{Plan, heals_within};
 
-/// Interval at which applications run and invariants are checked.
-pub(super) const TICK: Duration = Duration::from_millis(250);
-
 /// Time limit for electing a leader once views have converged.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -31,6 +28,8 @@ pub(super) struct Run<'a> {
     pub(super) faults: Faults,
     pub(super) workload: Workload,
     pub(super) minority_led_for: Option<Duration>,
+    /// Interval at which applications run and invariants are checked.
+    pub(super) tick: Duration,
     next_tick: Instant,
 }
 
@@ -43,20 +42,20 @@ enum Step {
 impl<'a> Run<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
         let is_reliable = !UNRELIABLE.iter().any(|feature| plan.has(*feature));
+        let tick = plan.config.probe_period / 4;
         Self {
             cluster: Cluster::new(plan),
             faults: Faults::default(),
             workload: Workload::new(is_reliable),
             minority_led_for: None,
-            next_tick: Instant::ZERO + TICK,
+            tick,
+            next_tick: Instant::ZERO + tick,
         }
     }
 
     pub(super) fn execute(&mut self) {
         let plan = self.cluster.plan;
         self.inject_faults();
-        self.cluster.note("all faults end".to_owned());
-        self.cluster.network.set_link(Link::default());
         self.workload.is_busy = false;
         if !self.recover() {
             return;
@@ -73,8 +72,16 @@ impl<'a> Run<'a> {
         self.run_drills();
     }
 
-    fn inject_faults(&mut self) {
-        let plan = self.cluster.plan;
+    pub(super) fn inject_faults(&mut self) {
+        let Cluster {
+            plan,
+            election_api,
+            pause_tolerance,
+            ..
+        } = self.cluster;
+        self.cluster.note(format!(
+            "{election_api:?}, pause tolerance {pause_tolerance:?}"
+        ));
         let mut steps = Vec::new();
         for host in 0..plan.nodes {
             let at = Duration::from_millis(self.cluster.rng.below(START_WINDOW.as_millis() as u64));
@@ -96,6 +103,8 @@ impl<'a> Run<'a> {
             }
         }
         self.advance_to(Instant::ZERO + plan.calm_at);
+        self.cluster.note("all faults end".to_owned());
+        self.cluster.network.set_link(Link::default());
     }
 
     /// Runs until views converge and a leader is stable. Returns `false` after recording a
@@ -110,7 +119,7 @@ impl<'a> Run<'a> {
         let mut agreed_since = None;
         let mut elected_since = None;
         loop {
-            self.advance(TICK);
+            self.advance(self.tick);
             let now = self.cluster.now();
             if let Some(difference) = self.cluster.view_mismatch() {
                 if now > deadline {
@@ -180,11 +189,11 @@ impl<'a> Run<'a> {
         true
     }
 
-    fn advance_to(&mut self, until: Instant) {
+    pub(super) fn advance_to(&mut self, until: Instant) {
         while self.next_tick <= until {
             self.cluster.network.run_until(self.next_tick);
             self.workload.tick(&mut self.cluster);
-            self.next_tick = self.next_tick + TICK;
+            self.next_tick = self.next_tick + self.tick;
         }
         self.cluster.network.run_until(until);
     }
@@ -193,6 +202,7 @@ impl<'a> Run<'a> {
         let network = &self.cluster.network;
         Outcome {
             trace_hash: network.trace_hash(),
+            log_hash: hash_log(&self.cluster.log),
             datagrams: network.stats().datagrams_sent,
             virtual_time: network.now().duration_since(Instant::ZERO),
             violations: self.cluster.violations,
@@ -200,4 +210,14 @@ impl<'a> Run<'a> {
             minority_led_for: self.minority_led_for,
         }
     }
+}
+
+/// Hashes a log with FNV-1a, which unlike the standard library's hasher never changes.
+fn hash_log(log: &[(Instant, String)]) -> u64 {
+    let bytes = log
+        .iter()
+        .flat_map(|(at, line)| at.as_micros().to_le_bytes().into_iter().chain(line.bytes()));
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }

@@ -5,20 +5,23 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Change, GoneReason, MemberView};
+use foca_runtime::{Change, ChangeKind, GoneReason, MemberView, Update};
 
 use super::cluster::{Cluster, ProcessState};
 use super::fenced_store::{Store, Write};
 use super::invariant::Invariant;
 use super::process::{host_of, is_candidate, poll_once};
+use super::staleness::Staleness;
 
 /// The runtime's default join timeout.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Workload {
     pub(super) store: Store,
-    /// Whether applications send events and queries, change tags and step down at random.
+    /// Whether applications send events and queries and change tags at random.
     pub(super) is_busy: bool,
+    /// Whether busy applications also step down, and change whether they are candidates.
+    pub(super) changes_roles: bool,
     /// Whether applications run their leader-only job, which writes to the store that checks
     /// fencing tokens.
     pub(super) runs_jobs: bool,
@@ -27,6 +30,9 @@ pub(super) struct Workload {
     pub(super) is_reliable: bool,
     /// A host that cannot reach the store that checks fencing tokens.
     pub(super) cut_off_from_store: Option<u16>,
+    /// A host that must lead at every tick.
+    pub(super) incumbent: Option<u16>,
+    pub(super) staleness: Option<Staleness>,
     /// Sequence number of the latest event or query.
     messages: u64,
     queries_read: BTreeSet<u64>,
@@ -43,9 +49,12 @@ impl Workload {
         Self {
             store: Store::default(),
             is_busy: true,
+            changes_roles: true,
             runs_jobs: true,
             is_reliable,
             cut_off_from_store: None,
+            incumbent: None,
+            staleness: None,
             messages: 0,
             queries_read: BTreeSet::new(),
             forgets: BTreeMap::new(),
@@ -74,6 +83,12 @@ impl Workload {
         let leaders = cluster.leaders();
         if self.is_reliable && leaders.len() > 1 {
             cluster.violate(Invariant::Overlap, format!("{leaders:?} lead"));
+        }
+        if let Some(incumbent) = self.incumbent.filter(|host| !leaders.contains(host)) {
+            cluster.violate(Invariant::Tenure, format!("{incumbent} stops leading"));
+        }
+        if let Some(staleness) = &mut self.staleness {
+            staleness.check(cluster, self.is_reliable);
         }
     }
 
@@ -142,14 +157,20 @@ impl Workload {
         let Some(update) = process.updates.try_next() else {
             return;
         };
-        for (invariant, seen) in process.replicas.check(&update, &self.forgotten) {
-            cluster.violate(invariant, format!("{host} {seen}"));
+        // Under load there is an update at every tick, and replaying it would dominate the run.
+        if cluster.load.writers.is_empty() {
+            for (invariant, seen) in process.replicas.check(&update, &self.forgotten) {
+                cluster.violate(invariant, format!("{host} {seen}"));
+            }
+        }
+        if self.is_reliable {
+            check_moves(cluster, host, &update);
         }
         for change in update.changes {
             if let Change::Gone(member, why) = &change {
                 self.check_departure(cluster, host, member, *why);
             }
-            if matches!(change, Change::Gone(..) | Change::Up(_)) {
+            if !matches!(&change, Change::Changed { from, to } if from.state == to.state) {
                 cluster.note(format!("{host} sees: {change}"));
             }
         }
@@ -170,6 +191,11 @@ impl Workload {
         let Some(number) = number.filter(|_| self.is_reliable) else {
             return;
         };
+        // A process whose clock is behind that of its predecessor has to raise its generation.
+        let predecessor = cluster.last_generations.get(&member.id.socket_addr());
+        if why == GoneReason::Replaced && predecessor >= Some(&member.id.generation()) {
+            return;
+        }
         let invariant = match (cluster.process_states[number], why) {
             (ProcessState::Running, GoneReason::Replaced | GoneReason::Down) => Invariant::Handover,
             (ProcessState::Leaving, GoneReason::Down) => Invariant::Leave,
@@ -192,6 +218,7 @@ impl Workload {
         if !has_changed && !led && process.election.is_some() {
             return;
         }
+        let named = process.named;
         let attempt = cluster.call(host, |process, node| {
             let credentials = match &mut process.election {
                 Some(election) => {
@@ -199,6 +226,7 @@ impl Workload {
                     while has_changed
                         && poll_once(election.changed(), &waker) == Poll::Ready(Ok(()))
                     {
+                        process.named = election.leader().map(|leader| leader.id);
                     }
                     let leadership = election.leadership();
                     leadership.map(|term| (term.token, Some(term.holder)))
@@ -216,6 +244,11 @@ impl Workload {
             }
             Some((token, write))
         });
+        match cluster.processes[&host].named {
+            leader if leader == named => {}
+            Some(leader) => cluster.note(format!("{host} names {leader}")),
+            None => cluster.note(format!("{host} names no leader")),
+        }
         match attempt.flatten() {
             Some((token, Write::SharedWith(other))) => {
                 let seen = format!("{host} and process {other} write with token {token}");
@@ -239,12 +272,15 @@ impl Workload {
         let process = &cluster.processes[&host];
         let leads = process.leads;
         let is_candidate = process.is_candidate;
+        if cluster.load.writers.contains(&host) {
+            cluster.retag(host, is_candidate);
+        }
         match cluster.rng.below(1_000) {
             0..30 => self.send_query(cluster, host),
             30..40 => drop(self.send_event(cluster, host)),
             40..45 => cluster.retag(host, is_candidate),
-            45..47 => cluster.retag(host, !is_candidate),
-            47..57 if leads => {
+            45..47 if self.changes_roles => cluster.retag(host, !is_candidate),
+            47..57 if leads && self.changes_roles => {
                 cluster.note(format!("{host} steps down"));
                 cluster.call(host, |process, _| process.step_down());
             }
@@ -312,6 +348,38 @@ impl Workload {
         cluster.exit(host);
         if cluster.restarts_pending.remove(&host) {
             cluster.start(host);
+        }
+    }
+}
+
+/// Checks that `update` reports no member as failed whose name it lists for a running process.
+fn check_moves(cluster: &mut Cluster<'_>, host: u16, update: &Update) {
+    if !update
+        .changes
+        .iter()
+        .any(|change| matches!(change, Change::Gone(..)))
+    {
+        return;
+    }
+    for change in update.roster_changes(|_| true) {
+        let failed = change.member();
+        let running = cluster.processes.get(&host_of(&failed.id.socket_addr()));
+        let successor = running.and_then(|process| {
+            update
+                .view
+                .get(&process.addr)
+                .filter(|member| member.id == process.node.identity())
+        });
+        if let Some(successor) = successor
+            && change.kind == ChangeKind::Failed
+            && change.was_active()
+            && successor.name() == failed.name()
+        {
+            let seen = format!(
+                "{host} reports {} as failed, which runs as {}",
+                failed.id, successor.id
+            );
+            cluster.violate(Invariant::Moved, seen);
         }
     }
 }

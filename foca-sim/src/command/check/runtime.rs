@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use foca_sim::check::Selection;
-use foca_sim::check::runtime::{Invariant, Outcome, check, shrink};
+use foca_sim::check::runtime::{Invariant, Outcome, check, liveness, shrink};
 use serde_json::json;
 
 use super::{Args, SeedOutcome, counted, describe, exit_code};
@@ -22,6 +22,11 @@ impl SeedOutcome for Outcome {
 
 impl Args {
     pub(super) fn check_runtime(&self, seeds: &[u64], selection: &Selection) -> ExitCode {
+        let check = if self.liveness {
+            liveness::check
+        } else {
+            check
+        };
         let results = self.run_seeds(seeds, selection, check);
         for (seed, outcome) in &results {
             if self.json {
@@ -46,6 +51,11 @@ impl Args {
             println!("{violation}");
         }
         println!("reproduce: {}", self.replay(seed, plan.nodes, selection));
+        let shrink = if self.liveness {
+            liveness::shrink
+        } else {
+            shrink
+        };
         for violation in outcome.violations.iter().filter(|_| !self.no_shrink) {
             let invariant = violation.invariant;
             let Some((shorter, violation)) = shrink(seed, self.nodes_max(), selection, invariant)
@@ -81,6 +91,7 @@ impl Args {
             "nodes": nodes,
             "violations": violations.collect::<Vec<_>>(),
             "trace_hash": format!("{:016x}", outcome.trace_hash),
+            "log_hash": format!("{:016x}", outcome.log_hash),
             "datagrams": outcome.datagrams,
             "virtual_seconds": outcome.virtual_time.as_secs_f64(),
             "minority_led_for_seconds": outcome.minority_led_for.map(|time| time.as_secs_f64()),

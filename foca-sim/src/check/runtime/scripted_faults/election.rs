@@ -8,7 +8,7 @@ use crate::check::Feature;
 use crate::check::process_faults::ProcessFault;
 use crate::check::runtime::cluster::ElectionApi;
 use crate::check::runtime::invariant::Invariant;
-use crate::check::runtime::run::{Run, TICK};
+use crate::check::runtime::run::Run;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -164,7 +164,7 @@ pub(super) fn leader_in_minority(run: &mut Run<'_>) {
         // without a leader does not prove that it has stepped down.
         let mut led_for = Duration::ZERO;
         while led_for <= limit && run.cluster.now() < started + led_for + 10 * SECOND {
-            run.advance(TICK);
+            run.advance(run.tick);
             if has_leader(run.cluster.leaders()) {
                 led_for = run.cluster.now().duration_since(started);
             }
@@ -195,7 +195,7 @@ pub(super) fn cold_start(run: &mut Run<'_>) {
     }
     run.advance(20 * SECOND);
     run.workload.runs_jobs = true;
-    run.advance(TICK);
+    run.advance(run.tick);
     let leaders = run.cluster.leaders();
     if leaders.len() != 1 {
         let seen = format!("{leaders:?} run the first job");

@@ -82,7 +82,7 @@ impl Run<'_> {
     }
 
     /// Returns a random duration below `limit`.
-    fn random_time(&mut self, limit: Duration) -> Duration {
+    pub(super) fn random_time(&mut self, limit: Duration) -> Duration {
         Duration::from_micros(self.cluster.rng.below(limit.as_micros() as u64))
     }
 

@@ -1,0 +1,111 @@
+//! The liveness mode: progress while faults and load last.
+//!
+//! After the random faults of the [`plan`], a majority of the members is healthy and fully
+//! connected, and the others get permanent faults. Then those end too, and drills disturb the
+//! established leader. The metadata load never stops.
+
+mod drills;
+mod permanent_faults;
+mod progress;
+
+use std::time::Duration;
+
+use foca_core::{Config, Instant};
+use foca_sim_network::random::Dice;
+
+use super::cluster::ElectionApi;
+use super::load::Load;
+use super::run::Run;
+use super::staleness::Staleness;
+use super::{Invariant, Outcome, Violation, check_with, plan_with, shrink_with};
+use crate::check::{Feature, Plan, Selection};
+
+/// The presets to draw from. `simple` is missing because it does not heal partitions.
+const PRESETS: &[fn() -> Config] = &[Config::lan, Config::lan, Config::local, Config::wan];
+
+/// The pause tolerances to draw from, in seconds.
+const PAUSE_TOLERANCES: &[u64] = &[0, 0, 0, 0, 3, 10, 40, 120];
+
+/// Features that most plans have, because the later phases depend on them.
+const LIKELY: [Feature; 4] = [
+    Feature::Broadcasts,
+    Feature::Crashes,
+    Feature::Cuts,
+    Feature::Jumps,
+];
+
+fn draw<T: Copy>(rng: &mut Dice, choices: &[T]) -> T {
+    choices[rng.below(choices.len() as u64) as usize]
+}
+
+/// Generates the plan for `seed`, with a random preset. Every fourth seed has neither network
+/// faults nor pauses before its drills.
+#[must_use]
+pub fn plan(seed: u64, nodes_max: u16, selection: &Selection) -> Plan {
+    let mut rng = Dice::new(seed).aside(u64::MAX - 1);
+    let config = draw(&mut rng, PRESETS)();
+    let mut selection = selection.clone();
+    // A large cluster under load costs as much as twenty small ones.
+    if rng.below(3) > 0 {
+        selection.without.insert(Feature::Crowds);
+    }
+    let mut plan = plan_with(config, seed, nodes_max, &selection);
+    for feature in LIKELY {
+        let is_supported = feature != Feature::Cuts || !seed.is_multiple_of(4);
+        if rng.below(3) > 0 && is_supported && !selection.without.contains(&feature) {
+            plan.features.insert(feature);
+        }
+    }
+    plan
+}
+
+/// Runs a plan. Every eighth seed runs twice, to check that runs are reproducible.
+#[must_use]
+pub fn check(plan: &Plan) -> Outcome {
+    check_with(plan, execute)
+}
+
+/// Searches for a smaller plan that still violates `invariant`. Returns `None` if the original plan
+/// does not violate it.
+#[must_use]
+pub fn shrink(
+    seed: u64,
+    nodes_max: u16,
+    selection: &Selection,
+    invariant: Invariant,
+) -> Option<(Selection, Violation)> {
+    let plan_of = |selection: &Selection| plan(seed, nodes_max, selection);
+    shrink_with(&plan_of, check, selection, invariant)
+}
+
+fn execute(run: &mut Run<'_>) {
+    let plan = run.cluster.plan;
+    // Each phase has its own RNG, so that shrinking the random faults does not change the rest.
+    let rng = |phase: u64| Dice::new(plan.seed).aside(u64::MAX - 2 - phase);
+    configure(run, &mut rng(0));
+    run.inject_faults();
+    run.workload.changes_roles = false;
+    let healthy = permanent_faults::start(run, &mut rng(1));
+    if !progress::expect_despite_faults(run, healthy) {
+        return;
+    }
+    permanent_faults::end(run);
+    // Drills start from a network without delayed datagrams.
+    run.advance_to(Instant::ZERO + plan.calm_at + plan.link.reordered_by);
+    drills::run(run, &mut rng(2));
+}
+
+fn configure(run: &mut Run<'_>, rng: &mut Dice) {
+    let cluster = &mut run.cluster;
+    let majority = usize::from(cluster.plan.nodes) / 2 + 1;
+    let quorum = draw(rng, &[1, majority, majority, majority]);
+    cluster.election_api = ElectionApi::Election { quorum };
+    cluster.pause_tolerance = Duration::from_secs(draw(rng, PAUSE_TOLERANCES));
+    cluster.padding = draw(rng, &[0, 200]);
+    cluster.resets_clocks = true;
+    if cluster.plan.has(Feature::Broadcasts) {
+        cluster.load = Load::draw(rng, cluster.plan);
+        cluster.note(format!("{:?}", cluster.load));
+    }
+    run.workload.staleness = Some(Staleness::new(cluster));
+}

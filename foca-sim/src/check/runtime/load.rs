@@ -1,0 +1,61 @@
+//! Metadata load above the rate limit.
+
+use std::num::NonZeroU32;
+use std::ops::Range;
+use std::time::Duration;
+
+use foca_runtime::metadata::MetaSettings;
+use foca_sim_network::random::Dice;
+
+use crate::check::Plan;
+
+/// An upper limit on what the rate limit charges for a change besides the padding: the other tags,
+/// the election record and a fixed overhead.
+const CHANGE_BYTES: usize = 350;
+
+/// The members that change their tags at every tick, and the rate limit of all members.
+#[derive(Debug, Default)]
+pub(super) struct Load {
+    pub(super) writers: Range<u16>,
+    /// Extra bytes in the tags of each writer.
+    padding: usize,
+    pub(super) settings: MetaSettings,
+}
+
+impl Load {
+    /// Draws a load of one writer with a large value, or of all members with smaller ones.
+    pub(super) fn draw(rng: &mut Dice, plan: &Plan) -> Self {
+        // A low limit causes the delays of a large cluster with little traffic.
+        let per_period = if rng.below(16) == 0 { 16_384 } else { 1_024 };
+        let rate = per_period * 1_000 / plan.config.probe_period.as_millis() as u32;
+        let mut settings = MetaSettings::default();
+        settings.spread_bytes_per_second = NonZeroU32::new(rate).expect("not zero");
+        let writer = rng.below(plan.nodes.into()) as u16;
+        let (writers, percent) = match rng.below(2) {
+            0 => (writer..writer + 1, 60),
+            _ => (0..plan.nodes, 30),
+        };
+        let padding = per_period as usize * percent / 100;
+        Self {
+            writers,
+            padding,
+            settings,
+        }
+    }
+
+    pub(super) fn padding(&self, host: u16) -> usize {
+        if self.writers.contains(&host) {
+            self.padding
+        } else {
+            0
+        }
+    }
+
+    /// Returns the longest time for which the rate limit may delay a change, if each of `nodes`
+    /// members also has `padding` bytes of padding.
+    pub(super) fn delay_max(&self, nodes: u16, padding: usize) -> Duration {
+        let round =
+            usize::from(nodes) * (padding + CHANGE_BYTES) + self.writers.len() * self.padding;
+        2 * Duration::from_secs(round as u64) / self.settings.spread_bytes_per_second.get()
+    }
+}

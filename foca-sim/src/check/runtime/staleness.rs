@@ -1,0 +1,87 @@
+//! The check that healthy members list each other with recent tags.
+
+use std::time::Duration;
+
+use foca_core::Instant;
+
+use super::cluster::Cluster;
+use super::invariant::Invariant;
+
+/// Probe periods within which a published change reaches a connected member. If gossip misses it,
+/// that allows for five anti-entropy rounds, some of which go to unhealthy peers.
+const SPREAD_PERIODS: u32 = 10;
+
+pub(super) struct Staleness {
+    /// The members that are checked while others have faults.
+    pub(super) healthy: Vec<u16>,
+    /// The maximum age of a change that a healthy member has not seen.
+    pub(super) limit: Duration,
+    /// A healthy member that another did not list at the most recent tick, as (observer, member).
+    pub(super) unlisted: Option<(u16, u16)>,
+    /// Since when the healthy members have listed each other.
+    pub(super) listed_since: Instant,
+}
+
+impl Staleness {
+    pub(super) fn new(cluster: &Cluster<'_>) -> Self {
+        let plan = cluster.plan;
+        let delay = cluster.load.delay_max(plan.nodes, cluster.padding);
+        Self {
+            healthy: Vec::new(),
+            limit: delay + plan.config.probe_period * SPREAD_PERIODS,
+            unlisted: None,
+            listed_since: Instant::ZERO,
+        }
+    }
+
+    /// Replaces the healthy members. One that had a fault until `now` gets time to catch up.
+    pub(super) fn set_healthy(&mut self, now: Instant, healthy: Vec<u16>) {
+        if healthy.iter().any(|host| !self.healthy.contains(host)) {
+            self.listed_since = now;
+        }
+        self.healthy = healthy;
+    }
+
+    /// Checks the healthy members, or all running ones if the cluster `is_reliable`.
+    pub(super) fn check(&mut self, cluster: &mut Cluster<'_>, is_reliable: bool) {
+        let now = cluster.now();
+        let healthy = cluster
+            .processes
+            .iter()
+            .filter(|(host, _)| is_reliable || self.healthy.contains(host));
+        let healthy: Vec<_> = healthy
+            .map(|(host, process)| (*host, process, process.node.identity()))
+            .collect();
+        let mut stale = None;
+        self.unlisted = None;
+        for (observer, process, _) in &healthy {
+            self.listed_since = self.listed_since.max(process.started);
+            let view = process.node.view();
+            for (host, owner, id) in &healthy {
+                let Some(member) = view.get(&owner.addr).filter(|member| member.id == *id) else {
+                    self.unlisted = Some((*observer, *host));
+                    continue;
+                };
+                let version = member.tag("version").parse::<usize>().ok();
+                let since = version.map_or(Some(&owner.started), |version| {
+                    owner.replaced_at.get(version)
+                });
+                if since.is_some_and(|since| now > *since + self.limit) {
+                    stale = Some((*observer, *host, version, owner.replaced_at.len()));
+                }
+            }
+        }
+        if self.unlisted.is_some() || healthy.is_empty() {
+            self.listed_since = now;
+        }
+        if let Some((observer, host, version, latest)) = stale
+            && now > self.listed_since + self.limit
+        {
+            let seen = format!(
+                "{observer} has version {version:?} of {latest} of the tags of {host}, outdated for {:?}",
+                self.limit
+            );
+            cluster.violate(Invariant::Staleness, seen);
+        }
+    }
+}
