@@ -1,6 +1,7 @@
 //! `foca-agent keys` without addresses: the keys of all members, and the progress of a rotation.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -80,12 +81,24 @@ pub(crate) fn cluster_keys(options: &ClientOptions, expect: Option<&Path>) -> Re
             members(rows.len())
         );
         if let Ok(next) = &next {
-            text += &format!("safe to continue: {next}\n");
+            text += &format!("{}: {next}\n", verdict(&rows));
         }
         print_text(&text)?;
     }
     next.map(drop)
         .map_err(|reason| Failure::Running(format!("not safe to continue: {reason}")))
+}
+
+/// Returns the verdict on a check without problems. It is conditional if some agents do not report
+/// whom they list as failed, because they may be the only ones that know of a failure.
+fn verdict(rows: &[Row]) -> String {
+    let old = rows.iter().filter(|row| row.failed().is_none());
+    match few(old.map(|row| printable(&row.name)), ", ").as_str() {
+        "" => "safe to continue".to_owned(),
+        names => format!(
+            "next, if `foca-agent members` lists no member as down on {names} (version 0.1.1)"
+        ),
+    }
 }
 
 /// Returns the key ID of each secret in the file at `path`, in the order of the file.
@@ -132,6 +145,14 @@ fn problems(rows: &[Row], is_complete: bool, expected: Option<&[String]>) -> Vec
             few(&unknown, ", ")
         ));
     }
+    let failed = rows.iter().filter_map(Row::failed).flatten();
+    let failed = BTreeSet::from_iter(failed.map(ToString::to_string));
+    if !failed.is_empty() {
+        problems.push(format!(
+            "members list {} as down: bring each back, or remove it with `foca-agent forget`",
+            few(failed, ", ")
+        ));
+    }
     problems
 }
 
@@ -161,7 +182,7 @@ impl Row {
             .map(|keys| Keys {
                 accepts: keys.accepts.iter().map(|id| printable(id)).collect(),
                 sends: printable(&keys.sends),
-                newest: keys.newest,
+                ..keys
             });
         let error = keys.is_none().then(|| match response.error.as_deref() {
             Some("down") => "down: bring it back, or remove it with `foca-agent forget`".to_owned(),
@@ -176,6 +197,10 @@ impl Row {
             keys,
             error,
         }
+    }
+
+    fn failed(&self) -> Option<&[SocketAddr]> {
+        self.keys.as_ref()?.failed.as_deref()
     }
 
     fn describe(&self) -> String {
@@ -273,6 +298,7 @@ mod tests {
             sends: accepts[0].clone(),
             accepts,
             newest: letters.chars().find(char::is_ascii_uppercase).map(id),
+            failed: Some(Vec::new()),
         }
     }
 
@@ -289,6 +315,21 @@ mod tests {
         let different = "the members have different keys: db versus web";
         assert_eq!(problems(&rows, false, None), [different, unknown]);
         assert_eq!(problems(&rows[1..], true, None), [unknown]);
+    }
+
+    #[test]
+    fn verdict_is_conditional_on_agents_that_report_no_failures() {
+        let old = r#"{"accepts":["a"],"sends":"a","newest":null}"#;
+        let old = serde_json::from_str(old).expect("a report of version 0.1.1");
+        let rows = [("new", keys("a")), ("old", old)].map(|(name, keys)| Row {
+            name: name.to_owned(),
+            addr: String::new(),
+            keys: Some(keys),
+            error: None,
+        });
+        assert_eq!(problems(&rows, true, None), [""; 0]);
+        assert_eq!(verdict(&rows[..1]), "safe to continue");
+        assert!(verdict(&rows).ends_with("no member as down on old (version 0.1.1)"));
     }
 
     #[test]

@@ -77,7 +77,7 @@ impl Dispatcher {
 
     fn handle_query(&mut self, query: Query) {
         if query.name == KEYS {
-            // Strings always serialise, and eight key IDs fit in a response.
+            // Strings always serialise, and eight key IDs and addresses fit in a response.
             let json = serde_json::to_vec(&self.keys.report(&self.handle)).unwrap_or_default();
             let _ = query.respond(&json);
             return;

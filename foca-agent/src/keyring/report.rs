@@ -1,8 +1,9 @@
 //! The key IDs that an agent reports to its peers.
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use foca_runtime_tokio::{Handle, KeyId, KeyUse};
+use foca_runtime_tokio::{Handle, KeyId, KeyUse, State};
 use serde::{Deserialize, Serialize};
 
 /// Name of the built-in query that an agent responds to with its [`Keys`]. Version 0.1.0 has no
@@ -11,6 +12,9 @@ pub(crate) const KEYS: &str = "_keys";
 
 /// The word that key reports use in place of a key ID for unencrypted traffic.
 pub(crate) const PLAINTEXT: &str = "plaintext";
+
+/// Maximum number of failed members in a report, so that it fits in a response.
+const FAILED_MAX: usize = 8;
 
 /// The response to a [`KEYS`] query.
 #[derive(Deserialize, Serialize)]
@@ -21,6 +25,9 @@ pub(crate) struct Keys {
     /// It distinguishes step 1 of a rotation (new key accepted) from step 2 (new key used for
     /// sending).
     pub(crate) newest: Option<String>,
+    /// The first members that the agent lists as failed, because an agent that started after a
+    /// failure does not know of it. Absent in responses from 0.1.1 agents.
+    pub(crate) failed: Option<Vec<SocketAddr>>,
 }
 
 /// A builder of [`Keys`] responses, which remembers the newest key. Clones share that state.
@@ -65,10 +72,16 @@ impl KeyReporter {
             &accepts[0]
         };
         let newest = *self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let view = handle.view();
+        let failed = view.gone().filter(|member| member.state == State::Down);
+        let failed = failed
+            .take(FAILED_MAX)
+            .map(|member| member.id.socket_addr());
         Keys {
             sends: sends.to_owned(),
             accepts,
             newest: newest.map(|id| id.to_string()),
+            failed: Some(failed.collect()),
         }
     }
 }

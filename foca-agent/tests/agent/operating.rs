@@ -9,7 +9,7 @@ use std::{env, fs, process, thread};
 use serde_json::Value;
 
 use crate::control::{TestCluster, cli, cli_output};
-use crate::harness::{TIMEOUT, directory};
+use crate::harness::{TIMEOUT, directory, wait_until};
 use crate::http::get;
 
 /// Returns the sorted first words of the lines that a successful command prints.
@@ -273,4 +273,29 @@ fn keys_follows_a_rotation_over_tcp() {
     );
     b.kill();
     check(1, "1 of 2 members reported");
+}
+
+#[test]
+fn keys_fails_on_an_agent_that_started_after_a_failure() {
+    let cluster = TestCluster::new("keys-down");
+    let (witness, _) = cluster.start("witness", &[]);
+    let seed = ["-a", &witness.addr.to_string()];
+    let (mut failed, _) = cluster.start("failed", &seed);
+    let addr = failed.addr;
+    witness.wait_for_line(&format!("member up {addr} (failed)"));
+    failed.kill();
+    witness.wait_for_line(&format!("member down {addr} (failed)"));
+    let (_late, socket) = cluster.start("late", &seed);
+    assert_eq!(cli(&socket, "wait --timeout 20s").0, 0);
+    assert_eq!(names(&socket, "members --all"), "late witness");
+
+    let (code, text, error) = cli_output(&socket, "keys");
+    assert!(code == 1 && !text.contains("safe"), "{text}");
+    assert!(error.contains(&format!("list {addr} as down")), "{error}");
+    assert_eq!(cli_output(&socket, &format!("forget {addr}")).0, 0);
+    let text = wait_until(TIMEOUT, "the witness has forgotten it", || {
+        let (code, text, _) = cli_output(&socket, "keys");
+        (code == 0).then_some(text)
+    });
+    assert!(text.contains("\nsafe to continue"), "{text}");
 }
