@@ -140,6 +140,15 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    fn padding_of(&self, host: u16) -> usize {
+        self.padding + self.load.padding(host)
+    }
+
+    /// Returns the longest time for which the rate limit may delay a change on `host`.
+    pub(super) fn delay_max(&self, host: u16) -> Duration {
+        self.load.delay_max(self.plan.nodes, self.padding_of(host))
+    }
+
     /// Starts a process on `host` with the default seeds.
     pub(super) fn start(&mut self, host: u16) {
         let seeds = (0..self.plan.nodes.min(SEEDS_MAX)).map(|seed| self.addr(seed));
@@ -160,7 +169,6 @@ impl<'a> Cluster<'a> {
             let mut skew = Dice::new(self.plan.seed).aside(clock + 2);
             generation = generation + skew.below(2 * SKEW_MILLIS_MAX) - SKEW_MILLIS_MAX;
         }
-        let padding = self.padding + self.load.padding(host);
         let config = NodeConfig::new(NodeId::new(addr, generation), PostcardCodec)
             .config(self.plan.config.clone())
             .random_seed(self.rng.below(u64::MAX))
@@ -174,7 +182,7 @@ impl<'a> Cluster<'a> {
                     .take()
                     .unwrap_or_else(|| format!("host-{host}")),
             )
-            .tags(tags(number, is_candidate, 0, padding));
+            .tags(tags(number, is_candidate, 0, self.padding_of(host)));
         let driver = DriverMachine::start(config, self.now()).expect("a valid configuration");
         let node = driver.handle().clone();
         let election = match self.election_api {
@@ -229,7 +237,7 @@ impl<'a> Cluster<'a> {
 
     /// Updates the metadata tags of the process on `host`, and increments its `version` tag.
     pub(super) fn retag(&mut self, host: u16, is_candidate: bool) {
-        let padding = self.padding + self.load.padding(host);
+        let padding = self.padding_of(host);
         let now = self.now();
         if self.processes[&host].is_candidate != is_candidate {
             self.note(format!("{host} is a candidate: {is_candidate}"));

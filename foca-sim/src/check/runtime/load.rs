@@ -51,11 +51,10 @@ impl Load {
         }
     }
 
-    /// Returns the longest time for which the rate limit may delay a change, if each of `nodes`
-    /// members also has `padding` bytes of padding.
+    /// Returns the longest time for which the rate limit may delay a change among `nodes` members,
+    /// if the value has `padding` bytes of padding. `docs/METADATA.md` gives the formula.
     pub(super) fn delay_max(&self, nodes: u16, padding: usize) -> Duration {
-        let round =
-            usize::from(nodes) * (padding + CHANGE_BYTES) + self.writers.len() * self.padding;
-        2 * Duration::from_secs(round as u64) / self.settings.spread_bytes_per_second.get()
+        let round = usize::from(nodes) * (padding + CHANGE_BYTES);
+        Duration::from_secs(round as u64) / self.settings.spread_bytes_per_second.get()
     }
 }

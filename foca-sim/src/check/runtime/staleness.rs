@@ -14,7 +14,7 @@ const SPREAD_PERIODS: u32 = 10;
 pub(super) struct Staleness {
     /// The members that are checked while others have faults.
     pub(super) healthy: Vec<u16>,
-    /// The maximum age of a change that a healthy member has not seen.
+    /// The maximum age of any member's change that a healthy member has not seen.
     pub(super) limit: Duration,
     /// A healthy member that another did not list at the most recent tick, as (observer, member).
     pub(super) unlisted: Option<(u16, u16)>,
@@ -24,11 +24,9 @@ pub(super) struct Staleness {
 
 impl Staleness {
     pub(super) fn new(cluster: &Cluster<'_>) -> Self {
-        let plan = cluster.plan;
-        let delay = cluster.load.delay_max(plan.nodes, cluster.padding);
         Self {
             healthy: Vec::new(),
-            limit: delay + plan.config.probe_period * SPREAD_PERIODS,
+            limit: limit_for(cluster, cluster.load.writers.start),
             unlisted: None,
             listed_since: Instant::ZERO,
         }
@@ -52,12 +50,13 @@ impl Staleness {
         let healthy: Vec<_> = healthy
             .map(|(host, process)| (*host, process, process.node.identity()))
             .collect();
+        let limits = Vec::from_iter(healthy.iter().map(|(host, ..)| limit_for(cluster, *host)));
         let mut stale = None;
         self.unlisted = None;
         for (observer, process, _) in &healthy {
             self.listed_since = self.listed_since.max(process.started);
             let view = process.node.view();
-            for (host, owner, id) in &healthy {
+            for ((host, owner, id), limit) in healthy.iter().zip(&limits) {
                 let Some(member) = view.get(&owner.addr).filter(|member| member.id == *id) else {
                     self.unlisted = Some((*observer, *host));
                     continue;
@@ -66,22 +65,26 @@ impl Staleness {
                 let since = version.map_or(Some(&owner.started), |version| {
                     owner.replaced_at.get(version)
                 });
-                if since.is_some_and(|since| now > *since + self.limit) {
-                    stale = Some((*observer, *host, version, owner.replaced_at.len()));
+                if since.is_some_and(|since| now > self.listed_since.max(*since) + *limit) {
+                    stale = Some((*observer, *host, version, owner.replaced_at.len(), *limit));
                 }
             }
         }
         if self.unlisted.is_some() || healthy.is_empty() {
             self.listed_since = now;
         }
-        if let Some((observer, host, version, latest)) = stale
-            && now > self.listed_since + self.limit
+        if let Some((observer, host, version, latest, limit)) = stale
+            && now > self.listed_since + limit
         {
             let seen = format!(
-                "{observer} has version {version:?} of {latest} of the tags of {host}, outdated for {:?}",
-                self.limit
+                "{observer} has version {version:?} of {latest} of the tags of {host}, outdated for {limit:?}"
             );
             cluster.violate(Invariant::Staleness, seen);
         }
     }
+}
+
+/// Returns the time within which a change on `host` must reach all healthy members.
+fn limit_for(cluster: &Cluster<'_>, host: u16) -> Duration {
+    cluster.delay_max(host) + cluster.plan.config.probe_period * SPREAD_PERIODS
 }

@@ -44,7 +44,7 @@ pub(super) fn expect_despite_faults(run: &mut Run<'_>, healthy: Vec<u16>) -> boo
 pub(super) fn expect_recovery(run: &mut Run<'_>) -> Option<u16> {
     let plan = run.cluster.plan;
     // A demotion may be waiting for the rate limit.
-    let delay = run.cluster.load.delay_max(plan.nodes, run.cluster.padding);
+    let delay = run.cluster.delay_max(run.cluster.load.writers.start);
     let lasts = plan.config.probe_period * STABLE_PERIODS + delay;
     let has_recovered = expect(run, (0..plan.nodes).collect(), lasts, Instant::ZERO);
     run.workload.is_reliable = has_recovered;
@@ -145,7 +145,7 @@ fn describe(cluster: &Cluster<'_>) -> String {
         });
         let named = process
             .named
-            .map_or("no leader".to_owned(), |id| id.to_string());
+            .map_or_else(|| "no leader".to_owned(), |id| id.to_string());
         format!(
             "\n  {host} names {named}, and lists {}",
             Vec::from_iter(members).join(", ")
