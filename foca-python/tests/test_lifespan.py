@@ -38,3 +38,31 @@ def test_lifespan_runs_tasks_until_shutdown(caplog: pytest.LogCaptureFixture) ->
     (record,) = (record for record in caplog.records if record.exc_info)
     assert "fail" in record.message
     assert "no disk" in str(record.exc_info)
+
+
+def test_task_that_joined_an_election_steps_down_and_restarts() -> None:
+    seeds: list[str] = []
+    runs: list[str] = []
+
+    def join() -> Node:
+        meta = {"role": "worker"}
+        node = foca_cluster.join("127.0.0.1:0", seeds=seeds[:1], profile="local", meta=meta)
+        seeds.append(node.addr)
+        return node
+
+    async def main() -> None:
+        ran_thrice = asyncio.Event()
+
+        async def work(node: Node) -> None:
+            await node.election(role="worker").elected()
+            runs.append(node.addr)
+            if len(runs) < 3:
+                raise ConnectionError("no database")
+            ran_thrice.set()
+
+        lifespan = foca_cluster.lifespan(join, work)
+        async with lifespan(None), lifespan(None):
+            await asyncio.wait_for(ran_thrice.wait(), 60)
+
+    asyncio.run(main())
+    assert runs[0] == runs[2] != runs[1]

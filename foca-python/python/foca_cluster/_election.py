@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Generic, TypeVar
 
@@ -15,6 +16,9 @@ if TYPE_CHECKING:
 Result = TypeVar("Result")
 
 TOKEN_MAX = 2**64 - 1
+
+ON_JOIN: ContextVar[Callable[[BaseElection], None]] = ContextVar("ON_JOIN")
+"""Called with each election that the current task joins. ``lifespan`` sets it."""
 
 
 @dataclass(frozen=True)
@@ -45,6 +49,8 @@ class BaseElection:
         self._tags = checked_meta(tags)
         self._quorum = quorum
         self._seen: tuple[tuple[str, int] | None, Leadership | None] = (None, None)
+        if on_join := ON_JOIN.get(None):
+            on_join(self)
 
     @property
     def leader(self) -> Member | None:

@@ -7,6 +7,9 @@ import logging
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
+from ._election import ON_JOIN, BaseElection
+from ._native import EndedError
+
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine
     from contextlib import AbstractAsyncContextManager
@@ -16,6 +19,10 @@ if TYPE_CHECKING:
     Task = Callable[[Node], Coroutine[Any, Any, None]]
 
 _log = logging.getLogger("foca_cluster")
+
+# Seconds until a failed task restarts. The delay doubles until the task runs for the maximum.
+RESTART_DELAY_MIN = 1.0
+RESTART_DELAY_MAX = 30.0
 
 
 def lifespan(
@@ -29,7 +36,8 @@ def lifespan(
     Args:
         join: called at startup to create the node.
         tasks: background tasks, each called with the node and cancelled at shutdown. Their
-            exceptions are logged.
+            exceptions are logged. A task that has joined an election is then restarted after 1 to
+            30 seconds, because its peers still wait for this node. If it led, the node steps down.
 
     """
 
@@ -48,7 +56,29 @@ def lifespan(
 
 
 async def _run(task: Task, node: Node) -> None:
-    try:
-        await task(node)
-    except Exception:
-        _log.exception("lifespan task failed: %r", task)
+    election: BaseElection | None = None
+
+    def on_join(joined: BaseElection) -> None:
+        nonlocal election
+        election = joined
+
+    ON_JOIN.set(on_join)
+    clock = asyncio.get_running_loop().time
+    delay = RESTART_DELAY_MIN
+    while True:
+        started = clock()
+        try:
+            await task(node)
+        except Exception as error:
+            if election is None or isinstance(error, EndedError):
+                _log.exception("lifespan task failed: %r", task)
+                return
+            if clock() - started >= RESTART_DELAY_MAX:
+                delay = RESTART_DELAY_MIN
+            _log.exception("lifespan task failed, and restarts in %g s: %r", delay, task)
+            if election.leadership:
+                election.step_down()
+        else:
+            return
+        await asyncio.sleep(delay)
+        delay = min(2 * delay, RESTART_DELAY_MAX)
