@@ -12,6 +12,13 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         self.machine.extension.take().map(|extension| *extension)
     }
 
+    /// Returns whether the target of the current probe has not acked in time, so that the probe
+    /// depends on relays. This reveals a broken link even if the probe succeeds.
+    #[must_use]
+    pub fn is_probing_indirectly(&self) -> bool {
+        self.machine.is_probing_indirectly()
+    }
+
     /// Returns a random active member that supports extensions.
     pub fn draw_extended(&mut self) -> Option<I> {
         self.machine.draw_extended()

@@ -173,6 +173,17 @@ impl<I: Identity> Meta<I> {
         Ok(())
     }
 
+    /// Publishes a change that waits for the rate limit at once. It is still charged, so it delays
+    /// the next one.
+    pub fn publish_now<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &Foca<I, C, B>,
+    ) {
+        self.local.expedite();
+        self.publish_value(now, foca);
+    }
+
     /// Returns the metadata of this node or of an active member, or `None` if it has none or the
     /// value has not arrived yet.
     pub fn get<C: Codec<I>, B: Broadcasts<I>>(

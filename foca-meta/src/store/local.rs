@@ -100,6 +100,11 @@ impl LocalValue {
         self.is_frozen = false;
     }
 
+    /// Exempts the waiting value from the rate limit.
+    pub(crate) const fn expedite(&mut self) {
+        self.draft_due = Instant::ZERO;
+    }
+
     /// Returns when the waiting value may be published.
     pub(crate) const fn due(&self) -> Instant {
         match self.draft.is_some() && !self.is_frozen {

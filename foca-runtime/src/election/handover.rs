@@ -1,6 +1,7 @@
 //! The handover delay: the timers and recent view entries that keep two leaders from overlapping.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
 
 use foca_core::Instant;
 
@@ -12,6 +13,11 @@ use crate::{Addressable, MemberView};
 
 /// Maximum number of membership changes remembered during the handover delay.
 pub(crate) const RECENT_CHANGES_MAX: usize = 1_024;
+
+/// A view entry that is superseded sooner than this is not remembered. Its member cannot have
+/// started to lead on it, and a member that changes constantly would exhaust
+/// [`RECENT_CHANGES_MAX`].
+const SHORT_LIVED: Duration = Duration::from_millis(50);
 
 pub(crate) struct Handover<I: Addressable> {
     /// Superseded view entries, whose members may still consider themselves leader.
@@ -43,15 +49,31 @@ impl<I: Addressable> Handover<I> {
         self.restarted_at = now;
     }
 
-    /// Keeps a superseded view entry until the delay has passed.
-    pub(crate) fn remember(&mut self, now: Instant, position: Position, was: &MemberView<I>) {
+    /// Keeps a superseded view entry until the delay has passed. `own` is this node's position.
+    pub(crate) fn remember(
+        &mut self,
+        now: Instant,
+        own: Position,
+        position: Position,
+        was: &MemberView<I>,
+    ) {
+        let newest_first = self.recent.iter().rev();
+        let mut latest = newest_first.take_while(|(at, ..)| now < *at + SHORT_LIVED);
+        if latest.any(|(_, other, _)| *other == position) {
+            return;
+        }
         self.recent.push_back((now, position, was.clone()));
-        if self.recent.len() > RECENT_CHANGES_MAX {
+        if self.recent.len() <= RECENT_CHANGES_MAX {
+            return;
+        }
+        // The members behind us do not affect whether we lead.
+        self.recent.retain(|(_, position, _)| *position <= own);
+        if self.recent.len() > RECENT_CHANGES_MAX / 2 {
             // Without the dropped entries we cannot tell who was ahead of us, so restart the delay.
-            self.changes_forgotten += self.recent.len() as u64;
             self.recent.clear();
             self.restart(now);
         }
+        self.changes_forgotten += (RECENT_CHANGES_MAX + 1 - self.recent.len()) as u64;
     }
 
     pub(crate) fn add_newcomer(&mut self, now: Instant, addr: MemberKey) {
@@ -93,6 +115,10 @@ impl<I: Addressable> Handover<I> {
             .iter()
             .map(|(_, position, was)| (*position, was.clone()))
             .collect()
+    }
+
+    pub(crate) fn is_newcomer(&self, addr: MemberKey) -> bool {
+        self.newcomers.iter().any(|(_, other)| *other == addr)
     }
 
     pub(crate) fn newcomers(&self) -> BTreeSet<MemberKey> {

@@ -11,6 +11,7 @@
 
 use std::time::Duration;
 
+pub(crate) mod demotions;
 pub(crate) mod down_peers;
 pub(crate) mod handover;
 pub(crate) mod isolation;

@@ -109,18 +109,47 @@ impl<I: Addressable> Records<I> {
     }
 }
 
+/// The quorum that this node needs, as of the latest evaluation in which it was first in line.
+///
+/// The driver cannot run the candidate filter, so this lets it act while the application sleeps.
+pub(crate) struct Turn {
+    /// The other candidates that publish an election record, and therefore respond to pings.
+    pub(crate) peers: Vec<MemberKey>,
+    /// How many of `peers` must be reachable.
+    pub(crate) needed: usize,
+    pub(crate) has_led: bool,
+}
+
+impl Turn {
+    /// Returns whether enough of the peers are active and `counts` accepts them.
+    pub(crate) fn is_met<I>(
+        &self,
+        records: &Records<I>,
+        counts: impl Fn(&MemberKey) -> bool,
+    ) -> bool {
+        let active = self
+            .peers
+            .iter()
+            .filter(|addr| records.peers.contains_key(addr));
+        active.filter(|addr| counts(addr)).count() >= self.needed
+    }
+}
+
 /// A snapshot of all inputs to an election.
 pub(crate) struct Standings<I: Addressable> {
     pub(crate) view: View<I>,
     pub(crate) records: Arc<Records<I>>,
     /// View entries that were replaced or removed so recently that their members may still consider
-    /// themselves leader, with their places in the line of succession.
+    /// themselves leader, with their places in the line of succession. Includes the entry that
+    /// peers have of this node, which lags behind the view while the rate limit delays a change.
     pub(crate) recent: Vec<(Position, MemberView<I>)>,
     /// The [`Tally::legacy_successor`] (the generation of the next candidate that runs version
     /// 0.1.0) from the previous evaluation of an election.
     pub(crate) legacy_successor: Option<u64>,
     /// Peers whose election record may still be in flight.
     pub(crate) newcomers: BTreeSet<MemberKey>,
+    /// The newcomers that this node demotes. They cannot lead yet, with or without a record.
+    pub(crate) demoted_newcomers: BTreeSet<MemberKey>,
     /// Active peers that did not respond to a ping, and so do not count towards a quorum.
     pub(crate) unreachable: BTreeSet<MemberKey>,
 }
@@ -134,6 +163,8 @@ pub(crate) struct Tally<I> {
     /// Such a peer runs version 0.1.0 and orders candidates by generation alone, so it defers to
     /// this node as long as this node's generation is lower.
     pub(crate) legacy_successor: Option<u64>,
+    /// Set if this node is first in line, and needs a quorum.
+    pub(crate) turn: Option<Turn>,
 }
 
 impl<I: Addressable> Standings<I> {
@@ -150,9 +181,9 @@ impl<I: Addressable> Standings<I> {
             .map(|member| (records.position(member), member))
             .collect();
         candidates.sort_unstable_by_key(|(position, _)| *position);
-        let first = candidates
-            .iter()
-            .find(|(position, _)| !records.is_demoted(*position));
+        let first = candidates.iter().find(|(position, _)| {
+            !records.is_demoted(*position) && !self.demoted_newcomers.contains(&position.addr)
+        });
         let reachable = candidates
             .iter()
             .filter(|(position, _)| !self.unreachable.contains(&position.addr));
@@ -175,7 +206,18 @@ impl<I: Addressable> Standings<I> {
             .values()
             .filter(|peer| peer.record.token > 0 && is_candidate(&peer.token_holder))
             .map(|peer| peer.record.token);
+        let needs_quorum = quorum > 1 && first.is_some_and(|(_, member)| member.is_me);
+        let turn = needs_quorum.then(|| {
+            let addrs = candidates.iter().map(|(position, _)| position.addr);
+            let peers = Vec::from_iter(addrs.filter(|addr| records.peers.contains_key(addr)));
+            Turn {
+                needed: quorum.saturating_sub(candidates.len() - peers.len()),
+                peers,
+                has_led: leader.is_some(),
+            }
+        });
         Tally {
+            turn,
             leader: leader.map(|(_, member)| (*member).clone()),
             token_floor: tokens.max().unwrap_or_default(),
             legacy_successor,

@@ -1,48 +1,41 @@
 //! The leader election state machine: peer records, demotions and the local rank.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Instant};
 use foca_meta::QueryError;
 
 use crate::election::HANDOVER_DELAY;
-use crate::election::down_peers::{DownPeer, DownPeers};
+use crate::election::demotions::Demotions;
+use crate::election::down_peers::DownPeers;
 use crate::election::handover::Handover;
 use crate::election::member_key::MemberKey;
-use crate::election::ranking::{Participant, Position, Records, Standings};
+use crate::election::ranking::{Participant, Position, Records, Standings, Turn};
 use crate::election::reachability::ReachabilityCheck;
-use crate::election::record::{DEMOTIONS_MAX, Record};
+use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::election::token::Token;
 use crate::node::Node;
+use crate::view::published::PublishedValue;
 use crate::{Addressable, GoneReason, MemberView, View};
-
-/// Number of members, from the front of the line of succession, that demote a peer returning from a
-/// partition. Kept small because each demotion is gossiped to the whole cluster.
-const WITNESSES: usize = 3;
 
 /// Anti-entropy interval of an election participant, in probe periods. It is short because a lost
 /// election record can leave no leader, and repair takes ten seconds or more by default.
 const ANTI_ENTROPY_PERIODS: u32 = 2;
 
-/// How long a node that was probably on the minority side of a partition waits for returning peers
-/// to demote it. If none does, it assumes that they had failed and demotes them.
-const MINORITY_WAIT: Duration = Duration::from_secs(5);
-
 pub(crate) struct ElectionState<I: Addressable> {
     records: Arc<Records<I>>,
     /// This node's election record as most recently written to its metadata.
     published: Option<Record>,
+    /// This node as its peers see it.
+    announced: Option<MemberView<I>>,
+    published_value: PublishedValue<I>,
     identity: I,
     token: Token,
     /// The greatest fencing token of any departed peer.
     departed_token: u64,
-    /// The active peers that this node is demoting, and the election rank that each must give up.
-    demotions: BTreeMap<MemberKey, u64>,
-    /// Peers to demote at the given time, unless this node is demoted first.
-    deferred: VecDeque<(Instant, Position)>,
+    demotions: Demotions,
     down_peers: DownPeers<I>,
     /// Tracks which peers respond to pings. Created once an election requires a quorum.
     reachability: Option<ReachabilityCheck<I>>,
@@ -83,11 +76,12 @@ impl<I: Addressable> ElectionState<I> {
         Self {
             records: Arc::new(records),
             published: None,
+            announced: None,
+            published_value: PublishedValue::new(),
             identity: identity.clone(),
             token: Token::new(addr, identity.generation()),
             departed_token: 0,
-            demotions: BTreeMap::new(),
-            deferred: VecDeque::new(),
+            demotions: Demotions::default(),
             down_peers: DownPeers::new(),
             reachability: None,
             handover: Handover::new(stability.changed_at),
@@ -115,13 +109,16 @@ impl<I: Addressable> ElectionState<I> {
         record: Option<Record>,
     ) {
         self.is_dirty = true;
-        if let Some(before) = before {
-            self.remember(now, before);
-        }
         if member.is_me {
             return;
         }
+        if let Some(before) = before {
+            self.remember(now, before);
+        }
         let addr = MemberKey::new(&member.id);
+        if before.is_none_or(|before| before.id != member.id) {
+            self.on_up(now, addr, &member.id);
+        }
         if before.is_none_or(|before| before.id != member.id || before.value().is_none()) {
             self.handover.add_newcomer(now, addr);
             if now < self.stays_last_until {
@@ -130,6 +127,11 @@ impl<I: Addressable> ElectionState<I> {
         }
         let known = self.remove_record(addr);
         if let Some(record) = record {
+            let has_new_token = |known: &Participant<I>| known.record.token != record.token;
+            if known.as_ref().is_some_and(has_new_token) && !self.demotions.contains(addr) {
+                // The peer may have taken over. If not, the next evaluation starts a new turn.
+                self.end_turn();
+            }
             let participant = Participant::new(member, record, known);
             Arc::make_mut(&mut self.records)
                 .peers
@@ -137,11 +139,31 @@ impl<I: Addressable> ElectionState<I> {
         } else if let Some(known) = known {
             self.departed_token = self.departed_token.max(known.record.token);
         }
-        if self.demotions.get(&addr) < Some(&self.records.position(member).rank) {
-            self.demotions.remove(&addr);
-        }
-        if let Some(down_peer) = self.down_peers.on_up(&member.id) {
-            self.on_return(now, addr, &down_peer);
+        self.demotions
+            .on_rank(addr, Some(self.records.position(member).rank));
+    }
+
+    /// Handles a peer that has joined, restarted, or returned after being declared down.
+    fn on_up(&mut self, now: Instant, addr: MemberKey, id: &I) {
+        let down_peer = self.down_peers.on_up(id);
+        let Some(reachability) = &mut self.reachability else {
+            if let Some(down_peer) = down_peer {
+                if down_peer.was_isolated || down_peer.was_in_minority() {
+                    // The other side of the partition has had a leader, and is about to demote us.
+                    self.handover.restart(now);
+                }
+                self.demotions
+                    .on_return(now, addr, &down_peer, &self.records);
+            }
+            return;
+        };
+        reachability.on_up(now, addr, down_peer.is_some());
+        // Only one side of a partition has a quorum, so its leader need not guess who was cut off.
+        // It keeps every such peer behind itself, whatever the peer's clock.
+        if reachability.is_leading(&self.records) {
+            let rank = down_peer.and_then(|peer| peer.rank).unwrap_or_default();
+            self.demotions
+                .insert(addr, rank.max(self.records.own_position.rank));
         }
     }
 
@@ -160,7 +182,10 @@ impl<I: Addressable> ElectionState<I> {
             return;
         }
         let addr = MemberKey::new(&member.id);
-        self.demotions.remove(&addr);
+        self.demotions.on_rank(addr, None);
+        if let Some(reachability) = &mut self.reachability {
+            reachability.on_departed(addr);
+        }
         let known = self.remove_record(addr);
         let token = known.as_ref().map_or(0, |peer| peer.record.token);
         self.departed_token = self.departed_token.max(token);
@@ -174,31 +199,6 @@ impl<I: Addressable> ElectionState<I> {
         }
     }
 
-    /// Handles a peer that is active again after being declared down.
-    ///
-    /// The peer may never learn that it was down, because refuting an earlier suspicion also
-    /// revives it. The members that stayed connected therefore demote it explicitly.
-    fn on_return(&mut self, now: Instant, addr: MemberKey, down_peer: &DownPeer) {
-        if down_peer.was_isolated || down_peer.was_in_minority() {
-            // The other side of the partition has had a leader, and is about to demote us.
-            self.handover.restart(now);
-            if let Some(rank) = down_peer.rank.filter(|_| !down_peer.was_isolated) {
-                self.deferred
-                    .push_back((now + MINORITY_WAIT, Position::new(rank, addr)));
-            }
-            return;
-        }
-        let own = self.records.own_position;
-        let seniors = self.records.iter().filter(|(position, _)| {
-            *position < own && position.addr != addr && !self.demotions.contains_key(&position.addr)
-        });
-        if let Some(rank) = down_peer.rank
-            && seniors.count() < WITNESSES
-        {
-            self.demotions.insert(addr, rank);
-        }
-    }
-
     fn remove_record(&mut self, addr: MemberKey) -> Option<Participant<I>> {
         self.records.peers.get(&addr)?;
         Arc::make_mut(&mut self.records).peers.remove(&addr)
@@ -207,8 +207,11 @@ impl<I: Addressable> ElectionState<I> {
     /// Keeps a superseded view entry until the handover delay has passed.
     fn remember(&mut self, now: Instant, was: &MemberView<I>) {
         let position = self.records.position(was);
-        if was.is_me || !self.records.is_demoted(position) {
-            self.handover.remember(now, position, was);
+        let is_demoted_newcomer =
+            self.demotions.contains(position.addr) && self.handover.is_newcomer(position.addr);
+        if was.is_me || !(is_demoted_newcomer || self.records.is_demoted(position)) {
+            self.handover
+                .remember(now, self.records.own_position, position, was);
         }
     }
 }
@@ -233,32 +236,30 @@ impl<I: Addressable> ElectionState<I> {
                 self.move_to_back(now, node, 0);
             }
         }
-        self.settle(now, stability);
-        while let Some((at, Position { rank, addr })) = self.deferred.front().copied()
-            && at <= now
-        {
-            self.deferred.pop_front();
-            let peer = self.records.peers.get(&addr);
-            if peer.is_some_and(|peer| peer.rank == rank)
-                && Position::new(rank, addr) < self.records.own_position
-            {
-                self.demotions.insert(addr, rank);
-                self.is_dirty = true;
-            }
+        if let Some(member) = self.published_value.poll(node) {
+            self.on_published(now, member);
         }
+        self.settle(now, stability);
+        self.is_dirty |= self.demotions.handle_timeout(now, &self.records);
         if let Some(reachability) = &mut self.reachability {
-            let participants = self.records.peers.values().map(|peer| &peer.id);
-            reachability.run(now, node, participants);
+            self.is_dirty |= reachability.run(now, node, &self.records);
         }
         if !std::mem::take(&mut self.is_dirty) {
             return None;
         }
         self.version += 1;
         self.down_peers.retain(|addr| node.member(addr).is_some());
-        self.list_demotions();
+        let demotions = self.demotions.list(&self.records);
+        if demotions != self.records.own.demotions {
+            Arc::make_mut(&mut self.records).own.demotions = demotions;
+        }
         let own = self.records.own_position;
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(own);
-        if must_yield || self.records.is_demoted(own) {
+        let is_blocking = self
+            .reachability
+            .as_ref()
+            .is_some_and(|check| check.is_blocking(&self.records));
+        if must_yield || is_blocking || self.records.is_demoted(own) {
             // A demotion ends only when the rank changes, even if we are last already.
             self.move_to_back(now, node, own.rank);
             self.settle(now, stability);
@@ -269,6 +270,16 @@ impl<I: Addressable> ElectionState<I> {
         (is_unseen && rank > self.identity.generation())
             .then(|| self.identity.outrank(rank - 1))
             .flatten()
+    }
+
+    /// Handles a change of this node's published metadata. Peers decide by that whether it is a
+    /// candidate, so the handover delay counts from the publication.
+    fn on_published(&mut self, now: Instant, member: MemberView<I>) {
+        if let Some(before) = self.announced.take().filter(|before| *before != member) {
+            self.remember(now, &before);
+            self.is_dirty = true;
+        }
+        self.announced = Some(member);
     }
 
     /// Writes the local election record to the node's metadata. Returns `false` if that fails.
@@ -288,10 +299,17 @@ impl<I: Addressable> ElectionState<I> {
         {
             return false;
         }
-        self.published = Some(own.clone());
+        // Peers would name the wrong leader for as long as the rate limit delayed these.
+        let is_urgent = self
+            .published
+            .replace(own.clone())
+            .is_none_or(|before| (before.rank, &before.demotions) != (own.rank, &own.demotions));
         let interval = node.config().probe_period * ANTI_ENTROPY_PERIODS;
         if let Some(meta) = &mut node.meta {
             meta.limit_anti_entropy_interval(interval);
+            if is_urgent {
+                meta.publish_now(now, &node.foca);
+            }
         }
         true
     }
@@ -313,6 +331,20 @@ impl<I: Addressable> ElectionState<I> {
         self.reachability.get_or_insert_with(ReachabilityCheck::new);
     }
 
+    /// Records that this node is first in line in an election with a quorum.
+    pub(crate) fn on_turn(&mut self, turn: Turn) {
+        if let Some(reachability) = &mut self.reachability {
+            reachability.on_turn(turn);
+            self.is_dirty |= reachability.is_blocking(&self.records);
+        }
+    }
+
+    fn end_turn(&mut self) {
+        if let Some(reachability) = &mut self.reachability {
+            reachability.turn = None;
+        }
+    }
+
     /// Handles a completed query, in case it is a reachability ping.
     pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
@@ -321,16 +353,8 @@ impl<I: Addressable> ElectionState<I> {
         query_id: u32,
         error: Option<&QueryError>,
     ) {
-        let Some(reachability) = &mut self.reachability else {
-            return;
-        };
-        let was_in_minority = reachability.unreachable.len() * 2 > self.records.peers.len();
-        if reachability.on_response(now, node, query_id, error) {
-            self.is_dirty = true;
-            if was_in_minority {
-                // The majority may have elected a leader meanwhile.
-                self.handover.restart(now);
-            }
+        if let Some(reachability) = &mut self.reachability {
+            self.is_dirty |= reachability.on_response(now, node, query_id, error);
         }
     }
 
@@ -338,16 +362,6 @@ impl<I: Addressable> ElectionState<I> {
     fn settle(&mut self, now: Instant, stability: &Stability) {
         self.version += u64::from(self.handover.expire(now, stability));
         self.is_newcomer &= !self.handover.is_settled();
-    }
-
-    /// Copies pending demotions into this node's election record, lowest rank first, up to a limit.
-    fn list_demotions(&mut self) {
-        let mut demotions = Vec::from_iter(self.demotions.clone());
-        demotions.sort_unstable_by_key(|(addr, rank)| (*rank, *addr));
-        demotions.truncate(DEMOTIONS_MAX);
-        if demotions != self.records.own.demotions {
-            Arc::make_mut(&mut self.records).own.demotions = demotions;
-        }
     }
 
     /// Moves this node to the back of the line of succession, with a rank above `floor`.
@@ -365,8 +379,8 @@ impl<I: Addressable> ElectionState<I> {
         records.own.has_yielded = true;
         // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
-        self.demotions.clear();
-        self.deferred.clear();
+        self.demotions = Demotions::default();
+        self.end_turn();
         self.down_peers.retain(|_| false);
         self.handover.restart(now);
         self.is_newcomer = false;
@@ -447,22 +461,34 @@ impl<I: Addressable> ElectionState<I> {
 
     pub(crate) fn standings(&self, view: View<I>) -> Standings<I> {
         let reachability = self.reachability.as_ref();
+        let newcomers = self.handover.newcomers();
+        let demoted = newcomers
+            .iter()
+            .filter(|addr| self.demotions.contains(**addr));
+        let mut recent = self.handover.recent();
+        let announced = self.announced.iter().cloned();
+        recent.extend(announced.map(|member| (self.records.own_position, member)));
         Standings {
             view,
             records: Arc::clone(&self.records),
-            unreachable: reachability.map_or_else(BTreeSet::new, |call| call.unreachable.clone()),
+            unreachable: reachability.map_or_else(BTreeSet::new, ReachabilityCheck::unreachable),
             legacy_successor: self.legacy_successor,
-            newcomers: self.handover.newcomers(),
-            recent: self.handover.recent(),
+            demoted_newcomers: demoted.copied().collect(),
+            newcomers,
+            recent,
         }
     }
 
     /// Returns the time at which the next handover delay ends or a deferred demotion is due.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        let deferred = self.deferred.front().map(|(at, _)| *at);
-        deferred
+        let deferred = self.demotions.poll_timeout();
+        let returned = self
+            .reachability
+            .as_ref()
+            .and_then(ReachabilityCheck::poll_timeout);
+        [deferred, returned, self.handover.poll_timeout()]
             .into_iter()
-            .chain(self.handover.poll_timeout())
+            .flatten()
             .min()
     }
 }

@@ -73,7 +73,8 @@ where
     /// including the leader itself.
     ///
     /// With a majority quorum, the minority side of a partition has no leader once it has detected
-    /// the partition. `docs/METADATA.md` in the repository gives the detection time.
+    /// the partition, and a leader that keeps its quorum is not interrupted. A first candidate that
+    /// lacks it for some seconds steps down. `docs/METADATA.md` in the repository gives the times.
     #[must_use]
     pub fn quorum(mut self, candidates: usize) -> Self {
         self.quorum = candidates;
@@ -255,21 +256,25 @@ where
                 election_state.set_legacy_successor(tally.legacy_successor)
             });
         }
-        match tally.leader {
-            Some(leader) if leader.is_me => {
-                // Another thread may have stepped down since the snapshot.
-                let token = self.shared().elect(|election_state, now, _, _| {
-                    let is_settled = election_state.is_settled();
-                    is_settled.then(|| election_state.claim(now, tally.token_floor))
-                });
-                let Some(token) = token.flatten() else {
-                    return (None, None);
-                };
-                let holder = format!("{}#{}", leader.id.endpoint(), leader.id.generation());
-                (Some(leader), Some(Leadership { token, holder }))
-            }
-            leader => (leader, None),
+        let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
+        if !leads && tally.turn.is_none() {
+            return (tally.leader, None);
         }
+        let token = self.shared().elect(|election_state, now, _, _| {
+            // Another thread may have stepped down since the snapshot.
+            if !election_state.is_settled() {
+                return None;
+            }
+            if let Some(turn) = tally.turn {
+                election_state.on_turn(turn);
+            }
+            leads.then(|| election_state.claim(now, tally.token_floor))
+        });
+        let (Some(leader), Some(token)) = (tally.leader, token.flatten()) else {
+            return (None, None);
+        };
+        let holder = format!("{}#{}", leader.id.endpoint(), leader.id.generation());
+        (Some(leader), Some(Leadership { token, holder }))
     }
 }
 
@@ -290,11 +295,20 @@ mod tests {
     use crate::{NodeConfig, NodeId, PostcardCodec};
 
     #[test]
-    fn too_many_changes_are_counted_and_delay_leading() {
+    fn too_many_changes_are_counted_and_delay_leading_if_they_are_ahead() {
+        assert_eq!(
+            leading_after_too_many_changes([11, 12]),
+            [Some(10), Some(10)]
+        );
+        assert_eq!(leading_after_too_many_changes([2, 11]), [None, Some(10)]);
+    }
+
+    /// Lets many peers restart, and returns this node's token before and after a handover delay.
+    fn leading_after_too_many_changes(generations: [u64; 2]) -> [Option<u64>; 2] {
         let id = |n: usize, generation| {
             NodeId::new(SocketAddr::from(([10, 0, 0, 1], n as u16)), generation)
         };
-        let config = NodeConfig::new(id(1, 1), PostcardCodec);
+        let config = NodeConfig::new(id(1, 10), PostcardCodec);
         let node = Node::new(config, Instant::ZERO).expect("a valid configuration");
         let node = Handle::new(Shared::new(node, 8, Instant::ZERO, None));
         let leading_at = |time| {
@@ -305,9 +319,9 @@ mod tests {
         };
         assert_eq!(
             [Duration::ZERO, HANDOVER_DELAY].map(leading_at),
-            [None, Some(1)]
+            [None, Some(10)]
         );
-        for generation in [2, 3] {
+        for generation in generations {
             let others = (2..RECENT_CHANGES_MAX + 3).map(|n| Member::alive(id(n, generation)));
             node.shared()
                 .command(|state, now| state.node.merge(now, others));
@@ -317,9 +331,6 @@ mod tests {
             node.driver_stats().changes_forgotten,
             RECENT_CHANGES_MAX as u64 + 1
         );
-        assert_eq!(
-            [HANDOVER_DELAY, 2 * HANDOVER_DELAY].map(leading_at),
-            [None, Some(1)]
-        );
+        [HANDOVER_DELAY, 2 * HANDOVER_DELAY].map(leading_at)
     }
 }

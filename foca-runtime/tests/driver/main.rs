@@ -7,6 +7,7 @@ mod commands;
 mod conflict;
 mod departed;
 mod election;
+mod election_progress;
 mod events;
 mod flush;
 mod getters;

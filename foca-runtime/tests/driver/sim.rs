@@ -1,7 +1,7 @@
 //! A simulated network with sockets, a virtual clock and manually polled members.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
@@ -42,6 +42,8 @@ struct State {
     reading_takes: Duration,
     /// Drops every `loss_every`th datagram; 0 disables loss.
     loss_every: u64,
+    /// The senders and receivers between which all datagrams are lost.
+    cuts: BTreeSet<(SocketAddr, SocketAddr)>,
     sent: u64,
     /// A hash of all sent datagrams, with their arrival times and destinations.
     traffic: u64,
@@ -100,6 +102,7 @@ impl Net {
             latency: Duration::from_millis(1),
             reading_takes: Duration::ZERO,
             loss_every: 0,
+            cuts: BTreeSet::new(),
             sent: 0,
             traffic: 0,
             in_flight: BTreeMap::new(),
@@ -109,6 +112,20 @@ impl Net {
 
     pub(crate) fn lose_every(&self, loss_every: u64) {
         self.0.borrow_mut().loss_every = loss_every;
+    }
+
+    /// Drops all datagrams between two groups of sockets, in both directions.
+    pub(crate) fn cut(&self, left: &[u16], right: &[u16]) {
+        let cuts = &mut self.0.borrow_mut().cuts;
+        for left in left.iter().copied().map(Self::addr) {
+            for right in right.iter().copied().map(Self::addr) {
+                cuts.extend([(left, right), (right, left)]);
+            }
+        }
+    }
+
+    pub(crate) fn heal(&self) {
+        self.0.borrow_mut().cuts.clear();
     }
 
     pub(crate) fn reading_takes(&self, duration: Duration) {
@@ -424,7 +441,8 @@ impl Io for SimIo {
         let mut hasher = DefaultHasher::new();
         (state.traffic, at, to, datagram).hash(&mut hasher);
         state.traffic = hasher.finish();
-        if state.loss_every == 0 || !sent.is_multiple_of(state.loss_every) {
+        let is_lost = state.loss_every != 0 && sent.is_multiple_of(state.loss_every);
+        if !is_lost && !state.cuts.contains(&(self.addr, to)) {
             let datagram = (datagram.to_vec(), self.addr);
             state.in_flight.insert((at, sent), (to, datagram));
         }

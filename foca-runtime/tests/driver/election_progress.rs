@@ -1,0 +1,188 @@
+//! Leader election while a fault or a load lasts.
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use foca_runtime::metadata::MetaSettings;
+use foca_runtime::testing::Heard;
+use foca_runtime::{Config, Election, NodeId, PostcardCodec};
+
+use crate::sim::{Member, Net};
+
+const SECOND: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_millis(100);
+
+/// The generation of the first member.
+const EPOCH: u64 = 1_800_000_000_000;
+
+/// Candidates with a majority quorum. Member 0 is the most senior.
+struct Cluster {
+    net: Net,
+    members: Vec<Member>,
+    elections: Vec<Election<NodeId, PostcardCodec, Heard>>,
+    quorum: usize,
+    /// Varies the order of probes.
+    seed: u64,
+    settings: MetaSettings,
+}
+
+impl Cluster {
+    fn start(count: u16, seed: u64) -> Self {
+        Self::with_settings(count, seed, MetaSettings::default())
+    }
+
+    fn with_settings(count: u16, seed: u64, settings: MetaSettings) -> Self {
+        let mut cluster = Self {
+            net: Net::new(),
+            members: Vec::new(),
+            elections: Vec::new(),
+            quorum: usize::from(count) / 2 + 1,
+            seed,
+            settings,
+        };
+        for n in 0..count {
+            cluster.add(n, EPOCH + u64::from(n) * 200);
+        }
+        cluster.run(6 * SECOND);
+        assert_eq!(cluster.leaders(), [0]);
+        cluster
+    }
+
+    fn add(&mut self, n: u16, generation: u64) {
+        let member = self.net.start(n, generation, |node| {
+            node.config(Config::lan())
+                .seeds([0, 1].map(Net::addr))
+                .random_seed(self.seed * 100 + u64::from(n))
+                .meta_settings(self.settings.clone())
+                .tags([("role", "worker")])
+        });
+        let election = member.handle.election(|peer| peer.tag("role") == "worker");
+        self.elections.push(election.quorum(self.quorum));
+        self.members.push(member);
+    }
+
+    fn run(&mut self, time: Duration) {
+        self.net.run(&mut Vec::from_iter(&mut self.members), time);
+    }
+
+    fn set_tags(&self, n: usize, role: &str, load: &str) {
+        let tags = [("role", role), ("load", load)];
+        self.members[n].handle.set_tags(tags).expect("valid tags");
+    }
+
+    fn leaders(&self) -> Vec<usize> {
+        let leads = |n: &usize| self.elections[*n].leadership().is_some();
+        (0..self.elections.len()).filter(leads).collect()
+    }
+
+    /// Runs for `time`, and checks that `leader` leads throughout.
+    fn keeps_leading(&mut self, leader: usize, time: Duration) {
+        let started = self.net.now();
+        while self.net.now() < started + time {
+            self.run(TICK);
+            assert!(
+                self.leaders().contains(&leader),
+                "seed {}: interrupted after {:?}",
+                self.seed,
+                self.net.now().duration_since(started)
+            );
+        }
+    }
+}
+
+#[test]
+fn first_candidate_without_its_quorum_steps_down_while_its_application_sleeps() {
+    for seed in 0..6 {
+        let mut cluster = Cluster::start(5, seed);
+        cluster.net.cut(&[0], &[2, 3, 4]);
+        cluster.run(10 * SECOND);
+        assert!(cluster.elections[1].leadership().is_some(), "seed {seed}");
+        cluster.keeps_leading(1, 5 * SECOND);
+        assert_eq!(cluster.leaders(), [1]);
+    }
+}
+
+#[test]
+fn leadership_passes_over_every_candidate_without_a_quorum() {
+    let mut cluster = Cluster::start(7, 0);
+    cluster.net.cut(&[0, 1], &[3, 4, 5, 6]);
+    for _ in 0..25 {
+        cluster.run(SECOND);
+        assert!(cluster.leaders().len() <= 1);
+    }
+    assert_eq!(cluster.leaders(), [2]);
+}
+
+#[test]
+fn leader_keeps_leading_when_the_host_of_a_follower_fails() {
+    for seed in 0..6 {
+        let mut cluster = Cluster::start(3, seed);
+        cluster.net.cut(&[2], &[0, 1]);
+        cluster.keeps_leading(0, 12 * SECOND);
+    }
+}
+
+#[test]
+fn leader_keeps_leading_when_a_minority_returns() {
+    for seconds in [5, 7, 9, 12, 30] {
+        let mut cluster = Cluster::start(5, seconds);
+        cluster.net.cut(&[1, 2], &[0, 3, 4]);
+        cluster.keeps_leading(0, Duration::from_secs(seconds));
+        cluster.net.heal();
+        cluster.keeps_leading(0, 15 * SECOND);
+        assert_eq!(cluster.leaders(), [0]);
+    }
+}
+
+#[test]
+fn leader_keeps_leading_when_a_member_with_a_slow_clock_starts() {
+    let mut cluster = Cluster::start(3, 0);
+    cluster.members[2].driver = None;
+    cluster.add(3, EPOCH - 3_600_000);
+    cluster.keeps_leading(0, 10 * SECOND);
+    assert_eq!(cluster.leaders(), [0]);
+}
+
+#[test]
+fn leader_keeps_leading_while_it_changes_its_tags_on_every_request() {
+    let mut unlimited = MetaSettings::default();
+    unlimited.spread_bytes_per_second = NonZeroU32::MAX;
+    for settings in [MetaSettings::default(), unlimited] {
+        let mut cluster = Cluster::with_settings(3, 0, settings);
+        for call in 0..1_500 {
+            cluster.set_tags(0, "worker", &call.to_string());
+            cluster.run(SECOND / 800);
+        }
+        assert_eq!(cluster.leaders(), [0]);
+    }
+}
+
+#[test]
+fn candidacy_counts_only_once_it_is_published() {
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = NonZeroU32::new(1_000).unwrap();
+    let mut cluster = Cluster::with_settings(3, 0, settings);
+    cluster.run(10 * SECOND);
+    // This uses up the rate limit for ten seconds.
+    cluster.set_tags(0, "drained", &"x".repeat(10_000));
+    cluster.run(3 * SECOND);
+    assert_eq!(cluster.leaders(), [1]);
+    cluster.set_tags(0, "worker", "");
+    for _ in 0..150 {
+        cluster.run(TICK);
+        assert!(cluster.leaders().len() <= 1);
+    }
+    assert_eq!(cluster.leaders(), [0]);
+}
+
+#[test]
+fn step_down_does_not_wait_for_the_rate_limit() {
+    let mut settings = MetaSettings::default();
+    settings.spread_bytes_per_second = NonZeroU32::new(1_000).unwrap();
+    let mut cluster = Cluster::with_settings(3, 0, settings);
+    cluster.run(10 * SECOND);
+    cluster.set_tags(0, "worker", &"x".repeat(10_000));
+    cluster.elections[0].step_down();
+    cluster.run(3 * SECOND);
+    assert_eq!(cluster.leaders(), [1]);
+}
