@@ -9,7 +9,7 @@ def test_deprecated_names_are_aliases() -> None:
     assert foca_cluster.Question is foca_cluster.Query
     for node in (foca_cluster.Node, blocking.Node):
         assert node.ask is node.query
-        assert node.queries is node.queries
+        assert node.questions is node.queries
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@
 mod member;
 #[path = "metadata.rs"]
 mod metadata;
-#[expect(deprecated, reason = "the released version has only the old names")]
+#[expect(deprecated, reason = "earlier releases have only the old names")]
 #[path = "queries.rs"]
 mod queries;
 

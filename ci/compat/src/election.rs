@@ -12,16 +12,16 @@ use std::task::{Context, Poll, Waker};
 const MEMBERS: u16 = 4;
 
 /// Virtual time between two polls of a driver.
-const STEP_MICROS: u64 = 10_000;
+pub(crate) const STEP_MICROS: u64 = 10_000;
 
 /// A lossless network and its clock.
 #[derive(Default)]
-struct Wire {
-    now_micros: u64,
+pub(crate) struct Wire {
+    pub(crate) now_micros: u64,
     inboxes: BTreeMap<SocketAddr, VecDeque<(Vec<u8>, SocketAddr)>>,
 }
 
-struct Socket(SocketAddr, Rc<RefCell<Wire>>);
+pub(crate) struct Socket(pub(crate) SocketAddr, pub(crate) Rc<RefCell<Wire>>);
 
 /// A driver of either version, behind the calls that both support.
 struct Worker {
@@ -31,7 +31,7 @@ struct Worker {
     set_load: Box<dyn Fn(u64)>,
 }
 
-fn addr(number: u16) -> SocketAddr {
+pub(crate) fn addr(number: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 7_000 + number))
 }
 

@@ -8,6 +8,8 @@ mod current;
 #[cfg(feature = "queries")]
 mod election;
 mod mixed;
+#[cfg(feature = "quorum")]
+mod quorum;
 mod released;
 mod scenarios;
 mod upgrade;
@@ -25,6 +27,10 @@ fn main() -> ExitCode {
     #[cfg(feature = "queries")]
     {
         passed &= election::passes();
+    }
+    #[cfg(feature = "quorum")]
+    {
+        passed &= quorum::passes();
     }
     ExitCode::from(u8::from(!passed))
 }

@@ -5,6 +5,7 @@ mod member;
 #[cfg_attr(feature = "metadata", path = "metadata.rs")]
 #[cfg_attr(not(feature = "metadata"), path = "no_metadata.rs")]
 mod metadata;
+#[allow(deprecated, reason = "earlier releases have only the old names")]
 #[cfg_attr(feature = "queries", path = "queries.rs")]
 #[cfg_attr(not(feature = "queries"), path = "no_queries.rs")]
 mod queries;
