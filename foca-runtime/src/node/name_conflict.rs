@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Foca, Instant, Member, State, Status};
+use foca_core::{Broadcasts, Codec, Config, Foca, Instant, Member, State, Status};
 use foca_meta::Meta;
 
 use crate::Addressable;
@@ -10,10 +10,13 @@ use crate::log_throttle::LOG_INTERVAL;
 use crate::metadata::tags::{NAME, tags};
 use crate::text::sanitize;
 
-/// How long two members may share a name before that counts as a conflict. Some overlap is normal,
-/// because a member that restarts at another address appears before its old identity is declared
-/// down. That takes as long as the pause tolerance, so time does not count while either is suspect.
-pub(crate) const NAME_OVERLAP_MAX: Duration = Duration::from_secs(30);
+/// Returns how long two members may share a name before that counts as a conflict. Some overlap is
+/// normal, because a member that restarts at another address appears before its old identity is
+/// suspected, which takes some probe periods. A suspicion lasts as long as the pause tolerance, so
+/// time does not count while either is suspect.
+pub(crate) fn name_overlap_max(config: &Config) -> Duration {
+    Duration::from_secs(30).max(config.probe_period * 20)
+}
 
 /// Interval between name conflict checks.
 const CHECK_PERIOD: Duration = Duration::from_secs(10);
@@ -37,7 +40,7 @@ impl<I: Addressable> NameConflict<I> {
         self.check_at
     }
 
-    /// Warns if a check is due and a peer has had `name` for longer than [`NAME_OVERLAP_MAX`].
+    /// Warns if a check is due and a peer has had `name` for longer than [`name_overlap_max`].
     pub(crate) fn check<C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
         now: Instant,
@@ -73,7 +76,8 @@ impl<I: Addressable> NameConflict<I> {
         };
         if foca.member(id.addr()).map(|peer| peer.state) == Some(State::Suspect) {
             *since = *since + CHECK_PERIOD;
-        } else if now >= *since + NAME_OVERLAP_MAX && foca.status() == Status::Joined {
+        } else if now >= *since + name_overlap_max(foca.config()) && foca.status() == Status::Joined
+        {
             tracing::warn!(
                 "{} is called {} as well: give each member its own name",
                 id.endpoint(),

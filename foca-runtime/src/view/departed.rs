@@ -41,7 +41,7 @@ pub(crate) struct Departed<I: Identity> {
     failed: Queue<I>,
     left: Queue<I>,
     meta_bytes: usize,
-    names: Names,
+    pub(super) names: Names,
     /// The identities that the application forgot within [`FORGET_WINDOW`], and when. At most
     /// [`GONE_MAX`].
     forgotten: VecDeque<(Instant, I)>,

@@ -7,7 +7,6 @@ use foca_core::{Instant, State};
 use siphasher::sip::SipHasher13;
 
 use crate::MemberView;
-use crate::node::name_conflict::NAME_OVERLAP_MAX;
 
 /// The names of the active members. They are stored as hashes, to save memory.
 #[derive(Default)]
@@ -15,6 +14,8 @@ pub(super) struct Names {
     holders: BTreeMap<u64, Holders>,
     /// Has only names with at least two holders.
     overlaps: BTreeMap<u64, Overlap>,
+    /// How long two members may share a name before they count separately.
+    pub(super) overlap_max: Duration,
 }
 
 /// The number of members with one name.
@@ -50,7 +51,7 @@ impl Names {
     }
 
     /// Removes an entry that was inserted. Returns whether another member takes over its name,
-    /// because they shared it for less than [`NAME_OVERLAP_MAX`].
+    /// because they shared it for less than `overlap_max`.
     pub(super) fn remove<I>(&mut self, now: Instant, member: &MemberView<I>) -> bool {
         let Some(hash) = name_hash(member) else {
             return false;
@@ -65,7 +66,7 @@ impl Names {
                 _ => {}
             }
         }
-        overlap.is_some_and(|overlap| overlap < NAME_OVERLAP_MAX)
+        overlap.is_some_and(|overlap| overlap < self.overlap_max)
     }
 
     /// Updates and returns the duration of an overlap. Call it before the holders change.

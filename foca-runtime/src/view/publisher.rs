@@ -10,6 +10,7 @@ use crate::election::stability::Stability;
 use crate::election::state::ElectionState;
 use crate::metadata::tags::split_election;
 use crate::node::Node;
+use crate::node::name_conflict::name_overlap_max;
 use crate::notify::{Wakers, Watched};
 use crate::view::departed::Departed;
 use crate::view::pending_metadata::Pending;
@@ -128,6 +129,7 @@ impl<I: Addressable> Publisher<I> {
 
     /// Synchronizes the view entry at `addr` with the node's member table.
     fn update<C: Codec<I>, B: Broadcasts<I>>(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
+        self.departed.names.overlap_max = name_overlap_max(node.config());
         let is_me = addr == node.identity().addr();
         let member = if is_me {
             Some(local_member(node))

@@ -192,6 +192,20 @@ fn move_is_no_failure_with_any_pause_tolerance_or_clock() {
 }
 
 #[test]
+fn move_is_no_failure_when_probes_are_too_slow_to_raise_a_suspicion_in_time() {
+    let slow = Config::lan().with_probe_period(60 * SECOND).expect("valid");
+    let net = Net::new();
+    let mut observer = Observer::new(&net);
+    observer.run([&mut start(&net, 1, 1, "web1")], 5);
+    let mut moved = start(&net, 2, 2, "web1");
+    for member in [&observer.member, &moved] {
+        member.handle.set_config(slow.clone()).expect("allowed");
+    }
+    let changes = observer.run([&mut moved], 900);
+    assert_eq!(changes, ["Joined web1", "Replaced web1"]);
+}
+
+#[test]
 fn failed_member_is_replaced_by_a_host_with_a_slower_clock() {
     let net = Net::new();
     let mut observer = Observer::new(&net);
