@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::{Event, Instant, Member};
-use foca_runtime::{Node, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::protocol::Node;
+use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
 use foca_sim::{Link, Machine, Network};
 
 use crate::identity::{BenchIdentity as _, address};

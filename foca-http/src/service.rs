@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use foca_runtime::{Addressable, Broadcasts, Codec, Handle};
+use foca_runtime::protocol::{Broadcasts, Codec};
+use foca_runtime::{Addressable, Handle};
 use http::header::ALLOW;
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, Response, StatusCode};

@@ -7,8 +7,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use foca_runtime_tokio::error::AddressError;
-use foca_runtime_tokio::{Addresses, AdvertisedError};
+use foca_runtime_tokio::Addresses;
+use foca_runtime_tokio::error::{AddressError, AdvertisedError};
 use pyo3::exceptions::{PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 use tracing::Dispatch;

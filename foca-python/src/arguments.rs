@@ -5,8 +5,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use foca_runtime_tokio::Config;
+use foca_runtime_tokio::crypto::Plaintext;
+use foca_runtime_tokio::error::StartError;
 use foca_runtime_tokio::io::BoundSockets;
-use foca_runtime_tokio::{Config, Plaintext, StartError};
 use pyo3::exceptions::{PyOSError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedStr;

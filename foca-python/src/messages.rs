@@ -5,9 +5,9 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use foca_runtime_tokio::{
-    self as runtime, EventError, Handle, NamedEvent, NodeId, QueryError, UserEvents,
-};
+use foca_runtime_tokio::error::EventError;
+use foca_runtime_tokio::metadata::{NamedEvent, UserEvents};
+use foca_runtime_tokio::{self as runtime, Handle, NodeId, QueryError};
 use pyo3::exceptions::{PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 

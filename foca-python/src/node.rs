@@ -11,9 +11,11 @@ use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
 
+use foca_runtime_tokio::error::MetaError;
 use foca_runtime_tokio::io::BoundSockets;
+use foca_runtime_tokio::metrics::Reading;
 use foca_runtime_tokio::{
-    Handle, MetaError, NodeConfig, NodeId, PostcardCodec, Reading, Status, View, register, spawn,
+    Handle, NodeConfig, NodeId, PostcardCodec, Status, View, register, spawn,
 };
 use nix::sys::socket::{SockaddrStorage, getpeername, getsockname};
 use pyo3::exceptions::PyValueError;

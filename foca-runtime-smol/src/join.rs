@@ -3,7 +3,8 @@
 use std::io;
 use std::thread::JoinHandle;
 
-use foca_runtime::{Addresses, Broadcasts, Handle, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::protocol::Broadcasts;
+use foca_runtime::{Addresses, Handle, NodeConfig, NodeId, PostcardCodec};
 
 use crate::{register, spawn};
 

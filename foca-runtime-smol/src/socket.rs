@@ -6,8 +6,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use async_io::Async;
-use foca_runtime::io::{TimeSource as _, recv_icmp_error, retry_on_icmp_error};
-use foca_runtime::{Clock, Instant, Io, poll_nonblocking};
+use foca_runtime::io::{
+    Clock, Instant, Io, TimeSource as _, poll_nonblocking, recv_icmp_error, retry_on_icmp_error,
+};
 
 use crate::time::SmolTime;
 
@@ -47,7 +48,7 @@ impl Io for SmolIo {
     }
 
     fn suspended(&self) -> Duration {
-        foca_runtime::suspended()
+        foca_runtime::io::suspended()
     }
 
     fn poll_recv(

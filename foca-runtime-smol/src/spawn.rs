@@ -4,8 +4,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::thread::{self, JoinHandle};
 
-use foca_runtime::io::{Io, enable_icmp_errors};
-use foca_runtime::{Broadcasts, Codec, Handle, NodeConfig, Peer, bind_udp, start};
+use foca_runtime::io::{Io, bind_udp, enable_icmp_errors};
+use foca_runtime::protocol::{Broadcasts, Codec};
+use foca_runtime::{Handle, NodeConfig, Peer, start};
 
 use crate::SmolIo;
 

@@ -4,7 +4,8 @@ use std::io;
 use std::thread::{self, JoinHandle};
 
 use foca_runtime::io::{Transport, TransportIo};
-use foca_runtime::{Addressable, Broadcasts, Codec, Endpoint, Handle, NodeConfig, start};
+use foca_runtime::protocol::{Broadcasts, Codec};
+use foca_runtime::{Addressable, Endpoint, Handle, NodeConfig, start};
 
 use crate::time::SmolTime;
 

@@ -5,7 +5,8 @@ use std::net::{SocketAddr, UdpSocket};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime_smol::{Addresses, Instant, Io as _, bind, join};
+use foca_runtime_smol::io::{Instant, Io as _};
+use foca_runtime_smol::{Addresses, bind, join};
 
 fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))

@@ -2,7 +2,8 @@
 
 use std::io;
 
-use foca_runtime::{Addresses, Broadcasts, Handle, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::protocol::Broadcasts;
+use foca_runtime::{Addresses, Handle, NodeConfig, NodeId, PostcardCodec};
 use tokio::task::JoinHandle;
 
 use crate::{register, spawn};

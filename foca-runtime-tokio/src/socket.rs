@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use foca_runtime::io::{TimeSource as _, recv_icmp_error, retry_on_icmp_error};
-use foca_runtime::{Clock, Instant, Io, poll_nonblocking};
+use foca_runtime::io::{
+    Clock, Instant, Io, TimeSource as _, poll_nonblocking, recv_icmp_error, retry_on_icmp_error,
+};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
@@ -82,7 +83,7 @@ impl Io for TokioIo {
     }
 
     fn suspended(&self) -> Duration {
-        foca_runtime::suspended()
+        foca_runtime::io::suspended()
     }
 
     fn poll_recv(

@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use foca_runtime_tokio::io::{Instant, Io as _};
 use foca_runtime_tokio::{
-    Addresses, Config, Event, Handle, Instant, Io as _, NodeConfig, NodeId, PostcardCodec, TokioIo,
-    bind, join, spawn,
+    Addresses, Config, Event, Handle, NodeConfig, NodeId, PostcardCodec, TokioIo, bind, join, spawn,
 };
 use tokio::task::JoinHandle;
 use tokio::time::timeout;

@@ -4,10 +4,12 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime::{
-    ADDRS_PER_NAME_MAX, CheckedEnvelope, Config, Instant, Member, Node, NodeConfig, NodeId,
-    PostcardCodec, Reject, StartError, Status,
-};
+use foca_runtime::crypto::CheckedEnvelope;
+use foca_runtime::error::StartError;
+use foca_runtime::io::Instant;
+use foca_runtime::limits::ADDRS_PER_NAME_MAX;
+use foca_runtime::protocol::{Member, Node, Reject};
+use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec, Status};
 
 #[path = "driver/log.rs"]
 mod log;

@@ -2,10 +2,11 @@
 
 use std::net::SocketAddr;
 
-use foca_runtime::{
-    Accept, CheckedEnvelope, Config, ConfigError, Identity as _, Instant, KeyId, KeysError, Member,
-    Node, NodeConfig, NodeId, Plaintext, PostcardCodec, Reject, SecretError, StartError,
-};
+use foca_runtime::crypto::{CheckedEnvelope, KeyId, Plaintext};
+use foca_runtime::error::{ConfigError, KeysError, SecretError, StartError};
+use foca_runtime::io::Instant;
+use foca_runtime::protocol::{Accept, Member, Node, Reject};
+use foca_runtime::{Config, Identity as _, NodeConfig, NodeId, PostcardCodec};
 
 const NOW: Instant = Instant::ZERO;
 const ONE: &str = "1111111111111111111111111111111111111111111111111111111111111111";

@@ -8,9 +8,10 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{
-    Config, Event, Handle, LeaveError, Member, NodeConfig, NodeId, PostcardCodec, UserEvents,
-};
+use foca_runtime::error::LeaveError;
+use foca_runtime::metadata::UserEvents;
+use foca_runtime::protocol::Member;
+use foca_runtime::{Config, Event, Handle, NodeConfig, NodeId, PostcardCodec};
 use foca_sim::levels::DriverMachine;
 use foca_sim::{Link, Network};
 

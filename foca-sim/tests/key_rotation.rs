@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Event, Reject, Verdict};
-use foca_runtime::{Config, Node, NodeConfig, NodeId, Plaintext, PostcardCodec};
+use foca_runtime::crypto::Plaintext;
+use foca_runtime::protocol::Node;
+use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec};
 use foca_sim::{Link, Network};
 
 const fn seconds(seconds: u64) -> Duration {

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use foca_core::{Instant, Member, Wire};
-use foca_runtime::{Driver, Handle, Io, NodeConfig, PostcardCodec, Updates, start};
+use foca_runtime::io::Io;
+use foca_runtime::{Driver, Handle, NodeConfig, PostcardCodec, Updates, start};
 
 use super::Workload;
 use crate::bench_node::{Message, write};

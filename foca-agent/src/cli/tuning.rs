@@ -75,8 +75,10 @@ fn parse_datagram_size(text: &str) -> Result<usize, String> {
 #[cfg(test)]
 mod tests {
     use clap::{Parser as _, ValueEnum as _};
+    use foca_runtime_tokio::io::Instant;
     use foca_runtime_tokio::limits::QUERY_BYTES_MAX;
-    use foca_runtime_tokio::{Instant, Node, NodeConfig, NodeId, PostcardCodec};
+    use foca_runtime_tokio::protocol::Node;
+    use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 
     use super::*;
     use crate::Profile;

@@ -3,7 +3,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use foca_runtime_tokio::{Instant, Node, Plaintext, SealingKey};
+use foca_runtime_tokio::crypto::{Plaintext, SealingKey};
+use foca_runtime_tokio::io::Instant;
+use foca_runtime_tokio::protocol::Node;
 use tracing::warn;
 
 use crate::Failure;

@@ -11,10 +11,10 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use foca_runtime_tokio::{
-    ClusterTag, Instant, KeyId, Node, NodeConfig, NodeId, Plaintext, PostcardCodec, Reject,
-    SealedEnvelope, SealingKey, Transports,
-};
+use foca_runtime_tokio::crypto::{ClusterTag, KeyId, Plaintext, SealedEnvelope, SealingKey};
+use foca_runtime_tokio::io::Instant;
+use foca_runtime_tokio::protocol::{Node, Reject};
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec, Transports};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket, lookup_host};
 use tokio::spawn;

@@ -4,7 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use foca_http::{Body, Filter, Problem, json};
-use foca_runtime_tokio::{EventError, Handle, MemberView, NamedEvent, NodeId, State};
+use foca_runtime_tokio::error::EventError;
+use foca_runtime_tokio::metadata::NamedEvent;
+use foca_runtime_tokio::{Handle, MemberView, NodeId, State};
 use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 

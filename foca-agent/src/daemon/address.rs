@@ -3,8 +3,8 @@
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 
-use foca_runtime_tokio::error::AddressError;
-use foca_runtime_tokio::{AdvertisedError, Seed};
+use foca_runtime_tokio::Seed;
+use foca_runtime_tokio::error::{AddressError, AdvertisedError};
 
 use crate::Failure;
 
@@ -110,7 +110,7 @@ mod tests {
                 "must both be IPv4",
             ),
         ] {
-            let error = foca_runtime_tokio::advertised(addr(bound), identity.map(addr));
+            let error = foca_runtime_tokio::io::advertised(addr(bound), identity.map(addr));
             let failure = unusable(AddressError::Advertised(error.expect_err(bound)));
             assert_eq!(failure.exit_code(), 6);
             assert!(failure.to_string().contains(hint), "{failure}");

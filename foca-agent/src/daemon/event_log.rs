@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use foca_runtime_tokio::Instant as NodeInstant;
+use foca_runtime_tokio::io::Instant as NodeInstant;
 use foca_runtime_tokio::{
     ChangeKind, Event, LogThrottle, MemberView, NodeId, RosterChange, State, Update,
 };

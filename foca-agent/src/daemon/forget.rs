@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 #[cfg(unix)]
 use foca_runtime_tokio::MemberView;
-use foca_runtime_tokio::{Handle, NamedEvent, NodeId};
+use foca_runtime_tokio::metadata::NamedEvent;
+use foca_runtime_tokio::{Handle, NodeId};
 use tracing::info;
 
 use crate::util::member_names::{name, with_name};
@@ -151,7 +152,7 @@ mod tests {
 
         let handle =
             crate::daemon::node::started(|config| config.retain_departed(Duration::from_secs(60)));
-        for n in 0..foca_runtime_tokio::GONE_MAX as u16 {
+        for n in 0..foca_runtime_tokio::limits::GONE_MAX as u16 {
             let id = NodeId::starting_now(([127, 0, 0, 1], n).into());
             assert!(handle.remember(
                 &id,

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use foca_runtime_tokio::{AnyEvent, Handle, NamedEvent, NodeId, Queries, Query, UserEvents};
+use foca_runtime_tokio::metadata::{AnyEvent, NamedEvent, UserEvents};
+use foca_runtime_tokio::{Handle, NodeId, Queries, Query};
 use tokio::time::Instant;
 
 use crate::daemon::forget::forget;

@@ -139,7 +139,7 @@ mod tests {
         let victim = started(|config| config.cluster("defunct").events_max(1));
         let addr = victim.identity().socket_addr();
         // No generation is higher than this one.
-        let last = foca_runtime_tokio::Member::alive(NodeId::new(addr, u64::MAX));
+        let last = foca_runtime_tokio::protocol::Member::alive(NodeId::new(addr, u64::MAX));
         let _impostor = started(|config| config.cluster("defunct").seeds([addr]).saved([last]));
         let defunct = async {
             while victim.status() != Status::Defunct {

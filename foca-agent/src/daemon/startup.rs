@@ -4,7 +4,8 @@ use std::env;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime_tokio::{MetaSettings, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime_tokio::metadata::MetaSettings;
+use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
 use tracing::warn;
 
 use crate::Failure;

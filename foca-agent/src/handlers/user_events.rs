@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use foca_http::Body;
 use foca_runtime_tokio::limits::RESPONSE_BYTES_MAX;
-use foca_runtime_tokio::{NamedEvent, NodeId, Query};
+use foca_runtime_tokio::metadata::NamedEvent;
+use foca_runtime_tokio::{NodeId, Query};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 

@@ -2,9 +2,8 @@
 
 use std::net::SocketAddr;
 
-use foca_runtime_tokio::{
-    ClusterTag, Handle, NodeConfig, NodeId, Plaintext, PostcardCodec, Secret,
-};
+use foca_runtime_tokio::crypto::{ClusterTag, Plaintext};
+use foca_runtime_tokio::{Handle, NodeConfig, NodeId, PostcardCodec, Secret};
 use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 

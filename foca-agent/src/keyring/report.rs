@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use foca_runtime_tokio::{Handle, KeyId, KeyUse, State};
+use foca_runtime_tokio::crypto::{KeyId, KeyUse};
+use foca_runtime_tokio::{Handle, State};
 use serde::{Deserialize, Serialize};
 
 /// Name of the built-in query that an agent responds to with its [`Keys`]. Version 0.1.0 has no

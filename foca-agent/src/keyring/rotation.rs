@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use foca_runtime_tokio::{ClusterTag, Handle, KeyId, Secret};
+use foca_runtime_tokio::crypto::{ClusterTag, KeyId};
+use foca_runtime_tokio::{Handle, Secret};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval_at};
 use tracing::{info, warn};

@@ -5,7 +5,8 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use foca_runtime_tokio::{ClusterTag, Secret};
+use foca_runtime_tokio::Secret;
+use foca_runtime_tokio::crypto::ClusterTag;
 #[cfg(unix)]
 use tracing::warn;
 

@@ -2,7 +2,8 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use foca_runtime_tokio::{Handle, MetaError};
+use foca_runtime_tokio::Handle;
+use foca_runtime_tokio::error::MetaError;
 
 use crate::persist::writer::Writer;
 use crate::tags::parse::Tags;

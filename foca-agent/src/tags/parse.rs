@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use foca_runtime_tokio::VALUE_BYTES_MAX;
+use foca_runtime_tokio::limits::VALUE_BYTES_MAX;
 use foca_runtime_tokio::text::sanitize;
 use tokio::task::spawn_blocking;
 use tracing::warn;

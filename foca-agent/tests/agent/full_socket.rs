@@ -5,7 +5,8 @@ use std::net::{SocketAddr, UdpSocket};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use foca_runtime_tokio::{Io as _, bind};
+use foca_runtime_tokio::bind;
+use foca_runtime_tokio::io::Io as _;
 use tokio::time::{sleep, timeout};
 
 use crate::harness::TIMEOUT;

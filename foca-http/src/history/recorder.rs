@@ -7,9 +7,11 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime};
 
+use foca_runtime::metadata::{AnyEvent, Received, UserEvents};
+use foca_runtime::metrics::DriverStats;
+use foca_runtime::protocol::{Broadcasts, Codec};
 use foca_runtime::{
-    Addressable, AnyEvent, Broadcasts, ChangeKind, Codec, DriverStats, Handle, MemberView,
-    ProbeFailures, Received, RosterChange, State, Updates, UserEvents,
+    Addressable, ChangeKind, Handle, MemberView, ProbeFailures, RosterChange, State, Updates,
 };
 
 use crate::history::user_event::UserEventRecord;
@@ -280,7 +282,8 @@ impl Wake for Unpark {
 
 #[cfg(test)]
 mod tests {
-    use foca_runtime::{Member, NodeConfig, NodeId, PostcardCodec};
+    use foca_runtime::protocol::Member;
+    use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
     use foca_runtime_tokio::{bind, spawn};
 
     use super::*;

@@ -1,7 +1,7 @@
 //! The JSON representation of user events in the history.
 
 use base64ct::{Base64, Encoding as _};
-use foca_runtime::NamedEvent;
+use foca_runtime::metadata::NamedEvent;
 use foca_runtime::text::replace_controls;
 use serde::Serialize;
 

@@ -3,7 +3,8 @@
 use std::thread;
 use std::time::Duration;
 
-use foca_runtime::{Addressable, Broadcasts, Codec, Handle, Liveness};
+use foca_runtime::protocol::{Broadcasts, Codec};
+use foca_runtime::{Addressable, Handle, Liveness};
 use http::{Response, StatusCode, Uri};
 
 use crate::Problem;

@@ -2,7 +2,8 @@
 
 use std::time::SystemTime;
 
-use foca_runtime::{Addressable, Broadcasts, Codec, Handle, State};
+use foca_runtime::protocol::{Broadcasts, Codec};
+use foca_runtime::{Addressable, Handle, State};
 use serde::Serialize;
 
 use crate::history::{History, unix_seconds};

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::time::Instant;
 
 use foca_http::{Limits, RejectReason, StatusService};
-use foca_runtime_tokio::NamedEvent;
+use foca_runtime_tokio::metadata::NamedEvent;
 use serde_json::{Value, json};
 
 use crate::support::{TIMEOUT, TestCluster, TestResponse};

@@ -36,7 +36,7 @@ impl<I: Addressable> View<I> {
     /// Every call with the same `name` must pass the same filter, whose result depends only on the
     /// member. If the filter has parameters, put them in the name. A node caches the rings of the 16
     /// most recently used names, and counts evictions in
-    /// [`DriverStats::rings_evicted`](crate::DriverStats::rings_evicted).
+    /// [`DriverStats::rings_evicted`](crate::metrics::DriverStats::rings_evicted).
     ///
     /// ```
     /// use foca_runtime::{MemberView, View};

@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use foca_runtime::{Accepted, Config, Event, Status};
+use foca_runtime::protocol::Accepted;
+use foca_runtime::{Config, Event, Status};
 
 use crate::sim::{Member, Net, is_suspicion};
 use crate::termination::is_ready;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Accepted, BroadcastError, Config, Identity as _, NodeId, Status};
+use foca_runtime::error::BroadcastError;
+use foca_runtime::protocol::Accepted;
+use foca_runtime::{Config, Identity as _, NodeId, Status};
 
 use crate::sim::Net;
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Member, NodeId, Status};
+use foca_runtime::protocol::Member;
+use foca_runtime::{NodeId, Status};
 
 use crate::log::Log;
 use crate::sim::Net;

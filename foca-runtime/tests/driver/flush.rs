@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Config, Event, EventError, LeaveError, NodeId, Status, UserEvents};
+use foca_runtime::error::{EventError, LeaveError};
+use foca_runtime::metadata::UserEvents;
+use foca_runtime::{Config, Event, NodeId, Status};
 
 use crate::log::Log;
 use crate::sim::{Member, Net};

@@ -3,7 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use foca_runtime::{Event, Identity as _, Member, NodeId, Status};
+use foca_runtime::protocol::Member;
+use foca_runtime::{Event, Identity as _, NodeId, Status};
 
 use crate::sim::Net;
 use crate::termination::is_ready;

@@ -4,7 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime::{Member as Record, NodeId};
+use foca_runtime::NodeId;
+use foca_runtime::protocol::Member as Record;
 
 use crate::log::Log;
 use crate::sim::{Member, Net};

@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
+use foca_runtime::error::{ConfigError, EventError, MetaError, StartError};
 use foca_runtime::metadata::MetaSettings;
-use foca_runtime::{
-    Change, Config, ConfigError, EventError, MetaError, NodeConfig, NodeId, PostcardCodec,
-    StartError, State, View, start,
-};
+use foca_runtime::{Change, Config, NodeConfig, NodeId, PostcardCodec, State, View, start};
 use serde::{Deserialize, Serialize};
 
 use crate::log::Log;

@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use foca_runtime::io::{Clock, Instant, Io};
 use foca_runtime::testing::Heard;
-use foca_runtime::{Clock, Config, Driver, Instant, Io, NodeConfig, NodeId, PostcardCodec, start};
+use foca_runtime::{Config, Driver, NodeConfig, NodeId, PostcardCodec, start};
 
 use crate::sim::{Member, MemberHandle, Net, SimIo};
 

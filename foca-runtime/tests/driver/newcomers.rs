@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Config, Member as Record, NodeId};
+use foca_runtime::protocol::Member as Record;
+use foca_runtime::{Config, NodeId};
 
 use foca_runtime::Readiness;
 

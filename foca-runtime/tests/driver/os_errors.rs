@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Config, SocketError};
+use foca_runtime::Config;
+use foca_runtime::io::SocketError;
 
 use crate::log::Log;
 use crate::mock_io::MockMember;

@@ -3,7 +3,9 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use foca_runtime::{Event, Instant, POLL_TIME_MAX, RECEIVE_ERRORS_MAX};
+use foca_runtime::Event;
+use foca_runtime::io::Instant;
+use foca_runtime::limits::{POLL_TIME_MAX, RECEIVE_ERRORS_MAX};
 
 use crate::sim::{MemberEvent, Net, is_suspicion};
 

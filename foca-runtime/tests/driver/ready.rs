@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Config, Instant, Member as Record, NodeId};
+use foca_runtime::io::Instant;
+use foca_runtime::protocol::Member as Record;
+use foca_runtime::{Config, NodeId};
 
 use foca_runtime::Readiness;
 

@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime::{Config, Instant, Node, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::io::Instant;
+use foca_runtime::protocol::Node;
+use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec};
 
 use foca_runtime::Readiness;
 

@@ -13,10 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use foca_runtime::io::{Instant, Io};
 use foca_runtime::testing::Heard;
-use foca_runtime::{
-    Config, Driver, Event, Handle, Instant, Io, NodeConfig, NodeId, PostcardCodec, start,
-};
+use foca_runtime::{Config, Driver, Event, Handle, NodeConfig, NodeId, PostcardCodec, start};
 
 use crate::termination::now_or_never;
 

@@ -3,7 +3,9 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use foca_runtime::{RECEIVE_ERRORS_MAX, RECEIVE_PAUSE, SocketError, Status};
+use foca_runtime::Status;
+use foca_runtime::io::SocketError;
+use foca_runtime::limits::{RECEIVE_ERRORS_MAX, RECEIVE_PAUSE};
 
 use crate::sim::{Net, is_suspicion};
 

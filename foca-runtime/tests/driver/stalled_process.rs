@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use foca_runtime::{Instant, Status};
+use foca_runtime::Status;
+use foca_runtime::io::Instant;
 
 use crate::log::Log;
 use crate::sim::{Member, Net, is_suspicion};

@@ -6,7 +6,8 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{AnnounceError, BroadcastError, Event, NodeId, Status};
+use foca_runtime::error::{AnnounceError, BroadcastError};
+use foca_runtime::{Event, NodeId, Status};
 
 use crate::sim::{Member, Net};
 

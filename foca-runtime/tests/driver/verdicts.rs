@@ -10,7 +10,9 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{Instant, Io, Node, NodeConfig, NodeId, PostcardCodec, Reject, start};
+use foca_runtime::io::{Instant, Io};
+use foca_runtime::protocol::{Node, Reject};
+use foca_runtime::{NodeConfig, NodeId, PostcardCodec, start};
 
 use crate::sim::Net;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use foca_runtime::{POLL_TIME_MAX, RECEIVES_PER_ROUND_MAX};
+use foca_runtime::limits::{POLL_TIME_MAX, RECEIVES_PER_ROUND_MAX};
 
 use crate::sim::Net;
 

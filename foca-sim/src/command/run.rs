@@ -39,7 +39,7 @@ enum Level {
     /// The protocol alone (`foca_core::Foca`)
     #[default]
     Foca,
-    /// The protocol with seed retries (`foca_runtime::Node`)
+    /// The protocol with seed retries (`foca_runtime::protocol::Node`)
     Node,
     /// The production event loop (`foca_runtime::Driver`) on a simulated socket
     Driver,

@@ -4,7 +4,8 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use foca_core::{Config, Instant, Member};
-use foca_runtime::{Node, NodeConfig, PostcardCodec};
+use foca_runtime::protocol::Node;
+use foca_runtime::{NodeConfig, PostcardCodec};
 
 use super::core_member::news;
 use super::identity::Id;
@@ -16,7 +17,7 @@ use crate::levels::{DriverMachine, Level};
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[doc(alias = "RuntimeLayer")]
 pub enum Around {
-    /// A `foca_runtime::Node`. Its seed list is empty, because the scenario runner retries joins
+    /// A `foca_runtime::protocol::Node`. Its seed list is empty, because the scenario runner retries joins
     /// itself.
     Node,
     /// A `foca_runtime::Driver`: a node plus the production event loop, on a simulated socket.

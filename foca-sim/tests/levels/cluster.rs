@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime::{Config, Event, Node, NodeConfig, NodeId, PostcardCodec, State};
+use foca_runtime::protocol::Node;
+use foca_runtime::{Config, Event, NodeConfig, NodeId, PostcardCodec, State};
 use foca_sim::levels::{DriverMachine, Level};
 use foca_sim::{Link, Machine, Network};
 

@@ -4,7 +4,8 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_runtime::{AnnounceError, Event, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::error::AnnounceError;
+use foca_runtime::{Event, NodeConfig, NodeId, PostcardCodec};
 use foca_sim::Network;
 
 use crate::cluster::{Driver, addr, command, converged, events, id, seconds};

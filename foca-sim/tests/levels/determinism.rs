@@ -59,7 +59,7 @@ fn commands_use_the_jumped_clock() {
     network.run_for(seconds(2));
     network.jump_clock(&addr(1), seconds(40));
     network.with(&addr(1), |driver, now| {
-        assert_eq!(now, foca_runtime::Instant::ZERO + seconds(42));
+        assert_eq!(now, foca_runtime::io::Instant::ZERO + seconds(42));
         let changed = driver.command(now, |handle| handle.set_config(Config::lan()));
         assert_eq!(changed, Ok(()));
     });

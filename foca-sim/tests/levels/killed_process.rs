@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use foca_runtime::{Config, Node};
+use foca_runtime::Config;
+use foca_runtime::protocol::Node;
 use foca_sim::Network;
 use foca_sim::levels::{DriverMachine, Level};
 

@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use foca_runtime::{Config, Member, Node, NodeConfig, NodeId, PostcardCodec};
+use foca_runtime::protocol::{Member, Node};
+use foca_runtime::{Config, NodeConfig, NodeId, PostcardCodec};
 use foca_sim::Network;
 
 use crate::cluster::seconds;

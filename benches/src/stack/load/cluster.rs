@@ -16,7 +16,8 @@ use std::time::Duration;
 use foca_base::token_bucket::TokenBucket;
 use foca_core::{Config, Event, Identity as _, Instant, Member, State};
 use foca_meta::MetaSettings;
-use foca_runtime::{Node, NodeId, PostcardCodec};
+use foca_runtime::protocol::Node;
+use foca_runtime::{NodeId, PostcardCodec};
 
 use crate::identity::BenchIdentity as _;
 use crate::stack::load::datagram::{Datagram, gossip_body, kind, value_body};

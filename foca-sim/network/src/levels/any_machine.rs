@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use foca_core::{
     AnnounceError, Broadcasts, Codec, Event, Foca, Instant, Member, NoBroadcasts, Status,
 };
-use foca_runtime::{Node, Peer};
+use foca_runtime::Peer;
+use foca_runtime::protocol::Node;
 
 use super::DriverMachine;
 use crate::Machine;

@@ -8,10 +8,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use foca_core::{Broadcasts, Codec, Instant, NoBroadcasts};
-use foca_runtime::{
-    Driver, Handle, NodeConfig, NodeId, Peer, PostcardCodec, RECEIVES_PER_ROUND_MAX, StartError,
-    start,
-};
+use foca_runtime::error::StartError;
+use foca_runtime::limits::RECEIVES_PER_ROUND_MAX;
+use foca_runtime::{Driver, Handle, NodeConfig, NodeId, Peer, PostcardCodec, start};
 
 use super::virtual_io::VirtualIo;
 use super::waker::WakeFlag;
@@ -29,7 +28,7 @@ pub const POLLS_AT_ONCE_MAX: u32 = 10_000;
 ///   even on a slow machine ([`Network::slow`](crate::Network::slow)).
 /// - While the machine is blocked ([`Network::block`](crate::Network::block)), the socket is not
 ///   writable: the current datagram waits, and the protocol is notified.
-/// - [`Io::now`](foca_runtime::Io::now) and commands use the machine's clock, including its jumps.
+/// - [`Io::now`](foca_runtime::io::Io::now) and commands use the machine's clock, including its jumps.
 ///
 /// Set [`NodeConfig::random_seed`] to make runs reproducible. The default seed is random.
 pub struct DriverMachine<

@@ -3,7 +3,7 @@
 //! | Level | Machine | Adds |
 //! |---|---|---|
 //! | protocol | `foca_core::Foca` | nothing; it implements [`Machine`](crate::Machine) directly |
-//! | node | [`foca_runtime::Node`] | seed retries |
+//! | node | [`foca_runtime::protocol::Node`] | seed retries |
 //! | driver | [`DriverMachine`] | the I/O loop, handle commands and the event queue |
 //!
 //! Use [`Level`] to mix levels in one network.

@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec, Instant};
-use foca_runtime::{Node, Peer};
+use foca_runtime::Peer;
+use foca_runtime::protocol::Node;
 
 use crate::Machine;
 

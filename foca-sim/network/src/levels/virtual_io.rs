@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use foca_core::Instant;
-use foca_runtime::{Clock, Io};
+use foca_runtime::io::{Clock, Io};
 
 /// The [`Io`] implementation of a simulated driver. Clones share state: the driver owns one clone,
 /// and the adapter that connects it to the network owns another.

@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use foca_core::Instant;
-use foca_runtime::{Election, Handle, MemberView, NodeId, Queries, Updates, UserEvents};
+use foca_runtime::metadata::UserEvents;
+use foca_runtime::{Election, Handle, MemberView, NodeId, Queries, Updates};
 
 use super::roster::Replicas;
 use crate::Machine;

@@ -20,7 +20,7 @@ use crate::scenario::validate::joining;
 pub enum System {
     /// `foca-core`, configured by the scenario.
     Ours,
-    /// `foca_runtime::Node`, configured by the scenario.
+    /// `foca_runtime::protocol::Node`, configured by the scenario.
     Nodes,
     /// The production `foca_runtime::Driver` on a simulated socket, configured by the scenario.
     Drivers,
