@@ -1,20 +1,23 @@
-//! `BincodeCodec` on `Wire::Foca2` against fixed bytes and the published `foca` 0.19.
-
-use crate::support::{peers, strategies};
+//! Test vectors of `BincodeCodec` on `Wire::Foca2`, whose reference is the published `foca` 0.19.
 
 use foca_codec::BincodeCodec;
 use foca_codec::bincode::config;
-use foca_core::{Header, Member, Message, State};
-use peers::{
-    Ours, addr, header_bytes, headers, hex, member_bytes, members, peer, read_header, read_member,
-};
-use proptest::prelude::*;
-use strategies::borrowed;
+
+use crate::support::peers::{Format, Ours, peer};
 
 peer!(foca_019, foca_019::BincodeCodec(super::config::standard()));
 
 const STANDARD: BincodeCodec = BincodeCodec(config::standard());
 const OURS: &Ours = &STANDARD;
+
+pub(crate) const FORMAT: Format = Format {
+    name: "bincode",
+    ours: OURS,
+    theirs: theirs::CODEC,
+    headers: HEADERS,
+    members: MEMBERS,
+    unusual_members: UNUSUAL_MEMBERS,
+};
 
 /// The test vectors of `golden_postcard.rs`. Integers up to 250 are one byte, others `fb` and two
 /// bytes, little endian: port 8000 is 1f40, 7946 is 1f0a, 9000 is 2328, incarnation 300 is 012c.
@@ -44,114 +47,34 @@ const MEMBERS: [&str; 3] = [
     "01 20 01 0d b8 00 00 00 00 00 00 00 00 00 00 00 01 fb 28 23 fb ff ff 02",
 ];
 
-/// Rule: 3.1
-#[test]
-fn headers_match_the_test_vectors() {
-    for (header, bytes) in headers().iter().zip(HEADERS.map(hex)) {
-        let read = Some((header.clone(), bytes.len()));
-        assert_eq!(header_bytes(OURS, header), bytes, "{header:?}");
-        assert_eq!(theirs::header_bytes(header), bytes, "{header:?}");
-        assert_eq!(read_header(OURS, &bytes), read);
-        assert_eq!(theirs::read_header(&bytes), read);
-    }
-}
-
-/// Rule: 3.1
-#[test]
-fn members_match_the_test_vectors() {
-    for (member, bytes) in members().iter().zip(MEMBERS.map(hex)) {
-        let read = Some((*member, bytes.len()));
-        assert_eq!(member_bytes(OURS, member), bytes, "{member:?}");
-        assert_eq!(theirs::member_bytes(member), bytes, "{member:?}");
-        assert_eq!(read_member(OURS, &bytes), read);
-        assert_eq!(theirs::read_member(&bytes), read);
-    }
-}
-
-#[test]
-fn unrepresentable_values_encode_as_the_nearest() {
-    let [a, _, c] = members();
-    let left = Member {
-        state: State::Left,
-        incarnation: 70_000,
-        ..c
-    };
-    assert_eq!(member_bytes(OURS, &left), hex(MEMBERS[2]));
-
-    let mut ping = headers()[0].clone();
-    ping.message = Message::Ping {
-        number: 0xABCD_EF07,
-    };
-    assert_eq!(header_bytes(OURS, &ping), hex(HEADERS[0]));
-
-    let message = Message::Challenge { echo: 0, cookie: 0 };
-    let challenge = Header {
-        src: a.id,
-        incarnation: 0,
-        dst: c.id,
-        message,
-    };
-    assert_eq!(
-        OURS.encode_header(&borrowed(&challenge), &mut [0; 128]),
-        None
-    );
-}
-
-#[test]
-fn unusual_members_decode_as_in_foca() {
-    let suspect = |incarnation| {
-        Some(Member {
-            id: addr("10.0.0.2:7946"),
-            incarnation,
-            state: State::Suspect,
-        })
-    };
-    for (case, bytes, member) in [
-        (
-            "overlong incarnation",
-            "00 0a 00 00 02 fb 0a 1f fb 01 00 01",
-            suspect(1),
-        ),
-        (
-            "overlong state",
-            "00 0a 00 00 02 fb 0a 1f 01 fc 01 00 00 00",
-            suspect(1),
-        ),
-        (
-            "incarnation of 32 bits",
-            "00 0a 00 00 02 fb 0a 1f fc 01 00 00 00 01",
-            None,
-        ),
-        ("reserved marker", "00 0a 00 00 02 fb 0a 1f ff 01", None),
-        ("state 3", "00 0a 00 00 02 fb 0a 1f 01 03", None),
-        ("family 2", "02 0a 00 00 02 fb 0a 1f 01 01", None),
-        ("nothing", "", None),
-    ] {
-        let bytes = hex(bytes);
-        let read = member.map(|member| (member, bytes.len()));
-        assert_eq!(read_member(OURS, &bytes), read, "{case}");
-        assert_eq!(theirs::read_member(&bytes), read, "{case}");
-    }
-}
-
-#[test]
-fn truncated_input_is_rejected_and_trailing_bytes_are_kept() {
-    for bytes in HEADERS.map(hex) {
-        for length in 0..bytes.len() {
-            assert_eq!(read_header(OURS, &bytes[..length]), None);
-            assert_eq!(theirs::read_header(&bytes[..length]), None);
-        }
-        let longer = [&bytes[..], &[0, 3]].concat();
-        assert_eq!(read_header(OURS, &longer), read_header(OURS, &bytes));
-        assert_eq!(theirs::read_header(&longer), theirs::read_header(&bytes));
-    }
-}
+const UNUSUAL_MEMBERS: &[(&str, &str, bool)] = &[
+    (
+        "overlong incarnation",
+        "00 0a 00 00 02 fb 0a 1f fb 01 00 01",
+        true,
+    ),
+    (
+        "overlong state",
+        "00 0a 00 00 02 fb 0a 1f 01 fc 01 00 00 00",
+        true,
+    ),
+    (
+        "incarnation of 32 bits",
+        "00 0a 00 00 02 fb 0a 1f fc 01 00 00 00 01",
+        false,
+    ),
+    ("reserved marker", "00 0a 00 00 02 fb 0a 1f ff 01", false),
+    ("state 3", "00 0a 00 00 02 fb 0a 1f 01 03", false),
+    ("family 2", "02 0a 00 00 02 fb 0a 1f 01 01", false),
+    ("nothing", "", false),
+];
 
 /// Bincode 1's configuration, with fixed-width integers and variant tags.
 mod fixed_width {
-    use foca_codec::bincode::config;
-
     use super::*;
+    use crate::support::peers::{
+        header_bytes, headers, hex, member_bytes, members, read_header, read_member,
+    };
 
     peer!(
         foca_019,
@@ -165,53 +88,19 @@ mod fixed_width {
         let member = &members()[1];
         let bytes = hex("00 00 00 00 0a 00 00 02 1f 0a 00 01 00 00 00 01");
         assert_eq!(member_bytes(OURS, member), bytes);
-        assert_eq!(theirs::member_bytes(member), bytes);
+        assert_eq!((theirs::CODEC.member_bytes)(member), bytes);
         assert_eq!(read_member(OURS, &bytes), Some((*member, bytes.len())));
-        assert_eq!(theirs::read_member(&bytes), Some((*member, bytes.len())));
+        assert_eq!(
+            (theirs::CODEC.read_member)(&bytes),
+            Some((*member, bytes.len()))
+        );
         for header in headers() {
             let bytes = header_bytes(OURS, &header);
-            assert_eq!(bytes, theirs::header_bytes(&header));
-            assert_eq!(read_header(OURS, &bytes), theirs::read_header(&bytes));
+            assert_eq!(bytes, (theirs::CODEC.header_bytes)(&header));
+            assert_eq!(
+                read_header(OURS, &bytes),
+                (theirs::CODEC.read_header)(&bytes)
+            );
         }
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
-
-    #[test]
-    fn headers_round_trip_through_both_crates(
-        header in strategies::header(strategies::socket_addr()),
-    ) {
-        let bytes = header_bytes(OURS, &header);
-        prop_assert_eq!(&bytes, &theirs::header_bytes(&header));
-        let read = Some((header, bytes.len()));
-        prop_assert_eq!(&read_header(OURS, &bytes), &read);
-        prop_assert_eq!(&theirs::read_header(&bytes), &read);
-    }
-
-    #[test]
-    fn members_round_trip_through_both_crates(
-        member in strategies::member(strategies::socket_addr()),
-    ) {
-        let bytes = member_bytes(OURS, &member);
-        prop_assert_eq!(&bytes, &theirs::member_bytes(&member));
-        let read = Some((member, bytes.len()));
-        prop_assert_eq!(&read_member(OURS, &bytes), &read);
-        prop_assert_eq!(&theirs::read_member(&bytes), &read);
-    }
-
-    #[test]
-    fn damaged_bytes_decode_as_in_foca(
-        header in strategies::header(strategies::socket_addr()),
-        member in strategies::member(strategies::socket_addr()),
-        damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
-    ) {
-        let mut bytes = header_bytes(OURS, &header);
-        damage.iter().for_each(|(at, byte)| *at.get_mut(&mut bytes) = *byte);
-        prop_assert_eq!(read_header(OURS, &bytes), theirs::read_header(&bytes));
-        let mut bytes = member_bytes(OURS, &member);
-        damage.iter().for_each(|(at, byte)| *at.get_mut(&mut bytes) = *byte);
-        prop_assert_eq!(read_member(OURS, &bytes), theirs::read_member(&bytes));
     }
 }

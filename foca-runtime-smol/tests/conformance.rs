@@ -1,5 +1,6 @@
 //! The conformance suite on smol and on async-std.
 
+#[path = "../../foca-runtime-tokio/tests/tcp/mod.rs"]
 mod tcp;
 mod transport;
 
@@ -9,7 +10,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime::testing::Shell;
-use foca_runtime_smol::{SmolIo, bind};
+use foca_runtime_smol::{SmolIo, SmolSockets as Sockets, bind, bind_transports, join};
 
 struct Smol;
 
@@ -61,6 +62,11 @@ impl Shell for AsyncStd {
     fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         async_std::task::block_on(future)
     }
+}
+
+/// Returns the executor of the TCP tests.
+const fn executor() -> Smol {
+    Smol
 }
 
 mod smol_executor {

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_runtime::testing::Shell;
-use foca_runtime_tokio::{TokioIo, bind};
+use foca_runtime_tokio::{TokioIo, TokioSockets as Sockets, bind, bind_transports, join};
 use tokio::runtime::{Builder, Runtime};
 
 struct Tokio(Runtime);
@@ -42,6 +42,11 @@ impl Shell for Tokio {
     fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         self.0.block_on(future)
     }
+}
+
+/// Returns the executor of the TCP tests.
+fn executor() -> Tokio {
+    Tokio::on(Builder::new_current_thread())
 }
 
 mod current_thread {

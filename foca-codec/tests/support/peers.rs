@@ -8,6 +8,29 @@ use super::strategies::borrowed;
 
 pub(crate) type Ours = dyn Codec<SocketAddr>;
 
+/// The codec of a published crate. Its functions match those of ours in this file.
+pub(crate) struct Theirs {
+    pub(crate) header_bytes: fn(&Header<SocketAddr>) -> Vec<u8>,
+    pub(crate) member_bytes: fn(&Member<SocketAddr>) -> Vec<u8>,
+    pub(crate) read_header: Read<Header<SocketAddr>>,
+    pub(crate) read_member: Read<Member<SocketAddr>>,
+}
+
+type Read<T> = fn(&[u8]) -> Option<(T, usize)>;
+
+/// One of our codecs, with its reference implementation and its test vectors.
+pub(crate) struct Format {
+    pub(crate) name: &'static str,
+    pub(crate) ours: &'static Ours,
+    pub(crate) theirs: Theirs,
+    /// The bytes of [`headers`].
+    pub(crate) headers: [&'static str; 11],
+    /// The bytes of [`members`].
+    pub(crate) members: [&'static str; 3],
+    /// A description, bytes, and whether they decode as the second of [`members`] or not at all.
+    pub(crate) unusual_members: &'static [(&'static str, &'static str, bool)],
+}
+
 /// Parses whitespace-separated hexadecimal bytes.
 pub(crate) fn hex(digits: &str) -> Vec<u8> {
     digits
@@ -118,6 +141,14 @@ macro_rules! peer {
 
             use foca_core::{Header, Member, Message, State};
             use $peer::Codec as _;
+
+            pub(super) const CODEC: $crate::support::peers::Theirs =
+                $crate::support::peers::Theirs {
+                    header_bytes,
+                    member_bytes,
+                    read_header,
+                    read_member,
+                };
 
             /// Converts a header to the reference crate's type.
             fn header(header: &Header<SocketAddr>) -> $peer::Header<SocketAddr> {

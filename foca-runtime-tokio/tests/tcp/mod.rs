@@ -1,4 +1,4 @@
-//! The conformance suite and `join` over TCP.
+//! The conformance suite and `join` over TCP. `foca-runtime-smol` runs this file too.
 
 use std::future::Future;
 use std::io::{self, Write as _};
@@ -6,25 +6,20 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use foca_runtime::testing::{Shell, within};
-use foca_runtime_tokio::{Addresses, TokioSockets, Transports, bind_transports, join};
-use tokio::runtime::Builder;
+use foca_runtime::{Addresses, Transports};
 
-use crate::Tokio;
+use crate::{Sockets, bind_transports, executor, join};
 
-struct OverTcp(Tokio);
+struct OverTcp<S>(S);
 
-fn shell() -> OverTcp {
-    OverTcp(Tokio::on(Builder::new_current_thread()))
-}
+impl<S: Shell> Shell for OverTcp<S> {
+    type Io = Sockets;
 
-impl Shell for OverTcp {
-    type Io = TokioSockets;
-
-    fn bind(&self, addr: SocketAddr) -> io::Result<TokioSockets> {
+    fn bind(&self, addr: SocketAddr) -> io::Result<Sockets> {
         bind_transports(addr, Transports::Tcp)
     }
 
-    fn local_addr(&self, io: &TokioSockets) -> io::Result<SocketAddr> {
+    fn local_addr(&self, io: &Sockets) -> io::Result<SocketAddr> {
         Ok(io.local_addr())
     }
 
@@ -46,11 +41,11 @@ impl Shell for OverTcp {
     }
 }
 
-foca_runtime::conformance!(shell());
+foca_runtime::conformance!(OverTcp(executor()));
 
 #[test]
 fn nodes_that_send_on_different_transports_join() -> io::Result<()> {
-    let shell = shell();
+    let shell = executor();
     shell.block_on(async {
         let addresses = Addresses::new().bind("127.0.0.1:0")?;
         let first = addresses.clone().transports(Transports::TcpUdp);
