@@ -6,7 +6,6 @@ mod socket;
 mod spawn;
 mod tcp_network;
 mod time;
-mod transport;
 
 #[doc(inline)]
 pub use foca_runtime::*;
@@ -15,7 +14,6 @@ pub use socket::SmolIo;
 /// The same function as [`spawn`].
 #[doc(no_inline)]
 pub use spawn::spawn as spawn_thread;
-pub use spawn::{bind, spawn};
+pub use spawn::{bind, spawn, spawn_transport};
 pub use tcp_network::{SmolNetwork, SmolSockets, SmolStream, bind_transports, register};
 pub use time::SmolTime;
-pub use transport::spawn_transport;

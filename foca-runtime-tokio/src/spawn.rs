@@ -3,13 +3,13 @@
 use std::io;
 use std::net::SocketAddr;
 
-use foca_runtime::io::{Io, bind_udp, enable_icmp_errors};
+use foca_runtime::io::{Io, Transport, TransportIo, bind_udp, enable_icmp_errors};
 use foca_runtime::protocol::{Broadcasts, Codec};
-use foca_runtime::{Handle, NodeConfig, Peer, start};
+use foca_runtime::{Addressable, Endpoint, Handle, NodeConfig, Peer, start};
 use tokio::task::JoinHandle;
 
 use crate::TokioIo;
-use crate::time::current_runtime;
+use crate::time::{TokioTime, current_runtime};
 
 /// Binds a UDP socket. With port 0 the OS assigns a port; see [`TokioIo::local_addr`].
 ///
@@ -53,4 +53,29 @@ where
     let runtime = current_runtime()?;
     let (handle, driver) = start(config, io)?;
     Ok((handle, runtime.spawn(driver)))
+}
+
+/// Spawns a node on a custom [`Transport`]. Otherwise the same as [`spawn`].
+///
+/// # Errors
+///
+/// Fails if the configuration is invalid, or if called outside a tokio runtime.
+///
+/// # Panics
+///
+/// Panics if the runtime was built without time enabled.
+#[expect(clippy::type_complexity, reason = "callers destructure the pair")]
+pub fn spawn_transport<T, I, C, B>(
+    transport: T,
+    config: NodeConfig<I, C, B>,
+) -> io::Result<(Handle<I, C, B>, JoinHandle<io::Result<()>>)>
+where
+    T: Transport<Addr = Endpoint<I>> + Send + Unpin + 'static,
+    I: Addressable<Addr: Send> + Send + 'static,
+    C: Codec<I> + Send + 'static,
+    B: Broadcasts<I, Key: Send> + Send + 'static,
+{
+    let io = TransportIo::new(transport, TokioTime::new()?);
+    let (handle, driver) = start(config, io)?;
+    Ok((handle, tokio::spawn(driver)))
 }

@@ -3,6 +3,10 @@
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 
+/// Maximum attempts per socket operation. Each pending ICMP error makes one attempt fail, and more
+/// errors can arrive at any time.
+const ATTEMPTS_MAX: usize = if cfg!(target_os = "linux") { 4 } else { 1 };
+
 /// Enables ICMP error reporting (`IP_RECVERR`), for [`recv_icmp_error`]. Does nothing except on
 /// Linux.
 ///
@@ -19,8 +23,14 @@ pub fn enable_icmp_errors(socket: &UdpSocket) {
 /// # Errors
 ///
 /// Returns the error of the last attempt.
-pub fn retry_on_icmp_error<T>(operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    system::retry(operation)
+pub fn retry_on_icmp_error<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    for _ in 1..ATTEMPTS_MAX {
+        match operation() {
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => {}
+            outcome => return outcome,
+        }
+    }
+    operation()
 }
 
 /// Reads the next ICMP port unreachable error without blocking. Writes the start of the datagram
@@ -32,7 +42,7 @@ pub fn recv_icmp_error(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, 
 
 #[cfg(target_os = "linux")]
 mod system {
-    use super::{SocketAddr, UdpSocket, io};
+    use super::{SocketAddr, UdpSocket};
     use std::io::IoSliceMut;
     use std::os::fd::AsRawFd as _;
 
@@ -42,27 +52,12 @@ mod system {
     use nix::sys::socket::sockopt::{Ipv4RecvErr, Ipv6RecvErr};
     use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt};
 
-    /// Maximum attempts per socket operation. Each pending ICMP error makes one attempt fail, and
-    /// more errors can arrive at any time.
-    const ATTEMPTS_MAX: usize = 4;
-
     pub(super) fn enable(socket: &UdpSocket) {
         // Failure only means that no errors are reported. An IPv6 socket can also send to IPv4.
         let _ = setsockopt(socket, Ipv4RecvErr, &true);
         if socket.local_addr().is_ok_and(|addr| addr.is_ipv6()) {
             let _ = setsockopt(socket, Ipv6RecvErr, &true);
         }
-    }
-
-    pub(super) fn retry<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        let mut outcome = operation();
-        for _ in 1..ATTEMPTS_MAX {
-            match &outcome {
-                Err(error) if error.kind() != io::ErrorKind::WouldBlock => outcome = operation(),
-                Ok(_) | Err(_) => break,
-            }
-        }
-        outcome
     }
 
     pub(super) fn take(socket: &UdpSocket, quoted: &mut [u8]) -> Option<(usize, SocketAddr)> {
@@ -106,13 +101,9 @@ mod system {
 
 #[cfg(not(target_os = "linux"))]
 mod system {
-    use super::{SocketAddr, UdpSocket, io};
+    use super::{SocketAddr, UdpSocket};
 
     pub(super) const fn enable(_: &UdpSocket) {}
-
-    pub(super) fn retry<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        operation()
-    }
 
     pub(super) const fn take(_: &UdpSocket, _: &mut [u8]) -> Option<(usize, SocketAddr)> {
         None

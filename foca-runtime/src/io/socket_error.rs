@@ -5,47 +5,57 @@ use std::io::{self, ErrorKind};
 
 use foca_core::{Listed, Reading};
 
-/// A category of socket error, as counted in the driver's statistics.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-#[non_exhaustive]
-pub enum SocketError {
+/// Generates [`SocketError`] and its names from one table.
+macro_rules! socket_errors {
+    ($($(#[$doc:meta])* $kind:ident $label:literal $text:literal,)*) => {
+        /// A category of socket error, as counted in the driver's statistics.
+        #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+        #[non_exhaustive]
+        pub enum SocketError { $($(#[$doc])* $kind,)* }
+
+        impl SocketError {
+            /// All kinds, in the order of the counters.
+            pub const ALL: [Self; 10] = [$(Self::$kind,)*];
+
+            /// Returns the metric label, such as `timed_out`.
+            #[must_use]
+            pub const fn label(self) -> &'static str {
+                match self { $(Self::$kind => $label,)* }
+            }
+
+            /// Returns a short description, such as `timed out`.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self { $(Self::$kind => $text,)* }
+            }
+        }
+    };
+}
+
+socket_errors! {
     /// Forbidden by a firewall or by the system's policy.
-    Denied,
+    Denied "denied" "denied",
     /// Interrupted by a signal.
-    Interrupted,
+    Interrupted "interrupted" "interrupted",
     /// The system has no buffer space or file descriptor left.
-    NoBuffers,
+    NoBuffers "no_buffers" "no buffer space",
     /// Any other error.
-    Other,
+    Other "other" "other",
     /// ICMP port unreachable: no process listens at the destination.
-    Refused,
+    Refused "refused" "refused",
     /// Connection reset, which is how Windows reports ICMP port unreachable.
-    Reset,
+    Reset "reset" "reset",
     /// The operation timed out.
-    TimedOut,
+    TimedOut "timed_out" "timed out",
     /// The datagram is longer than the path or the buffer allows.
-    TooLong,
+    TooLong "too_long" "too long",
     /// There is no route to the host or network, or the network is down.
-    Unreachable,
+    Unreachable "unreachable" "unreachable",
     /// The socket is not ready.
-    WouldBlock,
+    WouldBlock "would_block" "would block",
 }
 
 impl SocketError {
-    /// All kinds, in the order of the counters.
-    pub const ALL: [Self; 10] = [
-        Self::Denied,
-        Self::Interrupted,
-        Self::NoBuffers,
-        Self::Other,
-        Self::Refused,
-        Self::Reset,
-        Self::TimedOut,
-        Self::TooLong,
-        Self::Unreachable,
-        Self::WouldBlock,
-    ];
-
     /// Classifies an I/O error.
     #[must_use]
     pub fn of(error: &io::Error) -> Self {
@@ -82,40 +92,6 @@ impl SocketError {
             self,
             Self::Interrupted | Self::NoBuffers | Self::TooLong | Self::WouldBlock
         )
-    }
-
-    /// Returns the metric label, such as `timed_out`.
-    #[must_use]
-    pub const fn label(self) -> &'static str {
-        match self {
-            Self::Denied => "denied",
-            Self::Interrupted => "interrupted",
-            Self::NoBuffers => "no_buffers",
-            Self::Other => "other",
-            Self::Refused => "refused",
-            Self::Reset => "reset",
-            Self::TimedOut => "timed_out",
-            Self::TooLong => "too_long",
-            Self::Unreachable => "unreachable",
-            Self::WouldBlock => "would_block",
-        }
-    }
-
-    /// Returns a short description, such as `timed out`.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Denied => "denied",
-            Self::Interrupted => "interrupted",
-            Self::NoBuffers => "no buffer space",
-            Self::Other => "other",
-            Self::Refused => "refused",
-            Self::Reset => "reset",
-            Self::TimedOut => "timed out",
-            Self::TooLong => "too long",
-            Self::Unreachable => "unreachable",
-            Self::WouldBlock => "would block",
-        }
     }
 }
 

@@ -124,11 +124,7 @@ impl<S: Stream> Outbound<S> {
         }
     }
 
-    pub(super) fn has_peer(&self, addr: SocketAddr) -> bool {
-        self.position(addr).is_some()
-    }
-
-    fn position(&self, addr: SocketAddr) -> Option<usize> {
+    pub(super) fn position(&self, addr: SocketAddr) -> Option<usize> {
         self.peers.iter().position(|peer| peer.addr == addr)
     }
 

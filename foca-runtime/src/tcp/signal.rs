@@ -1,8 +1,10 @@
 //! A waker per socket, so that a wake-up costs system calls only for the sockets that caused it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Wake, Waker};
+
+use crate::notify::lock;
 
 /// The task that polls the transport.
 #[derive(Clone, Default)]
@@ -12,14 +14,14 @@ impl Task {
     /// Stores the waker of the polling task. Call this before checking any [`Signal`], or a wake-up
     /// can be lost.
     pub(super) fn register(&self, cx: &Context<'_>) {
-        match &mut *self.lock() {
+        match &mut *lock(&self.0) {
             Some(waker) => waker.clone_from(cx.waker()),
             empty => *empty = Some(cx.waker().clone()),
         }
     }
 
     pub(super) fn wake(&self) {
-        let waker = self.lock().clone();
+        let waker = lock(&self.0).clone();
         if let Some(waker) = waker {
             waker.wake();
         }
@@ -35,10 +37,6 @@ impl Task {
             waker: Waker::from(Arc::clone(&flag)),
             flag,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Waker>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

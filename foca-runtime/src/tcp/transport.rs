@@ -76,7 +76,7 @@ impl<N: Network> Transport for Tcp<N> {
     ) -> Poll<io::Result<()>> {
         self.task.register(cx);
         let mut frame = Frame::new(datagram)?;
-        if !self.outbound.has_peer(to) {
+        if self.outbound.position(to).is_none() {
             match self.inbound.respond(frame, to) {
                 Some(unsent) => frame = unsent,
                 None => return Poll::Ready(Ok(())),

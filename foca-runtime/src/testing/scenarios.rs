@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
-use foca_core::{Accepted, Codec, Event, Identity as _, Status};
+use foca_core::{Accepted, Event, Identity as _, Status};
 
+use crate::Addressable as _;
 use crate::io::adapter::Io as _;
 use crate::testing::executor::{Running, run, run_node, run_with, with_timeout, within};
 use crate::testing::shell::{Shell, bind_any};
 use crate::testing::testbed::Testbed;
-use crate::{Addressable, PostcardCodec};
 
 /// How long the slow resolver blocks unless it is released.
 const SLOW_LOOKUP: Duration = Duration::from_secs(10);
@@ -37,12 +37,8 @@ pub fn members_meet_and_part(testbed: &impl Testbed) {
         assert_eq!(third.handle.status(), Status::Left);
 
         third.handle.stop();
-        while with_timeout(testbed, third.handle.next_event(), "the end of events")
-            .await
-            .is_some()
-        {}
+        wait_for_end(testbed, &third).await;
         within(testbed, "the driver completes", || third.has_completed()).await;
-        assert!(third.handle.has_ended());
         assert_eq!(first.handle.members_count(), 1);
     });
 }
@@ -56,11 +52,7 @@ pub fn crashes_are_detected(testbed: &impl Testbed) {
         for member in [&first, &second] {
             wait_for(testbed, member, &down, "notice the crash").await;
         }
-        while with_timeout(testbed, third.handle.next_event(), "the end of events")
-            .await
-            .is_some()
-        {}
-        assert!(third.handle.has_ended());
+        wait_for_end(testbed, &third).await;
     });
 }
 
@@ -70,10 +62,7 @@ pub fn broadcasts_arrive(testbed: &impl Testbed) {
         let [first, second, third] = three(testbed, "broadcast").await;
         assert_eq!(second.handle.broadcast(b"hello"), Ok(Accepted::Spread));
         for member in [&first, &third] {
-            within(testbed, "the broadcast arrives", || {
-                member.handle.with_broadcasts(|heard| heard.has(b"hello"))
-            })
-            .await;
+            wait_for_broadcast(testbed, member, b"hello").await;
         }
     });
 }
@@ -127,17 +116,9 @@ pub fn commands_come_from_plain_threads(testbed: &impl Testbed) {
                 .expect("an item to spread");
             handle.members_count()
         });
-        within(testbed, "the members meet", || {
-            count(&first) == 1 && count(&second) == 1
-        })
-        .await;
+        wait_until_met(testbed, [&first, &second]).await;
         assert!(commands.join().expect("a thread that ends") <= 1);
-        within(testbed, "the broadcast arrives", || {
-            first
-                .handle
-                .with_broadcasts(|heard| heard.has(b"from a thread"))
-        })
-        .await;
+        wait_for_broadcast(testbed, &first, b"from a thread").await;
         let handle = second.handle.clone();
         std::thread::spawn(move || handle.leave())
             .join()
@@ -182,19 +163,13 @@ pub fn late_names(shell: &impl Shell) {
         })
         .await;
         assert_eq!(second.handle.broadcast(b"busy"), Ok(Accepted::Spread));
-        within(shell, "the broadcast arrives", || {
-            third.handle.with_broadcasts(|heard| heard.has(b"busy"))
-        })
-        .await;
+        wait_for_broadcast(shell, &third, b"busy").await;
         assert!(
             !slow_is_over.load(Ordering::Relaxed),
             "the member waited for a name"
         );
         go_on.send(()).expect("the resolver stays");
-        within(shell, "all members meet", || {
-            [&first, &second, &third].map(count) == [2, 2, 2]
-        })
-        .await;
+        wait_until_met(shell, [&first, &second, &third]).await;
     });
 }
 
@@ -229,7 +204,7 @@ pub fn garbage_is_counted_and_harmless(testbed: &impl Testbed) {
             }
         }
         for member in [&first, &second, &third] {
-            assert_eq!(count(member), 2);
+            assert_eq!(member.handle.members_count(), 2);
             while let Some(event) = member.handle.try_event() {
                 assert!(!matches!(event, Event::MemberDown(_)), "{event:?}");
             }
@@ -252,12 +227,7 @@ pub fn closed_ports_are_survived(testbed: &impl Testbed) {
         }
         assert!(!first.handle.has_ended());
         assert_eq!(first.handle.broadcast(b"still here"), Ok(Accepted::Spread));
-        within(testbed, "the broadcast arrives", || {
-            second
-                .handle
-                .with_broadcasts(|heard| heard.has(b"still here"))
-        })
-        .await;
+        wait_for_broadcast(testbed, &second, b"still here").await;
     });
 }
 
@@ -267,31 +237,37 @@ async fn three<T: Testbed>(testbed: &T, cluster: &str) -> [Running<T::Id>; 3] {
     let second = run_node(testbed, cluster, &[first.addr()]);
     let third = run_node(testbed, cluster, &[first.addr()]);
     let members = [first, second, third];
-    within(testbed, "all members meet", || {
-        members.iter().all(|member| count(member) == 2)
-    })
-    .await;
+    wait_until_met(testbed, members.each_ref()).await;
     for member in &members {
-        let ids: Vec<_> = member
-            .handle
-            .members()
-            .into_iter()
-            .map(|other| other.id)
-            .collect();
-        let others = members.iter().map(|other| other.handle.identity());
-        for other in others.filter(|other| *other != member.handle.identity()) {
-            assert!(ids.contains(&other), "{other:?} is missing in {ids:?}");
-        }
         while member.handle.try_event().is_some() {}
     }
     members
 }
 
-fn count<I: Addressable>(member: &Running<I>) -> usize
-where
-    PostcardCodec: Codec<I>,
-{
-    member.handle.members_count()
+/// Waits until each of the nodes lists exactly the others.
+async fn wait_until_met<T: Testbed, const N: usize>(testbed: &T, members: [&Running<T::Id>; N]) {
+    let lists_all = |member: &&Running<T::Id>| {
+        let mut ids = vec![member.handle.identity()];
+        ids.extend(member.handle.members().into_iter().map(|peer| peer.id));
+        let is_listed = |other: &&Running<T::Id>| ids.contains(&other.handle.identity());
+        member.handle.members_count() == N - 1 && members.iter().all(is_listed)
+    };
+    within(testbed, "all members meet", || {
+        members.iter().all(lists_all)
+    })
+    .await;
+}
+
+async fn wait_for_broadcast<T: Testbed>(testbed: &T, member: &Running<T::Id>, item: &[u8]) {
+    let has_arrived = || member.handle.with_broadcasts(|heard| heard.has(item));
+    within(testbed, "the broadcast arrives", has_arrived).await;
+}
+
+/// Consumes events until their stream ends.
+async fn wait_for_end<T: Testbed>(testbed: &T, member: &Running<T::Id>) {
+    let next = || with_timeout(testbed, member.handle.next_event(), "the end of events");
+    while next().await.is_some() {}
+    assert!(member.handle.has_ended());
 }
 
 /// Consumes events until the expected one arrives.
