@@ -28,7 +28,6 @@ pub(crate) struct Addresses {
 impl Addresses {
     pub(crate) fn parse(options: &RunOptions) -> Result<Self, Failure> {
         let mut inner = foca_runtime_tokio::Addresses::new()
-            .resolver(srv::resolve)
             .bind(&options.bind_addr)
             .map_err(|error| invalid("BIND_ADDR", error))?;
         if let Some(text) = &options.identity {
@@ -50,9 +49,10 @@ impl Addresses {
             .seed_names(&srv_seeds)
             .seeds(seeds.iter().map(Seed::to_string))
             .map_err(unusable)?;
+        let local = inner.bind_addr().map_err(unusable)?;
         Ok(Self {
-            local: inner.bind_addr().map_err(unusable)?,
-            inner,
+            inner: inner.resolver(move |seed| srv::resolve(seed, local)),
+            local,
             seeds,
             srv_seeds,
         })
@@ -121,10 +121,11 @@ impl Addresses {
         &self,
         config: NodeConfig<NodeId, PostcardCodec>,
     ) -> NodeConfig<NodeId, PostcardCodec> {
+        let local = self.local;
         config
             .join_through(self.seeds.iter().cloned())
             .seed_names(&self.srv_seeds)
-            .resolver(srv::resolve)
+            .resolver(move |seed| srv::resolve(seed, local))
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
 use std::time::{Duration, Instant};
 
-use simple_dns::rdata::RData;
+use simple_dns::rdata::{OPT, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
 
 const RESOLV_CONF: &str = "/etc/resolv.conf";
@@ -15,7 +15,10 @@ const DNS_PORT: u16 = 53;
 const TIMEOUT_SECS_MAX: u32 = 30;
 const ATTEMPTS_MAX: u32 = 5;
 
-/// Size of the receive buffer. Without EDNS, a conforming server sends at most 512 bytes.
+/// The response size that EDNS queries allow, which avoids fragmentation on most paths.
+const EDNS_BYTES: u16 = 1_232;
+
+/// Size of the receive buffer, which leaves room for servers that exceed the allowed size.
 const DATAGRAM_BYTES_MAX: usize = 4_096;
 
 /// An SRV record.
@@ -24,6 +27,8 @@ pub(super) struct Record {
     pub(super) port: u16,
     /// A fully qualified host name, with its trailing dot.
     pub(super) target: String,
+    /// The target's addresses from the additional section, which may lack some or all.
+    pub(super) ips: Vec<IpAddr>,
 }
 
 /// A DNS client that uses the system's name servers, search domains and resolver options.
@@ -44,12 +49,14 @@ impl Client {
     /// lookup that finds any.
     pub(super) fn lookup(&self, name: &str) -> io::Result<Vec<Record>> {
         let mut failure = io::Error::new(ErrorKind::NotFound, "no SRV records");
-        for name in self.search_list(name) {
-            match self.query(&name) {
+        for candidate in self.search_list(name) {
+            // Like the system resolver, try no further search domain after a timeout.
+            if failure.kind() == ErrorKind::TimedOut && candidate != name {
+                continue;
+            }
+            match self.query(&candidate) {
                 Ok(records) if records.is_empty() => {}
                 Ok(records) => return Ok(records),
-                // Another name would only wait for the same servers again.
-                Err(error) if error.kind() == ErrorKind::TimedOut => return Err(error),
                 Err(error) => failure = error,
             }
         }
@@ -78,10 +85,14 @@ impl Client {
     /// confirms that there are none.
     fn query(&self, name: &str) -> io::Result<Vec<Record>> {
         let timeout = Duration::from_secs(self.0.timeout.clamp(1, TIMEOUT_SECS_MAX).into());
-        let mut failure = io::Error::other(format!("{RESOLV_CONF} lists no name server"));
-        for _ in 0..self.0.attempts.clamp(1, ATTEMPTS_MAX) {
-            for server in &self.0.nameservers {
-                match Query::new(name)?.send(&server.to_string(), timeout) {
+        let mut failure = io::Error::from(ErrorKind::NotFound);
+        // Some servers reject EDNS and some firewalls drop it. Unless the configuration asks for
+        // it, it is used only in the first attempt, and a second one always follows.
+        let attempts_min = if self.0.edns0 { 1 } else { 2 };
+        for attempt in 0..self.0.attempts.clamp(attempts_min, ATTEMPTS_MAX) {
+            for server in self.0.get_nameservers_or_local() {
+                let query = Query::new(name, attempt == 0 || self.0.edns0)?;
+                match query.send(&server.to_string(), self.0.use_vc, timeout) {
                     Ok(records) => return Ok(records),
                     Err(error) => {
                         let problem = format!("name server {server}: {error}");
@@ -102,7 +113,7 @@ struct Query<'a> {
 }
 
 impl<'a> Query<'a> {
-    fn new(name: &'a str) -> io::Result<Self> {
+    fn new(name: &'a str, has_edns: bool) -> io::Result<Self> {
         let mut id = [0; 2];
         getrandom::fill(&mut id)?;
         let id = u16::from_be_bytes(id);
@@ -111,20 +122,32 @@ impl<'a> Query<'a> {
         let mut packet = Packet::new_query(id);
         packet.set_flags(PacketFlag::RECURSION_DESIRED);
         packet.questions.push(question);
+        *packet.opt_mut() = has_edns.then_some(OPT {
+            opt_codes: Vec::new(),
+            udp_packet_size: EDNS_BYTES,
+            version: 0,
+        });
         let bytes = packet.build_bytes_vec().map_err(io::Error::other)?;
         Ok(Self { id, name, bytes })
     }
 
-    /// Sends the query over UDP, and again over TCP if the response is truncated.
-    fn send(&self, server: &str, timeout: Duration) -> io::Result<Vec<Record>> {
+    /// Sends the query over UDP, and again over TCP if the response is truncated. If TCP fails, the
+    /// records of the truncated response are used, because any seed will do.
+    fn send(&self, server: &str, is_tcp_only: bool, timeout: Duration) -> io::Result<Vec<Record>> {
         // Unlike `parse`, this understands the interface name in `fe80::1%eth0`.
         let server = (server, DNS_PORT).to_socket_addrs()?.next();
         let server = server.ok_or(ErrorKind::AddrNotAvailable)?;
-        let mut response = self.over_udp(server, Instant::now() + timeout)?;
-        if has_flag(&response, PacketFlag::TRUNCATION) {
-            response = self.over_tcp(server, Instant::now() + timeout)?;
+        let over_tcp = || self.records(&self.over_tcp(server, Instant::now() + timeout)?);
+        if is_tcp_only {
+            return over_tcp();
         }
-        self.records(&response)
+        let response = self.over_udp(server, Instant::now() + timeout)?;
+        let records = self.records(&response);
+        if !has_flag(&response, PacketFlag::TRUNCATION) {
+            return records;
+        }
+        let partial = records.ok().filter(|records| !records.is_empty());
+        over_tcp().or_else(|error| partial.ok_or(error))
     }
 
     fn over_udp(&self, server: SocketAddr, deadline: Instant) -> io::Result<Vec<u8>> {
@@ -178,6 +201,11 @@ impl<'a> Query<'a> {
         if code != RCODE::NoError && code != RCODE::NameError {
             return Err(io::Error::other(format!("{code:?} for {}", self.name)));
         }
+        let is_final = packet.has_flags(PacketFlag::AUTHORITATIVE_ANSWER)
+            || packet.has_flags(PacketFlag::RECURSION_AVAILABLE);
+        if code == RCODE::NoError && packet.answers.is_empty() && !is_final {
+            return Err(io::Error::other("it does not offer recursion"));
+        }
         // The owner of a record is not compared, because it differs after a CNAME.
         let records = packet.answers.iter().filter_map(|answer| {
             let RData::SRV(srv) = &answer.rdata else {
@@ -187,10 +215,25 @@ impl<'a> Query<'a> {
                 priority: srv.priority,
                 port: srv.port,
                 target: format!("{}.", srv.target),
+                ips: additional_ips(&packet, &srv.target),
             })
         });
         Ok(records.collect())
     }
+}
+
+/// Returns the addresses of `host` in the additional section of `packet`.
+fn additional_ips(packet: &Packet<'_>, host: &Name<'_>) -> Vec<IpAddr> {
+    let mut ips = Vec::new();
+    let records = packet.additional_records.iter();
+    for record in records.filter(|record| record.name == *host) {
+        if let RData::A(data) = &record.rdata {
+            ips.push(Ipv4Addr::from(data.address).into());
+        } else if let RData::AAAA(data) = &record.rdata {
+            ips.push(Ipv6Addr::from(data.address).into());
+        }
+    }
+    ips
 }
 
 fn has_flag(message: &[u8], flag: PacketFlag) -> bool {

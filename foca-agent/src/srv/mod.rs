@@ -4,11 +4,12 @@ mod client;
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::sync::{Mutex, PoisonError};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::thread;
 use std::time::{Duration, Instant};
 
-use foca_runtime_tokio::limits::ADDRS_PER_NAME_MAX;
+use foca_runtime_tokio::limits::{ADDRS_PER_NAME_MAX, LOOKUPS_MAX};
 use tracing::warn;
 
 use crate::Failure;
@@ -21,6 +22,10 @@ pub(crate) const PREFIX: &str = "dnssrv+";
 /// Time limit for resolving the target hosts of one SRV name. Targets not resolved by then are
 /// skipped until the next lookup of that name.
 const TARGETS_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// How long to wait for each further target once one has resolved, so that a target whose lookup
+/// hangs does not delay the others.
+const SLOW_TARGET_WAIT: Duration = Duration::from_secs(1);
 
 /// Fails if an SRV seed is malformed or the system's resolver configuration is unreadable, because
 /// the seed could then never be resolved.
@@ -50,13 +55,18 @@ fn is_valid_name(name: &str) -> bool {
     name.len() <= 253 && name.split('.').all(is_label)
 }
 
-/// Resolves a seed, which is an SRV name or `HOST:PORT`, to its addresses. Blocks the calling
-/// thread.
-pub(crate) fn resolve(seed: &str) -> io::Result<Vec<SocketAddr>> {
-    match seed.strip_prefix(PREFIX) {
-        Some(name) => resolve_targets(seed, Client::from_system()?.lookup(name)?),
-        None => Ok(seed.to_socket_addrs()?.collect()),
+/// Resolves a seed, which is an SRV name or `HOST:PORT`, to its addresses for a socket bound to
+/// `local`. Blocks the calling thread.
+pub(crate) fn resolve(seed: &str, local: SocketAddr) -> io::Result<Vec<SocketAddr>> {
+    let Some(name) = seed.strip_prefix(PREFIX) else {
+        return Ok(seed.to_socket_addrs()?.collect());
+    };
+    let mut records = Client::from_system()?.lookup(name)?;
+    for record in &mut records {
+        // An address of the other family must not prevent a lookup of the target.
+        record.ips.retain(|ip| ip.is_ipv4() == local.is_ipv4());
     }
+    resolve_targets(seed, records)
 }
 
 /// Returns the addresses of all SRV targets that resolve. The agent contacts all of them, so SRV
@@ -64,24 +74,62 @@ pub(crate) fn resolve(seed: &str) -> io::Result<Vec<SocketAddr>> {
 fn resolve_targets(seed: &str, mut records: Vec<Record>) -> io::Result<Vec<SocketAddr>> {
     records.retain(|record| record.target != "." && record.port != 0);
     records.sort_by_key(|record| record.priority);
-    let start = Instant::now();
-    let mut addrs = Vec::new();
+    let total = records.len();
+    records.truncate(ADDRS_PER_NAME_MAX);
     let mut problem = "its SRV records say that the service is not available".to_owned();
-    for (index, Record { target, port, .. }) in records.iter().enumerate() {
-        if index == ADDRS_PER_NAME_MAX || start.elapsed() > TARGETS_TIME_MAX {
-            SRV_TARGETS_SKIPPED.add((records.len() - index) as u64);
-            warn_skipped(seed, index, records.len());
-            break;
-        }
-        match (target.as_str(), *port).to_socket_addrs() {
-            Ok(found) => addrs.extend(found),
+    let mut skipped = total - records.len();
+    let mut pending: BTreeSet<usize> = (0..records.len()).collect();
+    pending.retain(|index| records[*index].ips.is_empty());
+    let results = look_up(&records, &pending)?;
+    let deadline = Instant::now() + TARGETS_TIME_MAX;
+    let mut wait = TARGETS_TIME_MAX;
+    while let Ok((index, found)) = results.recv_timeout(wait.min(deadline - Instant::now())) {
+        pending.remove(&index);
+        let Record { target, ips, .. } = &mut records[index];
+        match found {
+            Ok(found) => {
+                *ips = found;
+                wait = SLOW_TARGET_WAIT;
+            }
             Err(error) => problem = format!("SRV target {}: {error}", target.escape_debug()),
         }
     }
-    match addrs.is_empty() {
-        true => Err(io::Error::new(ErrorKind::NotFound, problem)),
-        false => Ok(addrs),
+    skipped += pending.len();
+    if skipped > 0 {
+        SRV_TARGETS_SKIPPED.add(skipped as u64);
+        warn_skipped(seed, total - skipped, total);
     }
+    let mut addrs = Vec::new();
+    for Record { ips, port, .. } in records {
+        addrs.extend(ips.into_iter().map(|ip| SocketAddr::new(ip, port)));
+    }
+    match (addrs.is_empty(), pending.is_empty()) {
+        (true, true) => Err(io::Error::new(ErrorKind::NotFound, problem)),
+        (true, false) => Err(ErrorKind::TimedOut.into()),
+        (false, _) => Ok(addrs),
+    }
+}
+
+/// The index of a record, and the addresses of its target.
+type Found = (usize, io::Result<Vec<IpAddr>>);
+
+/// Resolves the targets of the records at `indices`, on up to `LOOKUPS_MAX` threads. These exit
+/// after their current lookup if the receiver is dropped.
+fn look_up(records: &[Record], indices: &BTreeSet<usize>) -> io::Result<mpsc::Receiver<Found>> {
+    let (sender, receiver) = mpsc::channel();
+    for first in 0..indices.len().min(LOOKUPS_MAX) {
+        let share = indices.iter().skip(first).step_by(LOOKUPS_MAX);
+        let targets = Vec::from_iter(share.map(|index| (*index, records[*index].target.clone())));
+        let sender = sender.clone();
+        thread::Builder::new().spawn(move || {
+            targets.into_iter().try_for_each(|(index, target)| {
+                let found = (target, 0).to_socket_addrs();
+                let ips = found.map(|addrs| addrs.map(|addr| addr.ip()).collect());
+                sender.send((index, ips))
+            })
+        })?;
+    }
+    Ok(receiver)
 }
 
 /// Warns that some targets of an SRV seed were skipped. It warns once per seed, because lookups
@@ -92,7 +140,7 @@ fn warn_skipped(seed: &str, used: usize, total: usize) {
     if warned.insert(seed.to_owned()) {
         warn!(
             "{seed}: using {used} of {total} SRV targets, because a lookup is limited to \
-             {ADDRS_PER_NAME_MAX} targets and {TARGETS_TIME_MAX:?}"
+             {ADDRS_PER_NAME_MAX} targets and skips those that resolve slowly"
         );
     }
 }

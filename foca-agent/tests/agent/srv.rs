@@ -1,7 +1,8 @@
 //! SRV seeds, against mock name servers.
 
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, Ipv6Addr, TcpListener, UdpSocket};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::{fs, thread};
 
@@ -49,7 +50,8 @@ fn encode(packet: &Packet<'_>) -> Vec<u8> {
     packet.build_bytes_vec_compressed().expect("a valid packet")
 }
 
-/// Starts a name server that sends the datagrams of `handle_srv` for each SRV query.
+/// Starts a name server that sends the datagrams of `handle_srv` for each SRV query. It ignores
+/// queries for `slow.test`.
 fn serve_udp(ip: &str, handle_srv: impl Fn(&Packet<'_>) -> Vec<Vec<u8>> + Send + 'static) {
     let socket = UdpSocket::bind((ip, 53)).expect("the port is free in this namespace");
     thread::spawn(move || {
@@ -58,6 +60,7 @@ fn serve_udp(ip: &str, handle_srv: impl Fn(&Packet<'_>) -> Vec<Vec<u8>> + Send +
             let query = Packet::parse(&buffer[..len]).expect("a valid query");
             let responses = match query.questions[0].qtype == TYPE::SRV.into() {
                 true => handle_srv(&query),
+                false if query.questions[0].qname.to_string() == "slow.test" => Vec::new(),
                 false => vec![encode(&respond(&query, &[]))],
             };
             for response in responses {
@@ -72,13 +75,14 @@ fn serve_tcp(ip: &str, records: Records) {
     thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let mut len = [0; 2];
-            stream.read_exact(&mut len).expect("a length");
-            let mut query = vec![0; u16::from_be_bytes(len).into()];
-            stream.read_exact(&mut query).expect("a query");
-            let response = encode(&respond(&Packet::parse(&query).expect("valid"), records));
-            let len = u16::try_from(response.len()).expect("a short response");
-            for part in [&len.to_be_bytes()[..], &response[..9], &response[9..]] {
-                stream.write_all(part).expect("a local client");
+            while stream.read_exact(&mut len).is_ok() {
+                let mut query = vec![0; u16::from_be_bytes(len).into()];
+                stream.read_exact(&mut query).expect("a query");
+                let response = encode(&respond(&Packet::parse(&query).expect("valid"), records));
+                let len = u16::try_from(response.len()).expect("a short response");
+                for part in [&len.to_be_bytes()[..], &response[..9], &response[9..]] {
+                    stream.write_all(part).expect("a local client");
+                }
             }
         }
     });
@@ -197,6 +201,106 @@ fn skipped_targets_cause_one_warning() {
     );
 }
 
+/// Asserts that an agent resolves `SERVICE` to 10.1.0.5 with this `resolv.conf`. Detection in
+/// `--check` waits two seconds for the lookup.
+fn assert_resolves(config: &Path, text: &str) {
+    fs::write(config, format!("{text}\noptions timeout:1\n")).expect("a file");
+    let (_, report) = outcome(&format!("0.0.0.0 -a dnssrv+{SERVICE} --check"));
+    assert!(report.contains("advertises 10.1.0.5"), "{text}: {report}");
+}
+
+#[test]
+fn lookup_works_wherever_host_names_do() {
+    if !is_isolated("srv::lookup_works_wherever_host_names_do") {
+        return;
+    }
+    const SEED: Records = &[("seed.test", 8000)];
+    run("ip addr add 10.1.0.5/32 dev lo");
+    let config = replace_etc(&directory("srv-setups"), "resolv.conf", "");
+    let serve = |ip, change: fn(&Packet<'_>, &mut Packet<'_>)| {
+        serve_udp(ip, move |query| {
+            let mut response = respond(query, SEED);
+            change(query, &mut response);
+            vec![encode(&response)]
+        });
+    };
+    serve("127.0.0.1", |_, _| {});
+    assert_resolves(&config, "");
+
+    serve_tcp("127.0.0.2", SEED);
+    assert_resolves(&config, "nameserver 127.0.0.2\noptions use-vc");
+
+    serve("127.0.0.3", |_, response| {
+        response.answers.clear();
+        response.remove_flags(PacketFlag::RECURSION_AVAILABLE);
+    });
+    assert_resolves(&config, "nameserver 127.0.0.3\nnameserver 127.0.0.1");
+
+    serve("127.0.0.4", |query, response| {
+        if query.questions[0].qname.to_string() != SERVICE {
+            response.set_id(!query.id());
+        }
+    });
+    let search = "search corp.test\noptions ndots:5 attempts:1 edns0";
+    assert_resolves(&config, &format!("nameserver 127.0.0.4\n{search}"));
+
+    // The remaining servers have no TCP. This one needs EDNS, and the next rejects it.
+    serve("127.0.0.5", |query, response| {
+        if query.opt().is_none() {
+            response.answers.clear();
+            response.set_flags(PacketFlag::TRUNCATION);
+        }
+    });
+    assert_resolves(&config, "nameserver 127.0.0.5");
+    serve("127.0.0.6", |query, response| {
+        if query.opt().is_some() {
+            *response.rcode_mut() = RCODE::FormatError;
+        }
+    });
+    assert_resolves(&config, "nameserver 127.0.0.6\noptions attempts:1");
+    serve("127.0.0.7", |_, response| {
+        response.set_flags(PacketFlag::TRUNCATION);
+    });
+    assert_resolves(&config, "nameserver 127.0.0.7");
+}
+
+#[test]
+fn slow_targets_do_not_delay_the_lookup() {
+    if !is_isolated("srv::slow_targets_do_not_delay_the_lookup") {
+        return;
+    }
+    run("ip addr add 10.1.0.5/32 dev lo");
+    let directory = directory("srv-slow");
+    let config = "nameserver 127.0.0.1\noptions timeout:30\n";
+    replace_etc(&directory, "resolv.conf", config);
+    let seed = Agent::spawn(agent("10.1.0.5:8000"), directory.join("seed"));
+    let additional = Arc::new(Mutex::new(RData::A(Ipv4Addr::new(10, 1, 0, 5).into())));
+    let records: Arc<Mutex<Records>> = Arc::new(Mutex::new(&[("slow.test", 8000)]));
+    let zone = (Arc::clone(&records), Arc::clone(&additional));
+    serve_udp("127.0.0.1", move |query| {
+        let records = *zone.0.lock().expect("no panic");
+        let mut response = respond(query, records);
+        let name = Name::new_unchecked(records[records.len() - 1].0);
+        let data = zone.1.lock().expect("no panic").clone();
+        let record = ResourceRecord::new(name, CLASS::IN, 0, data);
+        response.additional_records.push(record);
+        vec![encode(&response)]
+    });
+    let join = |port: u16| {
+        let joiner = agent(&format!("10.1.0.5:{port} -a dnssrv+{SERVICE}"));
+        let joiner = Agent::spawn(joiner, directory.join("joiner"));
+        joiner.wait_for_line("joined the cluster");
+        joiner.signal("TERM");
+        seed.wait_for_file(&[seed.addr]);
+    };
+    // Only the additional section has the address.
+    join(8001);
+    // That section has only the other family, and the first target hangs.
+    *records.lock().expect("no panic") = &[("slow.test", 9), ("seed.test", 8000)];
+    *additional.lock().expect("no panic") = RData::AAAA(Ipv6Addr::LOCALHOST.into());
+    join(8002);
+}
+
 #[test]
 fn lookup_errors_name_their_cause() {
     if !is_isolated("srv::lookup_errors_name_their_cause") {
@@ -208,7 +312,6 @@ fn lookup_errors_name_their_cause() {
     serve_udp("127.0.0.2", |query| vec![encode(&respond(query, &[]))]);
     let line = format!("-a dnssrv+{SERVICE}");
     for (text, problem) in [
-        ("", "/etc/resolv.conf lists no name server"),
         (
             "nameserver 127.0.0.1\noptions timeout:1 attempts:1",
             "name server 127.0.0.1: timed out",
