@@ -1,6 +1,5 @@
 //! Entry point: argument parsing, subcommand dispatch and error reporting.
 
-use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::commands::keys::keys;
 use crate::commands::man::man;
 use crate::commands::run::run_with_options;
 use crate::keyring::source::new_secret;
-use crate::logging::{log_as, log_if_asked, log_warnings};
+use crate::logging::{is_journal, log_as, log_if_asked, log_warnings, print_error};
 use crate::{Failure, demo};
 
 /// How long an idle thread stays in tokio's blocking pool. It must be shorter than the interval of
@@ -24,15 +23,24 @@ use crate::{Failure, demo};
 /// thread that has been idle longest.
 const BLOCKING_THREAD_KEEP_ALIVE: Duration = Duration::from_millis(500);
 
+/// The exit code for an invalid command line or config file, as in clap.
+const USAGE_ERROR: u8 = 2;
+
 /// Runs `foca-agent` with the arguments of the current process, and returns its exit code.
 #[must_use]
 pub fn program() -> ExitCode {
-    let arguments = Arguments::parse_with_config(std::env::args_os().collect());
-    match execute(arguments.unwrap_or_else(|error| error.exit()).action) {
+    let arguments = match Arguments::parse_with_config(std::env::args_os().collect()) {
+        Ok(arguments) => arguments,
+        Err(error) if error.use_stderr() && is_journal() => {
+            print_error(error);
+            return ExitCode::from(USAGE_ERROR);
+        }
+        Err(error) => error.exit(),
+    };
+    match execute(arguments.action) {
         Ok(()) | Err(Failure::Unread) => ExitCode::SUCCESS,
         Err(failure) => {
-            // If stderr is closed, the exit code still reports the failure.
-            let _ = writeln!(io::stderr(), "error: {failure}");
+            print_error(format_args!("error: {failure}"));
             ExitCode::from(failure.exit_code())
         }
     }

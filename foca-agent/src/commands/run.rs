@@ -18,6 +18,7 @@ use crate::daemon::listeners::Listeners;
 use crate::daemon::node::Member;
 use crate::daemon::signals::Signals;
 use crate::daemon::startup::Startup;
+use crate::daemon::systemd::Notifier;
 use crate::keyring::encryption_policy::EncryptionPolicy;
 use crate::persist::files::Files;
 use crate::persist::snapshot_load::OnDamage;
@@ -70,6 +71,7 @@ pub(crate) async fn run_with_options(options: &AgentOptions) -> Result<(), Failu
     let addr = tokio::select! {
         biased;
         addr = addresses.advertised(&saved_peers) => addr?,
+        never = Notifier::from_env().report_no_route() => match never {},
         caught = signals.next() => return Err(Failure::Interrupted(caught.signal)),
     };
     // Bind the listeners only now, so that clients fail instead of hanging during that wait.

@@ -1,8 +1,8 @@
 //! Startup steps shared by `run` and `run --check`, so that both report the same problems.
 
-use std::env;
 use std::net::SocketAddr;
 use std::time::Duration;
+use std::{env, fs};
 
 use foca_runtime_tokio::metadata::MetaSettings;
 use foca_runtime_tokio::{NodeConfig, NodeId, PostcardCodec};
@@ -20,6 +20,9 @@ use crate::util::member_names::parse_name;
 /// Environment variable that names the agent if neither `--name` nor a `name` tag does. It is not a
 /// flag because earlier versions, run from the same service unit, would reject an unknown flag.
 pub(crate) const DEFAULT_NAME_VAR: &str = "FOCA_DEFAULT_NAME";
+
+/// Environment variable with the name that the host had when systemd loaded the unit.
+const UNIT_HOST_VAR: &str = "FOCA_UNIT_HOST";
 
 /// Maximum time for which a user event is held back to wait for earlier events, because gossip can
 /// reorder them. This lets handlers receive `deploy v2` before `deploy v3`.
@@ -48,11 +51,7 @@ impl Startup {
         check_distinct_paths(options)?;
         let owner = Owner {
             cluster: options.run.cluster.clone(),
-            name: fixed_name(
-                options.name.as_ref(),
-                &tags,
-                env::var(DEFAULT_NAME_VAR).ok(),
-            )?,
+            name: fixed_name(options.name.as_ref(), &tags, default_name())?,
         };
         let state = state_file::load(options.state.as_deref(), &owner.with_tags(&tags), on_damage)?;
         let layers = Layers {
@@ -90,6 +89,16 @@ impl Startup {
             Some(name) => config.name(name),
             None => config,
         }
+    }
+}
+
+/// Returns the value of [`DEFAULT_NAME_VAR`]. If that is the host name from the systemd unit,
+/// returns the current host name, because cloud-init or DHCP may have changed it since.
+fn default_name() -> Option<String> {
+    let name = env::var(DEFAULT_NAME_VAR).ok()?;
+    match env::var(UNIT_HOST_VAR).is_ok_and(|host| host == name) {
+        true => Some(fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or(name)),
+        false => Some(name),
     }
 }
 

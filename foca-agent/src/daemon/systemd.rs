@@ -1,7 +1,9 @@
 //! The `sd_notify` protocol, for systemd units with `Type=notify`.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::env;
+use std::future::pending;
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,6 +19,9 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time between attempts to send while the service manager's queue is full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How long boot waits for a route to a seed: as long as for a response from one.
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Messages for the service manager, delivered in order.
 struct Outbox {
@@ -104,6 +109,21 @@ impl Notifier {
                 self.ping_watchdog()
             );
         }
+    }
+
+    /// Takes the place of [`run`](Self::run) while the agent waits for a route to a seed. Like an
+    /// isolated agent, it then reports readiness, so that it does not hold up the boot.
+    pub(crate) async fn report_no_route(self) -> Infallible {
+        sleep(STATUS_INTERVAL).await;
+        self.send("STATUS=waiting for a route to a seed, to detect the address to advertise");
+        let give_up = async {
+            sleep(ROUTE_TIMEOUT).await;
+            self.send("READY=1");
+        };
+        if let Some(outbox) = &self.0 {
+            join!(outbox.retry(), give_up, self.ping_watchdog());
+        }
+        pending().await
     }
 
     async fn report_ready(&self, handle: &Handle) {

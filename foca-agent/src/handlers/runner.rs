@@ -20,8 +20,9 @@ use crate::util::member_names::name_or_addr;
 
 /// Environment variables that handlers do not inherit: the cluster secret and the agent's own
 /// service settings.
-const NOT_INHERITED: [&str; 18] = [
+const NOT_INHERITED: [&str; 19] = [
     "FOCA_SECRET",
+    "FOCA_REQUIRE_SECRET",
     "FOCA_AGENT",
     "CACHE_DIRECTORY",
     "CONFIGURATION_DIRECTORY",

@@ -10,7 +10,7 @@ use tracing::{info, warn};
 use crate::cli::args::{AgentOptions, Allowed};
 use crate::keyring::report::KeyReporter;
 use crate::keyring::rotation::Rotation;
-use crate::keyring::source::Source;
+use crate::keyring::source::{self, REQUIRED, Source};
 use crate::{Failure, RunOptions};
 
 /// Returns the tag that identifies the named cluster in datagrams, or the default tag for an
@@ -28,6 +28,14 @@ pub(crate) struct EncryptionPolicy {
 impl EncryptionPolicy {
     pub(crate) fn from_options(options: &AgentOptions) -> Result<Self, Failure> {
         let source = Source::find(options.secret_file.as_deref());
+        if source.is_none() && source::is_required() {
+            return Err(Failure::Secret(format!(
+                "there is no secret, and {REQUIRED} is set: copy the cluster's secret to \
+                 /etc/foca/secret.txt, or create it with `foca-agent secret /etc/foca/secret.txt`; \
+                 before systemd 247, also make that file readable for the group foca and set \
+                 secret-file in agent.toml"
+            )));
+        }
         if source.is_none() && options.plaintext == Some(Allowed::Accept) {
             let problem = "--plaintext accept needs a --secret-file";
             return Err(Failure::Secret(problem.to_owned()));

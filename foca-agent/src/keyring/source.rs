@@ -19,6 +19,15 @@ const VARIABLE: &str = "FOCA_SECRET";
 /// Name of the systemd credential that holds the secret.
 const CREDENTIAL: &str = "foca-secret";
 
+/// Environment variable that makes a missing secret an error. The systemd unit sets it, because
+/// systemd before 247 ignores `LoadCredential=`. Earlier agents would reject a flag.
+pub(crate) const REQUIRED: &str = "FOCA_REQUIRE_SECRET";
+
+/// Returns whether the agent must not run without a secret.
+pub(crate) fn is_required() -> bool {
+    std::env::var_os(REQUIRED).is_some_and(|value| !value.is_empty())
+}
+
 /// A location from which the secret is read.
 #[derive(Clone)]
 pub(crate) enum Source {
@@ -36,9 +45,13 @@ impl Source {
         let credential = || {
             let directory = std::env::var_os("CREDENTIALS_DIRECTORY")?;
             let path = Path::new(&directory).join(CREDENTIAL);
-            // An inaccessible credential counts as present, so that reading it reports the error.
-            let found = std::fs::symlink_metadata(&path);
-            let is_missing = found.is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+            let is_missing = match std::fs::symlink_metadata(&path) {
+                // The unit falls back to a blank line if its secret file does not exist.
+                Ok(file) => is_required() && file.len() <= 1,
+                // An inaccessible credential counts as present, so that reading it reports the
+                // error.
+                Err(error) => error.kind() == io::ErrorKind::NotFound,
+            };
             (!is_missing).then_some(Self::Credential(path))
         };
         file.map(|path| Self::File(path.to_owned()))

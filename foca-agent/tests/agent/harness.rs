@@ -31,6 +31,7 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
         .args(arguments)
         .env_remove("RUST_LOG")
         .env_remove("FOCA_SECRET")
+        .env_remove("FOCA_REQUIRE_SECRET")
         .env_remove("CREDENTIALS_DIRECTORY")
         .env_remove("NO_COLOR")
         .env_remove("NOTIFY_SOCKET")

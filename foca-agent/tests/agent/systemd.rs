@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::process::Command;
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::Instant;
 use std::{env, fs};
 
-use crate::addresses::wait_for_text;
-use crate::harness::{Agent, TIMEOUT, command, directory, has_tool, run_to_completion};
-use crate::namespace::is_isolated;
+use crate::addresses::{agent, wait_for_text};
+use crate::harness::{Agent, KillOnDrop, TIMEOUT, command, directory, has_tool, run_to_completion};
+use crate::namespace::{is_isolated, run};
 
 const UNIT: &str = include_str!("../../foca-agent.service");
 
@@ -143,6 +145,134 @@ fn setting(key: &str) -> impl Iterator<Item = &'static str> {
     UNIT.lines()
         .filter_map(move |line| line.strip_prefix(key)?.strip_prefix('='))
         .flat_map(str::split_whitespace)
+}
+
+/// Returns the unit's `ExecStart=` with `--check`, for a host that was named `image` when systemd
+/// loaded the unit. The config file is `config`, in `directory`.
+fn check_as_unit(directory: &Path, config: &str) -> Command {
+    let text = format!("bind = '127.0.0.1:0'\n{config}");
+    fs::write(directory.join("agent.toml"), text).expect("a file");
+    let mut check = command(&[]);
+    let words = setting("ExecStart").skip(1);
+    check.args(words.map(|word| word.replace("/etc/foca/", "")));
+    for (name, value) in setting("Environment").filter_map(|word| word.split_once('=')) {
+        check.env(name, value.replace("%H", "image"));
+    }
+    check.arg("--check").current_dir(directory);
+    check
+}
+
+fn outcome(command: Command) -> (Option<i32>, String) {
+    let output = run_to_completion(TIMEOUT, command);
+    let text = String::from_utf8([output.stdout, output.stderr].concat());
+    (output.status.code(), text.expect("UTF-8"))
+}
+
+#[test]
+fn unit_never_runs_without_a_secret() {
+    let directory = directory("unit-secret");
+    let passphrase = "a long enough passphrase";
+    fs::write(directory.join("own"), passphrase).expect("a file");
+    // Before version 247, systemd passes no credential. A blank one is the unit's fallback.
+    for (credential, config, expected) in [
+        (None, "", Err("foca-agent secret /etc/foca/secret.txt")),
+        (None, "plaintext = 'send'", Err("there is no secret")),
+        (Some("\n"), "", Err("there is no secret")),
+        (Some(passphrase), "", Ok("from the credential")),
+        (None, "secret-file = 'own'", Ok("from the secret file")),
+        (
+            Some(passphrase),
+            "secret-file = 'own'",
+            Ok("from the secret file"),
+        ),
+    ] {
+        let mut check = check_as_unit(&directory, config);
+        if let Some(text) = credential {
+            fs::write(directory.join("foca-secret"), text).expect("a file");
+            check.env("CREDENTIALS_DIRECTORY", &directory);
+        }
+        let (code, text) = outcome(check);
+        assert_eq!(code, Some(if expected.is_ok() { 0 } else { 8 }), "{text}");
+        assert!(
+            text.contains(expected.unwrap_or_else(|part| part)),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn unit_uses_the_current_host_name_unless_overridden() {
+    let directory = directory("unit-host");
+    let host = fs::read_to_string("/proc/sys/kernel/hostname").expect("a host name");
+    for (default, expected) in [("image", host.trim()), ("db1", "db1")] {
+        let mut check = check_as_unit(&directory, "");
+        check.env("FOCA_SECRET", "a long enough passphrase");
+        check.env("FOCA_DEFAULT_NAME", default);
+        let (_, text) = outcome(check);
+        assert!(text.contains(&format!("# name {expected}, ")), "{text}");
+    }
+}
+
+#[test]
+fn unit_does_not_restart_after_a_mistake_in_the_config() {
+    let directory = directory("unit-mistakes");
+    for config in [
+        "bogus = 1",
+        "announce = ['a:b']",
+        "announce = ['[::1]:1']",
+        "secret-file = 'missing'",
+        "tags = 'missing'",
+    ] {
+        let mut check = check_as_unit(&directory, config);
+        check.env("FOCA_SECRET", "a long enough passphrase");
+        let (code, text) = outcome(check);
+        let is_final = setting("RestartPreventExitStatus").any(|word| word.parse().ok() == code);
+        assert!(is_final, "{code:?}: {text}");
+    }
+}
+
+#[test]
+fn journal_gets_priorities_instead_of_timestamps() {
+    let directory = directory("journal");
+    let path = directory.join("stderr");
+    let log = |config: &str, is_journal: bool| {
+        let file = fs::File::create(&path).expect("a file");
+        let metadata = file.metadata().expect("metadata");
+        let inode = metadata.ino() + u64::from(!is_journal);
+        let mut check = check_as_unit(&directory, config);
+        check.env("JOURNAL_STREAM", format!("{}:{inode}", metadata.dev()));
+        check.env("RUST_LOG", "loud").stderr(file);
+        KillOnDrop(check.spawn().expect("it starts")).wait();
+        fs::read_to_string(&path).expect("a file")
+    };
+    let text = log("", true);
+    assert!(text.starts_with("<4> WARN invalid RUST_LOG"), "{text}");
+    assert!(text.contains("\n<3>error: there is no secret"), "{text}");
+    let text = log("bogus = 1", true);
+    assert!(text.starts_with("<3>error: "), "{text}");
+    let text = log("", false);
+    assert!(
+        text.starts_with("20") && text.contains("\nerror: "),
+        "{text}"
+    );
+}
+
+#[test]
+fn missing_route_is_shown_and_does_not_hold_up_the_boot() {
+    if !is_isolated("systemd::missing_route_is_shown_and_does_not_hold_up_the_boot") {
+        return;
+    }
+    let addr = SocketAddr::from_abstract_name("notify").expect("short");
+    let socket = UnixDatagram::bind_addr(&addr).expect("a socket");
+    let mut agent = agent("0.0.0.0 -a 10.1.0.9");
+    agent.env("NOTIFY_SOCKET", "@notify");
+    agent.env("WATCHDOG_USEC", "3000000").stderr(Stdio::null());
+    let _agent = KillOnDrop(agent.spawn().expect("it starts"));
+    for prefix in ["STATUS=waiting for a route", "READY=1", "WATCHDOG=1"] {
+        wait_for_notification(&socket, prefix);
+    }
+    run("ip addr add 10.1.0.9/32 dev lo");
+    wait_for_notification(&socket, "READY=1\nSTATUS=1 member");
 }
 
 #[test]
