@@ -1,4 +1,4 @@
-# Three agents on Kubernetes. Create the secret first:
+# Three agents on Kubernetes; kubernetes-daemonset.yml runs one per node. Create the secret first:
 #   foca-agent secret secret.txt
 #   kubectl create secret generic foca --from-file=secret.txt
 apiVersion: v1
@@ -36,6 +36,12 @@ spec:
         # Makes the secret readable for this group.
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+      - topologyKey: kubernetes.io/hostname
+        maxSkew: 1
+        # A cluster with fewer than three nodes still runs all pods.
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector: {matchLabels: {app: foca}}
       containers:
       - name: foca-agent
         image: foca-agent:0.1.2   # build it from the Dockerfile
@@ -60,6 +66,10 @@ spec:
         - {name: gossip, containerPort: 7946, protocol: UDP}
         - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
         - {name: http, containerPort: 7947}
+        # No CPU limit, because a throttled agent acks late and is suspected.
+        resources:
+          requests: {cpu: 10m, memory: 32Mi}
+          limits: {memory: 128Mi}
         readinessProbe: {httpGet: {path: "/readyz?strict", port: http}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /livez, port: http}}
         securityContext:
@@ -75,3 +85,12 @@ spec:
       - {name: secret, secret: {secretName: foca, defaultMode: 0440}}
       - {name: run, emptyDir: {}}
       - {name: tmp, emptyDir: {}}
+---
+# A drain evicts one agent at a time, so that its replacement has a cluster to join.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: foca}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector: {matchLabels: {app: foca}}

@@ -1,4 +1,4 @@
-//! The example Kubernetes manifest.
+//! The example Kubernetes manifests.
 
 #[cfg(target_os = "linux")]
 mod pods;
@@ -17,28 +17,32 @@ const NAMESPACE: &str = "infra";
 
 struct Manifest {
     service: Value,
-    stateful_set: Value,
+    /// The StatefulSet or DaemonSet.
+    workload: Value,
+    budget: Value,
 }
 
 impl Manifest {
-    /// Parses the manifest, or returns `None` if the test is skipped.
-    fn load() -> Option<Self> {
+    /// Parses a manifest, or returns `None` if the test is skipped.
+    fn load(file: &str) -> Option<Self> {
         if !has_tool("PyYAML", &["python3", "-c", "import yaml"]) {
             return None;
         }
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/kubernetes.yml");
+        let path = format!("{}/{file}", env!("CARGO_MANIFEST_DIR"));
         let mut python = Command::new("python3");
-        python.args(["-c", TO_JSON, path]);
+        python.args(["-c", TO_JSON, &path]);
         let parsed = run_to_completion(TIMEOUT, python);
-        let (service, stateful_set) = serde_json::from_slice(&parsed.stdout).expect("YAML");
+        let mut objects: Value = serde_json::from_slice(&parsed.stdout).expect("YAML");
+        let mut take = |index| objects.get_mut(index).map_or(Value::Null, Value::take);
         Some(Self {
-            service,
-            stateful_set,
+            service: take(0_usize),
+            workload: take(1),
+            budget: take(2),
         })
     }
 
     fn pod(&self) -> &Value {
-        &self.stateful_set["spec"]["template"]["spec"]
+        &self.workload["spec"]["template"]["spec"]
     }
 
     fn container(&self) -> &Value {
@@ -51,6 +55,7 @@ impl Manifest {
         {
             Some("status.podIP") => ip.to_owned(),
             Some("metadata.name") => name.to_owned(),
+            Some("spec.nodeName") => format!("{name}-node"),
             Some("metadata.namespace") => NAMESPACE.to_owned(),
             _ => text(&variable["value"]).to_owned(),
         };
@@ -87,26 +92,48 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 
 #[test]
 fn manifest_is_valid() {
-    let Some(manifest) = Manifest::load() else {
+    let Some(manifest) = Manifest::load("kubernetes.yml") else {
         return;
     };
-    assert_eq!(manifest.service["spec"]["publishNotReadyAddresses"], true);
+    check(&manifest);
+    let spec = &manifest.workload["spec"];
     // Under the default policy, the first pod would wait forever for a second one.
+    assert_eq!(spec["podManagementPolicy"], "Parallel");
+    assert_eq!(manifest.budget["spec"]["maxUnavailable"], 1);
+    assert_eq!(manifest.budget["spec"]["selector"], spec["selector"]);
+    let spread = &manifest.pod()["topologySpreadConstraints"][0];
+    assert_eq!(spread["labelSelector"], spec["selector"]);
+}
+
+#[test]
+fn daemon_set_is_valid() {
+    if let Some(manifest) = Manifest::load("kubernetes-daemonset.yml") {
+        check(&manifest);
+        let line = manifest.command_line("a", "10.0.0.5");
+        assert!(line.contains(&"--name=a-node".to_owned()), "{line:?}");
+    }
+}
+
+fn check(manifest: &Manifest) {
+    let labels = &manifest.workload["spec"]["template"]["metadata"]["labels"];
+    assert_eq!(manifest.service["spec"]["selector"], *labels);
+    // A namespace with a quota rejects pods without these.
+    let requests = &manifest.container()["resources"]["requests"];
+    assert!(requests["cpu"].is_string() && requests["memory"].is_string());
+    assert_eq!(manifest.service["spec"]["publishNotReadyAddresses"], true);
     let readiness = &manifest.container()["readinessProbe"]["httpGet"];
     assert_eq!(readiness["path"], "/readyz?strict");
-    assert_eq!(
-        manifest.stateful_set["spec"]["podManagementPolicy"],
-        "Parallel"
-    );
     assert_eq!(manifest.pod()["securityContext"]["runAsNonRoot"], true);
     assert_eq!(
         manifest.container()["securityContext"]["readOnlyRootFilesystem"],
         true
     );
 
-    let directory = directory("manifest");
+    let service = text(&manifest.service["metadata"]["name"]);
+    let directory = directory(&format!("manifest-{service}"));
     std::fs::write(directory.join("secret.txt"), "a long enough passphrase").expect("a file");
     let line = manifest.command_line("foca-0", "10.0.0.5");
+    assert!(line.contains(&format!("--announce={service}")), "{line:?}");
     let arguments = line[1..]
         .iter()
         .map(|word| word.replace("/etc/foca", ".").replace("/run/foca", "."));

@@ -194,11 +194,11 @@ fn scrape(manifest: &Manifest, pods: &[Pod<'_>]) {
 }
 
 fn deploy(network: &Network) {
-    let manifest = Manifest::load().expect("PyYAML is installed");
+    let manifest = Manifest::load("kubernetes.yml").expect("PyYAML is installed");
     let Network { prefix, suffix } = network;
     run("mount -t tmpfs tmpfs /run && ip link add name pods up type bridge");
     run(&format!("ip address add dev pods {prefix}1{suffix}"));
-    let replicas = manifest.stateful_set["spec"]["replicas"]
+    let replicas = manifest.workload["spec"]["replicas"]
         .as_u64()
         .expect("a number");
     let service = text(&manifest.service["metadata"]["name"]);
@@ -255,7 +255,8 @@ fn deploy(network: &Network) {
 
 #[test]
 fn pods_form_a_cluster_over_ipv4() {
-    if Manifest::load().is_some() && is_isolated("kubernetes::pods::pods_form_a_cluster_over_ipv4")
+    if Manifest::load("kubernetes.yml").is_some()
+        && is_isolated("kubernetes::pods::pods_form_a_cluster_over_ipv4")
     {
         deploy(&Network {
             prefix: "10.244.0.",
@@ -266,7 +267,7 @@ fn pods_form_a_cluster_over_ipv4() {
 
 #[test]
 fn pods_form_a_cluster_over_ipv6() {
-    if Manifest::load().is_some()
+    if Manifest::load("kubernetes.yml").is_some()
         && has_tool("IPv6", &["test", "-e", "/proc/net/if_inet6"])
         && is_isolated("kubernetes::pods::pods_form_a_cluster_over_ipv6")
     {
