@@ -17,11 +17,12 @@ groups:
     annotations:
       summary: '{{ if $labels.name }}{{ $labels.name }}, {{ end }}{{ $labels.addr }} is down'
   # Nodes disagree about the membership, as in a network partition. Constant churn also fires it.
+  # If targets have a `cluster` label, the metric's is `exported_cluster`, and nodes are compared only if both are equal.
   - alert: ClusterSplit
-    expr: count by (cluster) (count_values by (cluster) ("view", foca_view_hash)) > 1
+    expr: count by (cluster, exported_cluster) (count_values by (cluster, exported_cluster) ("view", foca_view_hash)) > 1
     for: 2m
     annotations:
-      summary: 'members of cluster {{ $labels.cluster }} see {{ $value }} different clusters'
+      summary: 'members of cluster {{ or $labels.exported_cluster $labels.cluster }} see {{ $value }} different clusters'
   # A member left gracefully and did not return, as after a failed update. `forget` resolves it.
   # Unnamed members are excluded, because they may have returned at another address.
   - alert: MemberLeft

@@ -59,7 +59,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run benchmarks report package
+      - run: .ci/run benchmarks report deb package
 
   release:
     if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
@@ -86,10 +86,8 @@ jobs:
           rustup target add "$TARGET"
           cargo install --locked --path foca-agent --target "$TARGET" --root agent
           agent/bin/foca-agent demo --plain
-          # An archive keeps the file mode, which an artifact does not.
-          mkdir dist
-          cp LICENSE agent/bin
-          tar -czf "dist/foca-agent-$TARGET.tar.gz" -C agent/bin .
+          [ "$RUNNER_OS" != Linux ] || cargo install --locked cargo-deb
+          ci/package agent/bin/foca-agent* dist "$TARGET"
       - name: Build the wheel
         if: runner.os != 'Windows'
         uses: PyO3/maturin-action@v1

@@ -41,6 +41,28 @@ fn toml_examples_pass_the_config_check() {
     }
 }
 
+#[test]
+fn default_config_is_valid_with_all_its_examples() {
+    let directory = directory("default-config");
+    let root = directory.to_str().expect("UTF-8");
+    fs::write(directory.join("secret.txt"), "a long enough passphrase").expect("a file");
+    let text = include_str!("../../agent.toml")
+        .replace("/etc/foca", root)
+        .replace("/var/lib/foca", root);
+    let uncommented = text.lines().map(|line| match line.strip_prefix('#') {
+        Some(example) if !example.starts_with(' ') => example,
+        Some(_) | None => line,
+    });
+    let uncommented = Vec::from_iter(uncommented).join("\n");
+    for text in [text, uncommented] {
+        fs::write(directory.join("agent.toml"), text).expect("a file");
+        let mut check = command(&["run", "127.0.0.1:7946", "-i", "127.0.0.1", "--check"]);
+        check.args(["--config", "agent.toml"]).current_dir(root);
+        let output = run_to_completion(TIMEOUT, check);
+        assert!(output.status.success(), "{output:?}");
+    }
+}
+
 /// Runs the `roll` function of SECURITY.md, with an `ssh` that appends its input to a file.
 #[cfg(unix)]
 #[test]
