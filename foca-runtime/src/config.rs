@@ -11,11 +11,10 @@ use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
 use crate::crypto::config::EnvelopeConfig;
-use crate::driver::start_error::StartError;
 use crate::join::resolver::Resolver;
 use crate::metadata::codec::Encoded;
 use crate::metadata::value::MetaConfig;
-use crate::view::departed::Retention;
+use crate::start_error::StartError;
 use crate::{Address as _, Addressable, Secret, Seed};
 
 /// Default capacity of the membership event queue. See [`NodeConfig::events_max`].
@@ -33,6 +32,13 @@ const JOIN_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 pub struct NodeConfig<I: Identity, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
     pub(crate) broadcasts: B,
     pub(crate) common: CommonConfig<I, C>,
+}
+
+/// How long departed members are retained.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Retention {
+    pub(crate) failed: Duration,
+    pub(crate) left: Duration,
 }
 
 /// The settings that do not depend on the type of the broadcast handler.

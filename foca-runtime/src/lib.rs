@@ -3,6 +3,7 @@
 #![warn(missing_debug_implementations)]
 
 mod address;
+mod addressable;
 mod compat;
 mod config;
 pub mod crypto;
@@ -20,10 +21,12 @@ pub mod metrics;
 mod node;
 mod node_id;
 mod notify;
-mod peer;
 #[cfg(all(debug_assertions, not(test)))]
 mod precompile;
+mod prometheus;
 pub mod protocol;
+mod start;
+mod start_error;
 pub mod tcp;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -31,12 +34,12 @@ pub mod text;
 mod view;
 
 pub use address::Addresses;
+pub use addressable::{Address, Addressable, Endpoint, Peer};
 pub use compat::*;
 pub use config::NodeConfig;
 pub use crypto::secret::Secret;
 pub use driver::Driver;
 pub use driver::event_queue::Events;
-pub use driver::start::start;
 pub use driver::watchdog::Liveness;
 #[cfg(feature = "bincode")]
 pub use foca_codec::BincodeCodec;
@@ -54,7 +57,7 @@ pub use join::seed_list::SeedStatus;
 pub use log_throttle::LogThrottle;
 pub use node::probe_failures::ProbeFailures;
 pub use node_id::NodeId;
-pub use peer::{Address, Addressable, Endpoint, Peer};
+pub use start::start;
 pub use view::member::{GoneReason, MemberView};
 pub use view::ring::Ring;
 pub use view::roster::{ChangeKind, RosterChange};

@@ -6,8 +6,6 @@ pub(crate) mod pending_queries;
 pub(crate) mod poll;
 pub(crate) mod shared;
 pub(crate) mod shutdown_deadline;
-pub(crate) mod start;
-pub(crate) mod start_error;
 pub(crate) mod stats;
 pub(crate) mod watchdog;
 

@@ -14,7 +14,6 @@ use std::time::Duration;
 pub(crate) mod demotions;
 pub(crate) mod down_peers;
 pub(crate) mod handover;
-pub(crate) mod isolation;
 pub(crate) mod member_key;
 pub(crate) mod ranking;
 pub(crate) mod reachability;

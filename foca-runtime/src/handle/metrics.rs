@@ -6,7 +6,7 @@ use std::hash::Hasher as _;
 use foca_core::{Broadcasts, Codec, Metric, Reading, State};
 use siphasher::sip::SipHasher13;
 
-use crate::metrics::text_format::{MetricKind, PrometheusWriter};
+use crate::prometheus::{MetricKind, PrometheusWriter};
 use crate::view::json::{state_name, unix_seconds};
 use crate::{Addressable, Handle, MemberView, View};
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use foca_core::{Instant, Reject, RoundTrip};
 
 use crate::io::clock::Clock;
-use crate::metrics::text_format::PrometheusWriter;
+use crate::prometheus::PrometheusWriter;
 
 /// A function that appends the metrics of a transport to
 /// [`Handle::prometheus`](crate::Handle::prometheus). It runs on the caller's thread, without the

@@ -1,7 +1,13 @@
 //! Socket binding with actionable error messages.
 
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
+
+use socket2::{Domain, Socket, Type};
+
+/// Requested length of the accept queue, which the system may cap. If a burst of joining members or
+/// idle connections overflows it, members' dials are dropped too.
+const BACKLOG: i32 = 4_096;
 
 /// Binds a UDP socket. Port 0 lets the operating system choose.
 ///
@@ -10,6 +16,29 @@ use std::net::{SocketAddr, UdpSocket};
 /// Returns the system error, with the address and a remedy added to its message.
 pub fn bind_udp(addr: SocketAddr) -> io::Result<UdpSocket> {
     UdpSocket::bind(addr).map_err(|error| explain(addr, &error))
+}
+
+/// Binds a non-blocking listener. This succeeds even if an earlier process left connections on the
+/// port in `TIME_WAIT`.
+///
+/// # Errors
+///
+/// Returns the system error.
+pub fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
+    let socket = open_tcp(addr)?;
+    socket.bind(&addr.into())?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+pub(crate) fn open_tcp(addr: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
+    socket.set_nonblocking(true)?;
+    // Dialled sockets need it too, because their source port may be the port of a member that is
+    // restarting. On Windows the option would let two listeners share a port.
+    #[cfg(unix)]
+    socket.set_reuse_address(true)?;
+    Ok(socket)
 }
 
 /// Adds the address and a remedy to the message of a bind error.

@@ -5,10 +5,9 @@ use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::str::FromStr;
 
-use crate::io::bind::explain;
+use crate::io::bind::{explain, listen};
 use crate::io::icmp::enable_icmp_errors;
 use crate::macros::impl_error;
-use crate::tcp::socket_options::listen;
 
 /// Maximum number of ports tried when binding to port 0, because a port that is free for TCP may be
 /// taken for UDP.

@@ -1,5 +1,6 @@
 //! The sans-I/O node: the membership protocol combined with seeds, metadata and encryption.
 
+mod isolation;
 pub(crate) mod metadata;
 pub(crate) mod name_conflict;
 pub(crate) mod probe_failures;
@@ -18,10 +19,9 @@ use foca_core::{
 };
 use foca_meta::{Meta, MetaSettings};
 
+use crate::config::Retention;
 use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
-use crate::driver::start_error::StartError;
-use crate::election::isolation::IsolationDetector;
 use crate::io::adapter::WriteMetrics;
 use crate::join::progress::JoinProgress;
 use crate::join::redirects::Redirects;
@@ -29,10 +29,11 @@ use crate::join::schedule::Seeds;
 use crate::log_throttle::LogThrottle;
 use crate::metadata::codec::ValueDecoder;
 use crate::metadata::tags::LocalMetadata;
+use crate::node::isolation::IsolationDetector;
 use crate::node::name_conflict::NameConflict;
 use crate::node::probe_failures::ProbeFailureLog;
 use crate::node::reject_log::RejectLog;
-use crate::view::departed::Retention;
+use crate::start_error::StartError;
 use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
 
 /// A cluster node as a sans-I/O state machine, for event loops in which [`Driver`](crate::Driver)

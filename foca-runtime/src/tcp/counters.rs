@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::metrics::text_format::{MetricKind, PrometheusWriter};
+use crate::prometheus::{MetricKind, PrometheusWriter};
 
 /// Generates [`Series`] and [`Counters::write`] from one table of metric families.
 macro_rules! families {

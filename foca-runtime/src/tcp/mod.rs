@@ -12,20 +12,21 @@
 //! the connection is closed.
 
 mod counters;
+mod dial;
 mod dialled_peer;
 mod inbound;
 mod limits;
 mod network;
 mod outbound;
 mod signal;
-pub(crate) mod socket_options;
 pub(crate) mod transport;
 
+pub use crate::io::bind::listen;
+pub use crate::tcp::dial::dial;
 pub use crate::tcp::limits::{
     ACCEPT_PAUSE, ACCEPTS_PER_POLL_MAX, INBOUND_IDLE_TIMEOUT, Limits, OUTBOUND_IDLE_TIMEOUT,
     RECONNECTS_MAX, REDIAL_DELAY, REJECTS_MAX, SEND_TIMEOUT, STALL_TIME, SWEEP_INTERVAL,
     UNPROVEN_AGE_MIN, VERIFY_TIMEOUT,
 };
 pub use crate::tcp::network::{Network, Stream};
-pub use crate::tcp::socket_options::{dial, listen};
 pub use crate::tcp::transport::Tcp;

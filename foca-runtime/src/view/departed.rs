@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use foca_core::{Identity, Instant, State};
 
+use crate::config::Retention;
 use crate::view::names::Names;
 use crate::view::treap::{self, Tree};
 use crate::{GoneReason, MemberView};
@@ -23,13 +24,6 @@ pub const GONE_BYTES_MAX: usize = 4_194_304;
 /// partitioned peer may briefly revive the member. A member that departs later than this was
 /// evidently alive, and is listed.
 const FORGET_WINDOW: Duration = Duration::from_secs(120);
-
-/// How long departed members are retained.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Retention {
-    pub(crate) failed: Duration,
-    pub(crate) left: Duration,
-}
 
 /// Departed members with their expiry times, earliest first.
 type Queue<I> = VecDeque<(Instant, Arc<MemberView<I>>)>;

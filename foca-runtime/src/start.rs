@@ -7,9 +7,9 @@ use foca_core::{Broadcasts, Codec};
 
 use crate::driver::shared::Shared;
 
-use crate::driver::start_error::StartError;
 use crate::io::adapter::Io;
 use crate::node::{Node, limit_datagrams};
+use crate::start_error::StartError;
 use crate::{Address as _, Addressable, Driver, Endpoint, Handle, NodeConfig};
 
 /// Creates a node on `io`, and returns its handle and driver. The node runs while the driver is

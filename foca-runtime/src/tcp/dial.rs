@@ -1,26 +1,9 @@
-//! Socket options for listening and dialling, shared by all executors.
+//! Socket options for dialling, shared by all executors.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 
-use socket2::{Domain, Socket, Type};
-
-/// Requested length of the accept queue, which the system may cap. If a burst of joining members or
-/// idle connections overflows it, members' dials are dropped too.
-const BACKLOG: i32 = 4_096;
-
-/// Binds a non-blocking listener. This succeeds even if an earlier process left connections on the
-/// port in `TIME_WAIT`.
-///
-/// # Errors
-///
-/// Returns the system error.
-pub fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
-    let socket = open(addr)?;
-    socket.bind(&addr.into())?;
-    socket.listen(BACKLOG)?;
-    Ok(socket.into())
-}
+use crate::io::bind::open_tcp;
 
 /// Starts a non-blocking connection with `TCP_NODELAY`. Unless `from` is a wildcard it is the
 /// source address, so that firewalls see the same address as with UDP.
@@ -32,7 +15,7 @@ pub fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
 /// Returns the system error.
 pub fn dial(from: IpAddr, mut to: SocketAddr) -> io::Result<TcpStream> {
     to.set_ip(to.ip().to_canonical());
-    let socket = open(to)?;
+    let socket = open_tcp(to)?;
     socket.set_tcp_nodelay(true)?;
     #[cfg(target_os = "linux")]
     set_linux_options(&socket);
@@ -46,20 +29,10 @@ pub fn dial(from: IpAddr, mut to: SocketAddr) -> io::Result<TcpStream> {
     }
 }
 
-fn open(addr: SocketAddr) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
-    socket.set_nonblocking(true)?;
-    // Dialled sockets need it too, because their source port may be the port of a member that is
-    // restarting. On Windows the option would let two listeners share a port.
-    #[cfg(unix)]
-    socket.set_reuse_address(true)?;
-    Ok(socket)
-}
-
 /// Sets the Linux-specific socket options. Errors are ignored, because some sandboxes lack these
 /// options.
 #[cfg(target_os = "linux")]
-fn set_linux_options(socket: &Socket) {
+fn set_linux_options(socket: &socket2::Socket) {
     use nix::sys::socket::{setsockopt, sockopt};
 
     // After a partition, a new connection recovers sooner than the kernel's retransmission backoff.
@@ -80,8 +53,10 @@ fn is_in_progress(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use std::io::Read as _;
+    use std::net::TcpListener;
 
     use super::*;
+    use crate::tcp::listen;
 
     /// Returns the dialled and the accepted end of a connection.
     fn connect(from: [u8; 4], listener: &TcpListener) -> (TcpStream, TcpStream) {

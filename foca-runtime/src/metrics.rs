@@ -3,10 +3,8 @@
 //! [`Handle::prometheus`](crate::Handle::prometheus) renders all counters. For other metrics
 //! libraries, [`Stats`], [`DriverStats`] and [`MetaStats`] list theirs by name with `iter()`.
 
-pub(crate) mod text_format;
-
 pub use foca_core::{Metric, Reading, Rejects, Stats};
 pub use foca_meta::MetaStats;
 
 pub use crate::driver::stats::DriverStats;
-pub use crate::metrics::text_format::{MetricKind, PrometheusWriter};
+pub use crate::prometheus::{MetricKind, PrometheusWriter};
