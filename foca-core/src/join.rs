@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 
 use crate::wire::join_handshake::JoinSignals;
-use crate::{Broadcasts, Codec, Foca, Identity, Instant, JoinSignal, RoundTrip};
+use crate::{Broadcasts, Codec, Evidence, Foca, Identity, Instant, JoinSignal, RoundTrip};
 
 /// Joining through seeds. `foca-runtime` uses these methods to follow address aliases and to decide
 /// when a node is ready.
@@ -17,6 +17,8 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
                 is_newcomer: false,
                 pending: None,
                 round_trip: None,
+                evidence: Evidence::default(),
+                has_reconciled: false,
             })
         });
     }
@@ -36,6 +38,27 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
     #[must_use]
     pub fn take_round_trip(&mut self) -> Option<(I::Addr, RoundTrip)> {
         self.machine.join.as_mut()?.round_trip.take()
+    }
+
+    /// Takes what the most recent datagram proved. Call this after each
+    /// [`handle_datagram`](Self::handle_datagram).
+    ///
+    /// Needs [`enable_join_signals`](Self::enable_join_signals) and the feature `extensions`.
+    #[must_use]
+    pub fn take_evidence(&mut self) -> Evidence {
+        let join = self.machine.join.as_mut();
+        join.map(|join| core::mem::take(&mut join.evidence))
+            .unwrap_or_default()
+    }
+
+    /// Returns whether an anti-entropy round has ever started. It has the same requirements as
+    /// [`take_evidence`](Self::take_evidence).
+    #[must_use]
+    pub fn has_reconciled(&self) -> bool {
+        self.machine
+            .join
+            .as_ref()
+            .is_some_and(|join| join.has_reconciled)
     }
 
     /// Sets whether this node is still looking for the cluster. If so, it says so to peers that use

@@ -59,6 +59,7 @@ pub use metric::{Listed, Metrics};
 pub use metric::{Metric, Reading};
 pub use stats::{Reject, Rejects, Stats};
 pub use time::Instant;
+pub use wire::evidence::Evidence;
 pub use wire::join_handshake::JoinSignal;
 pub use wire::message::{Header, Member, Message, State};
 pub use wire::round_trip::RoundTrip;

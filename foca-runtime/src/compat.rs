@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use crate::join::progress::list_seeds;
+use crate::join::readiness::list_seeds;
 use crate::{
     Addressable, Handle, Identity, NodeConfig, ProbeFailures, Queries, Query, QueryError, io,
     limits, metadata,
@@ -183,10 +183,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[deprecated(since = "0.1.1", note = "use `unreachable_seeds`")]
     #[must_use]
     pub fn unanswered(&self) -> Option<String> {
-        self.shared().command(|state, now| {
-            let is_waiting = !state.node.unreachable_seeds(now).is_empty();
-            is_waiting.then(|| list_seeds(&state.node.joining.seeds))
-        })
+        let state = self.shared().lock();
+        let progress = state.engine.node.join_progress();
+        (!progress.unreachable_seeds().is_empty()).then(|| list_seeds(progress.seeds()))
     }
 }
 
@@ -307,7 +306,12 @@ mod tests {
     /// Returns the handle of a node without a driver, which sends nothing.
     fn handle(config: NodeConfig<NodeId, PostcardCodec>) -> Handle {
         let node = Node::new(config, Instant::ZERO).expect("a valid configuration");
-        Handle::new(Shared::new(node, 8, Instant::ZERO, None))
+        Handle::new(Shared::new(
+            crate::engine::Engine::new(node, Default::default(), Instant::ZERO),
+            8,
+            None,
+            None,
+        ))
     }
 
     #[test]

@@ -6,12 +6,18 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use foca_codec::Plaintext;
-use foca_core::{Broadcasts, Codec, Config, ConfigError, Envelope, Identity, Member, NoBroadcasts};
+use foca_core::{
+    Broadcasts, Codec, Config, ConfigError, Envelope, Identity, Instant, Member, NoBroadcasts,
+};
 use foca_meta::{MetaError, MetaSettings};
 use serde::Serialize;
 
 use crate::crypto::config::EnvelopeConfig;
+use crate::join::announcer::Announcer;
+use crate::join::progress::JoinProgress;
 use crate::join::resolver::Resolver;
+use crate::join::schedule::SeedSchedule;
+use crate::join::state::Join;
 use crate::metadata::codec::Encoded;
 use crate::metadata::value::MetaConfig;
 use crate::start_error::StartError;
@@ -64,6 +70,8 @@ pub(crate) struct CommonConfig<I: Identity, C> {
     pub(crate) saved: Vec<Member<I>>,
     pub(crate) events_max: usize,
     pub(crate) meta: MetaConfig,
+    /// The datagram size limit of the transport, if the node runs on one that has it.
+    pub(crate) transport_bytes_max: Option<usize>,
 }
 
 impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
@@ -86,6 +94,7 @@ impl<I: Identity, C: Codec<I>> NodeConfig<I, C> {
             saved: Vec::new(),
             events_max: EVENTS_MAX_DEFAULT,
             meta: MetaConfig::default(),
+            transport_bytes_max: None,
         };
         Self {
             broadcasts: NoBroadcasts,
@@ -318,13 +327,29 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> NodeConfig<I, C, B> {
 }
 
 impl<I: Addressable, C> CommonConfig<I, C> {
-    /// Returns the configured seeds as strings, excluding the node's own address.
-    pub(crate) fn remote_seeds(&self) -> Vec<String> {
+    /// Takes the seeds, and creates the join state of a node from them.
+    pub(crate) fn take_join<B: Broadcasts<I>>(&mut self, now: Instant, random: u64) -> Join<I, C, B>
+    where
+        C: Codec<I>,
+    {
         let own = self.identity.endpoint();
         let seeds = self.seeds.iter().map(|addr| addr.to_endpoint());
-        let others = seeds.filter(|seed| *seed != own);
-        let others = others.map(|seed| seed.to_string());
-        others.chain(self.seed_names.iter().cloned()).collect()
+        let others = seeds
+            .filter(|seed| *seed != own)
+            .map(|seed| seed.to_string());
+        let others = others.chain(self.seed_names.iter().cloned()).collect();
+        let saved = self.saved.iter().filter(|member| member.state.is_active());
+        let saved = saved.map(|member| member.id.endpoint().to_string());
+        let progress = JoinProgress::new(now, self.join_timeout, others, saved);
+        // `placeholder` normalizes an address to the form that identities use.
+        let seeds = self
+            .seeds
+            .iter()
+            .map(|addr| I::placeholder(addr).addr().clone());
+        let names = std::mem::take(&mut self.seed_names);
+        let schedule = SeedSchedule::new(now, seeds, names, self.seed_period, random);
+        let announcer = Announcer::new(schedule, self.addr_of, progress.expects_peers());
+        Join::new(announcer, progress)
     }
 
     /// Warns about settings that are valid but probably unintended.

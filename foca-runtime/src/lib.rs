@@ -9,6 +9,7 @@ mod config;
 pub mod crypto;
 mod driver;
 mod election;
+mod engine;
 pub mod error;
 mod handle;
 pub mod io;
@@ -51,8 +52,7 @@ pub use handle::leader::{Election, Leadership};
 pub use handle::query::{Queries, Query};
 pub use io::selection::Transports;
 pub use join::readiness::Readiness;
-pub use join::seed::Seed;
-pub use join::seed_list::SeedStatus;
+pub use join::seed::{Seed, SeedStatus};
 #[doc(hidden)]
 pub use log_throttle::LogThrottle;
 pub use node::probe_failures::ProbeFailures;

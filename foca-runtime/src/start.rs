@@ -6,7 +6,7 @@ use foca_codec::Plaintext;
 use foca_core::{Broadcasts, Codec};
 
 use crate::driver::shared::Shared;
-
+use crate::engine::Engine;
 use crate::io::adapter::Io;
 use crate::node::{Node, limit_datagrams};
 use crate::start_error::StartError;
@@ -38,13 +38,13 @@ pub fn start<I: Addressable, C: Codec<I>, B: Broadcasts<I>, T: Io<Endpoint<I>>>(
     }
     let bytes_max = io.datagram_bytes_max();
     config.common.config = limit_datagrams(config.common.config, bytes_max)?;
+    config.common.transport_bytes_max = bytes_max;
     let now = io.now();
     let events_max = config.common.events_max;
     let resolver = config.common.resolver.clone();
-    let mut node = Node::new(config, now)?;
-    node.transport_bytes_max = bytes_max;
-    node.transport_metrics = io.metrics();
-    let shared = Shared::new(node, events_max, now, io.clock());
+    let retention = config.common.retention;
+    let engine = Engine::new(Node::new(config, now)?, retention, now);
+    let shared = Shared::new(engine, events_max, io.clock(), io.metrics());
     Ok((
         Handle::new(shared.clone()),
         Driver::new(shared, io, resolver),

@@ -11,6 +11,7 @@ use crate::engine::state_machine::{Machine, Types};
 use crate::membership::updates::Written;
 use crate::wire::accuser::Accuser;
 use crate::wire::addressing::EnvelopeBytes;
+use crate::wire::join_handshake::JoinSignals;
 use crate::wire::native;
 use crate::{Codec, Identity, Instant, JoinSignal, Message, Reject, RoundTrip};
 
@@ -39,9 +40,14 @@ impl<T: Types> Machine<T> {
     }
 
     pub(crate) fn signal_round_trip(&mut self, peer: &T::I, step: RoundTrip) {
+        self.report(|join| join.round_trip = Some((peer.addr().clone(), step)));
+    }
+
+    /// Records a fact for a caller that has enabled join signals.
+    pub(crate) fn report(&mut self, record: impl FnOnce(&mut JoinSignals<T::I>)) {
         // The feature keeps this out of firmware.
         if let (true, Some(join)) = (cfg!(feature = "extensions"), &mut self.join) {
-            join.round_trip = Some((peer.addr().clone(), step));
+            record(join);
         }
     }
 

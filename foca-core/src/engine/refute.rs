@@ -99,6 +99,7 @@ impl<T: Types> Machine<T> {
         }
         self.local.raise_above(incarnation, self.config.rules());
         self.stats.refutations += 1;
+        self.report(|join| join.evidence.was_suspected = true);
         self.detector.on_suspected(&self.config);
         debug!(incarnation = self.local.incarnation(), "refuting");
         self.gossip_local_record(now);

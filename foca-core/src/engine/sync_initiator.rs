@@ -94,6 +94,7 @@ impl<T: Types> Machine<T> {
             return;
         };
         self.stats.comparisons += 1;
+        self.report(|join| join.has_reconciled = true);
         self.sync.start(now, peer);
         self.sync.queries.push(QueryKind::Sums, Range::ALL);
         self.send_queries(now);
@@ -166,6 +167,7 @@ impl<T: Types> Machine<T> {
         self.stats.comparisons_cut_short += u64::from(is_too_long && !is_done);
         let is_full = flags & FULL != 0 || self.members.is_full(now, &self.config);
         if is_equal {
+            self.report(|join| join.evidence.has_same_members = true);
             self.finish_sync(now, Outcome::Equal);
         } else if flags & BUSY != 0 {
             self.finish_sync(now, Outcome::Busy(found));

@@ -31,6 +31,7 @@ impl<T: Types> Machine<T> {
 
     pub(crate) fn send_challenge(&mut self, now: Instant, to: T::I, echo: u32, bytes_max: usize) {
         self.stats.challenges += 1;
+        self.report(|join| join.evidence.is_unverified = true);
         let cookie = self.addressing.token(now, to.addr());
         let challenge = Message::Challenge { echo, cookie };
         self.send(to, challenge, SizeLimit::HeaderOnly(bytes_max));

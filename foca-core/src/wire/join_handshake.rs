@@ -1,6 +1,6 @@
 //! Signals of the join handshake that the core reports to its caller.
 
-use crate::{Identity, RoundTrip};
+use crate::{Evidence, Identity, RoundTrip};
 
 /// A step of the join handshake, reported by
 /// [`Foca::take_join_signal`](crate::Foca::take_join_signal).
@@ -52,4 +52,7 @@ pub(crate) struct JoinSignals<I: Identity> {
     pub(crate) pending: Option<JoinSignal<I>>,
     /// The most recent request or response and its peer, until the caller takes it.
     pub(crate) round_trip: Option<(I::Addr, RoundTrip)>,
+    /// What the most recent datagram proved, until the caller takes it.
+    pub(crate) evidence: Evidence,
+    pub(crate) has_reconciled: bool,
 }

@@ -6,6 +6,7 @@ pub(crate) mod addressing;
 pub(crate) mod anti_entropy;
 pub(crate) mod encode;
 pub(crate) mod encoded_address;
+pub(crate) mod evidence;
 pub(crate) mod join_handshake;
 pub(crate) mod local_identity;
 pub(crate) mod message;

@@ -117,20 +117,6 @@ impl<I> fmt::Debug for Events<I> {
     }
 }
 
-/// Logs the remedy for an [`Event::Conflict`]. With the `tracing` feature, `foca-core` logs it
-/// instead.
-#[cfg(not(feature = "tracing"))]
-pub(crate) fn log_conflict<I: foca_core::Identity>(event: &Event<I>) {
-    if let Event::Conflict(theirs) = event {
-        tracing::warn!(
-            generation = theirs.generation(),
-            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
-             gives up after {} renewals, so a custom identity may need to implement it",
-            foca_core::RENEWALS_MAX
-        );
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

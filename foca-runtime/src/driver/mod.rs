@@ -1,11 +1,9 @@
 //! The driver: the future that connects a node to its socket and timer.
 
-pub(crate) mod election;
 pub(crate) mod event_queue;
 pub(crate) mod pending_queries;
 pub(crate) mod poll;
 pub(crate) mod shared;
-pub(crate) mod shutdown_deadline;
 pub(crate) mod stats;
 pub(crate) mod watchdog;
 
@@ -20,7 +18,8 @@ use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::driver::poll::{IoLoop, POLL_TIME_MAX, Work};
-use crate::driver::shared::{Phase, Shared};
+use crate::driver::shared::Shared;
+use crate::engine::Phase;
 use crate::io::adapter::Io;
 use crate::join::resolver::Resolver;
 use crate::{Addressable, Endpoint, NodeId};

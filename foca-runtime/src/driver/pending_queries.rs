@@ -12,30 +12,29 @@ pub(crate) type QueryResult = Result<Vec<u8>, QueryError>;
 /// A one-shot slot through which a task receives the response to its query.
 pub(crate) type ResponseSlot = Arc<Watched<Option<QueryResult>>>;
 
-/// The tasks waiting for responses, by query ID, and the responses not yet delivered.
+/// The tasks waiting for responses, by query ID.
 #[derive(Default)]
 pub(crate) struct PendingQueries {
     pub(crate) waiting: BTreeMap<u32, ResponseSlot>,
-    completed: Vec<(ResponseSlot, QueryResult)>,
 }
 
 impl PendingQueries {
-    /// Queues the result of a query for its waiting task, if any.
-    pub(crate) fn end(&mut self, query_id: u32, response: QueryResult) {
-        let waiting = self.waiting.remove(&query_id);
-        self.completed.extend(waiting.map(|task| (task, response)));
-    }
-
-    /// Fails all pending queries, because the driver has stopped.
-    pub(crate) fn end_all(&mut self) {
-        for task in std::mem::take(&mut self.waiting).into_values() {
-            self.completed.push((task, Err(QueryError::Stopped)));
+    /// Pairs responses with their tasks, so that they can be delivered outside the node lock. If the
+    /// driver `has_ended`, all other queries fail.
+    pub(crate) fn complete(
+        &mut self,
+        responses: Vec<(u32, QueryResult)>,
+        has_ended: bool,
+    ) -> CompletedQueries {
+        let responses = responses.into_iter();
+        let mut completed = Vec::from_iter(
+            responses.filter_map(|(id, response)| Some((self.waiting.remove(&id)?, response))),
+        );
+        if has_ended {
+            let tasks = std::mem::take(&mut self.waiting).into_values();
+            completed.extend(tasks.map(|task| (task, Err(QueryError::Stopped))));
         }
-    }
-
-    /// Takes the completed responses, so that they can be delivered outside the node lock.
-    pub(crate) fn take(&mut self) -> CompletedQueries {
-        CompletedQueries(std::mem::take(&mut self.completed))
+        CompletedQueries(completed)
     }
 }
 

@@ -55,9 +55,9 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     /// Datagrams received since timers were last handled. Nonzero only if the driver had to yield
     /// before the socket was empty.
     read_before: usize,
-    /// The value of the node's `datagrams_old` counter after the previous datagram, for detecting
-    /// whether the next one increments it.
-    datagrams_old: u64,
+    send_error_log: LogThrottle,
+    receive_error_log: LogThrottle,
+    stall_log: LogThrottle,
     /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
     /// The probe period that was in effect when the timer was most recently set.
@@ -85,14 +85,14 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
     pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
         let received_bytes = {
             let mut state = shared.lock();
-            state.node.expect_refusals();
+            state.engine.node.expect_refusals();
             match io.cuts_off() {
                 // The extra byte reveals an oversized datagram.
-                true => state.node.config().datagram_bytes_max + 1,
+                true => state.engine.node.config().datagram_bytes_max + 1,
                 false => RECEIVED_BYTES_MAX,
             }
         };
-        let probe_period = shared.lock().node.config().probe_period;
+        let probe_period = shared.lock().engine.node.config().probe_period;
         Self {
             shared,
             wakes_at: None,
@@ -105,7 +105,9 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             send_grace: SendGrace::default(),
             receive_resume_at: None,
             read_before: 0,
-            datagrams_old: 0,
+            send_error_log: LogThrottle::default(),
+            receive_error_log: LogThrottle::default(),
+            stall_log: LogThrottle::default(),
             lookup: Lookup::new(resolver),
         }
     }
@@ -149,11 +151,12 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         }
         self.suspended = suspended;
         let (mut state, now) = self.shared.lock_at(now);
-        state.node.handle_suspension(newly_suspended);
-        if stalled_for >= 2 * state.node.config().probe_period {
+        state.engine.node.handle_suspension(newly_suspended);
+        if stalled_for >= 2 * state.engine.node.config().probe_period {
+            state.engine.on_stall();
             state.stats.stalls += 1;
             state.stats.stalled_seconds += stalled_for.as_secs();
-            if state.stall_log.admit(now) {
+            if self.stall_log.admit(now) {
                 tracing::warn!(
                     "this process was stalled for at least {:.1} s, so peers may have declared \
                      it down: it was stopped, suspended or blocked by a task",
@@ -204,25 +207,22 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let (mut state, now) = self.shared.lock_at(self.io.now());
         state.stats.datagrams_received += 1;
         // The node counts and logs rejections itself.
-        let verdict = match is_authenticated {
-            true => state
-                .node
-                .handle_authenticated_datagram(now, from, datagram),
-            false => state.node.handle_datagram_from(now, from, datagram),
-        };
-        let datagrams_old = state.node.stats().datagrams_old;
-        let round_trip = state.node.take_round_trip();
+        let verdict = state
+            .engine
+            .node
+            .receive(now, Some(from), is_authenticated, datagram);
+        let round_trip = state.engine.node.take_round_trip();
         drop(state);
         if let Some((peer, step)) = round_trip {
             self.io.handle_round_trip(peer, step);
         }
         // The node accepts an old datagram any number of times, to correct its sender's clock. It
         // must not vouch for a connection, because anyone may have recorded it.
-        let is_old = std::mem::replace(&mut self.datagrams_old, datagrams_old) < datagrams_old;
-        self.io.handle_verdict(match is_old {
-            true => Err(Reject::Replayed),
-            false => verdict,
-        });
+        self.io
+            .handle_verdict(verdict.and_then(|evidence| match evidence.may_be_replayed {
+                true => Err(Reject::Replayed),
+                false => Ok(()),
+            }));
     }
 
     /// Drains ICMP errors. Runs after sending, because a nearby host replies almost immediately.
@@ -237,14 +237,14 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             let quoted = self.received.get(..len).unwrap_or_default();
             let (mut state, now) = self.shared.lock_at(self.io.now());
             state.stats.datagrams_refused += 1;
-            state.node.handle_refused(now, quoted);
+            state.engine.node.handle_refused(now, quoted);
             work = Work::Done;
         }
         Work::LimitReached
     }
 
     /// Counts a receive error, or returns it if it is fatal.
-    fn count_or_fail(&self, error: io::Error) -> io::Result<()> {
+    fn count_or_fail(&mut self, error: io::Error) -> io::Result<()> {
         if SocketError::is_fatal(&error) {
             return Err(error);
         }
@@ -252,8 +252,8 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let kind = SocketError::of(&error);
         let (mut state, now) = self.shared.lock_at(self.io.now());
         state.stats.receive_errors.count(kind);
-        if !kind.is_transient() && state.receive_error_log.admit(now) {
-            let errors = 1 + state.receive_error_log.take_suppressed();
+        if !kind.is_transient() && self.receive_error_log.admit(now) {
+            let errors = 1 + self.receive_error_log.take_suppressed();
             tracing::warn!(errors, %error, "receiving failed; this is the last error");
         }
         Ok(())
@@ -270,29 +270,18 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let Some(again) = self.receive_resume_at else {
             return false;
         };
-        let due = self.shared.lock().node.poll_timeout();
+        let due = self.shared.lock().engine.node.poll_timeout();
         self.io.now() < due.map_or(again, |due| due.min(again))
     }
 
     fn handle_timers(&mut self, cx: &mut Context<'_>) -> Work {
         let due = {
-            let (mut state, now) = self.shared.lock_at(self.io.now());
-            let due = state.node.poll_timeout();
-            if due.is_some_and(|due| due <= now) {
-                state.node.handle_timeout(now);
+            let (mut state, _) = self.shared.lock_at(self.io.now());
+            if state.engine.handle_timeout() {
                 return Work::Done;
             }
-            if state.stop_by.is_some_and(|by| by <= now) {
-                state.stop();
-                return Work::Done;
-            }
-            let view = state.view_timeout();
-            if view.is_some_and(|due| due <= now) {
-                // Publishing the view handles it.
-                return Work::Done;
-            }
-            self.probe_period = state.node.config().probe_period;
-            due.into_iter().chain(state.stop_by).chain(view).min()
+            self.probe_period = state.engine.node.config().probe_period;
+            state.engine.poll_timeout()
         };
         self.wakes_at = due.into_iter().chain(self.receive_resume_at).min();
         if let Some(deadline) = self.io.deadline() {
@@ -319,7 +308,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
 
     /// Starts the seed lookups that are due, and passes one completed result to the node.
     fn resolve_seeds(&mut self, cx: &mut Context<'_>) -> Work {
-        let names = self.shared.lock().node.poll_lookup();
+        let names = self.shared.lock().engine.node.poll_lookup();
         if let Some(names) = names {
             let delayed = self.lookup.start(names);
             self.shared.lock().stats.lookups_delayed += delayed as u64;
@@ -328,7 +317,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             return Work::Nothing;
         };
         let (mut state, now) = self.shared.lock_at(self.io.now());
-        let ignored = state.node.handle_lookup(now, &name, found);
+        let ignored = state.engine.node.handle_lookup(now, &name, found);
         state.stats.seed_addrs_ignored += ignored as u64;
         Work::Done
     }
@@ -351,40 +340,41 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
                     self.unsent = Some((to, len));
                     if !has_waited {
                         state.stats.sends_blocked += 1;
-                        state.node.handle_unsent(now, Unsent::Blocked);
+                        state.engine.node.handle_unsent(now, Unsent::Blocked);
                     }
                     return work;
                 }
                 Poll::Ready(Ok(())) => {
-                    state.sent(to);
+                    state.stats.datagrams_sent += 1;
+                    state.engine.node.leaving_mut().on_sent(to);
                     if has_waited {
-                        state.node.handle_sent(now);
+                        state.engine.node.handle_sent(now);
                     }
                 }
                 Poll::Ready(Err(error)) if PeerBlocked::is(&error) => {
                     // This counts as packet loss, so that a peer that stops reading is detected.
                     state.stats.sends_dropped += 1;
                     if has_waited {
-                        state.node.handle_sent(now);
+                        state.engine.node.handle_sent(now);
                     }
                 }
                 Poll::Ready(Err(error)) => {
                     let kind = SocketError::of(&error);
                     state.stats.send_errors.count(kind);
-                    log_send_error(&mut state.send_error_log, now, to, &error);
-                    let probe_period = state.node.config().probe_period;
+                    log_send_error(&mut self.send_error_log, now, to, &error);
+                    let probe_period = state.engine.node.config().probe_period;
                     if kind.is_local() && self.send_grace.on_error(now, probe_period) {
-                        state.node.handle_unsent(now, Unsent::Failed);
+                        state.engine.node.handle_unsent(now, Unsent::Failed);
                     } else {
                         state.stats.send_errors_as_loss += u64::from(kind.is_local());
                         // The datagram counts as sent and lost, so that its probe can fail.
                         if has_waited {
-                            state.node.handle_sent(now);
+                            state.engine.node.handle_sent(now);
                         }
                     }
                 }
             }
-            let round_trip = state.node.take_round_trip();
+            let round_trip = state.engine.node.take_round_trip();
             drop(state);
             if let Some((peer, step)) = round_trip {
                 self.io.handle_round_trip(peer, step);
@@ -396,13 +386,13 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
 
     fn next_datagram(&mut self) -> Option<(Endpoint<I>, usize)> {
         let (mut state, now) = self.shared.lock_at(self.io.now());
-        let bytes_max = state.node.config().datagram_bytes_max;
+        let bytes_max = state.engine.node.config().datagram_bytes_max;
         if self.outgoing.len() < bytes_max {
             self.outgoing.resize(bytes_max, 0);
             let received_bytes = self.received.len().max(bytes_max + 1);
             self.received.resize(received_bytes, 0);
         }
-        state.next_datagram(now, &mut self.outgoing)
+        state.engine.node.poll_transmit(now, &mut self.outgoing)
     }
 
     fn publish(&mut self) {

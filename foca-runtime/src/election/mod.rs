@@ -6,10 +6,14 @@
 //! *demote* it, which asks it to take a rank behind all others.
 //!
 //! The application's candidate filter must not run under the node lock, so the work is split. The
-//! driver maintains everything that is independent of the filter ([`state`]), and callers apply
+//! engine maintains everything that is independent of the filter ([`state`]), and callers apply
 //! their filter to a snapshot ([`ranking`]).
 
 use std::time::Duration;
+
+use foca_core::{Identity, Instant};
+
+use crate::election::stability::Stability;
 
 pub(crate) mod demotions;
 pub(crate) mod down_peers;
@@ -25,3 +29,35 @@ pub(crate) mod token;
 /// How long a candidate must be first in the line of succession before it becomes leader, so that
 /// the previous leader has time to learn of the change.
 pub(crate) const HANDOVER_DELAY: Duration = Duration::from_secs(2);
+
+/// Anti-entropy interval of an election participant, in probe periods. It is short because a lost
+/// election record can leave no leader, and repair takes ten seconds or more by default.
+pub(crate) const ANTI_ENTROPY_PERIODS: u32 = 2;
+
+/// Something that the election needs the node to do.
+pub(crate) enum Action<I> {
+    /// Find out whether a peer is reachable.
+    Ping(I),
+    /// Write the election record to the node's metadata. An urgent one skips the rate limit.
+    Publish { record: String, is_urgent: bool },
+    /// Adopt a new identity, because some peer cannot read this node's rank from the record and
+    /// orders candidates by generation instead. Peers see the new identity as a restart.
+    Renew(I),
+}
+
+/// The node's member table. Unlike a view, it includes departed peers.
+pub(crate) trait MemberTable<I: Identity> {
+    fn local(&self) -> &I;
+
+    fn contains(&self, addr: &I::Addr) -> bool;
+
+    /// Returns the greatest generation of any peer.
+    fn latest_generation(&self) -> u64;
+}
+
+/// What the election reads besides the changes of the view.
+pub(crate) struct Context<'a, I> {
+    pub(crate) now: Instant,
+    pub(crate) members: &'a dyn MemberTable<I>,
+    pub(crate) stability: &'a Stability,
+}

@@ -8,20 +8,21 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::{replace, take};
 
-use foca_core::{Broadcasts, Codec, Instant};
-use foca_meta::{PING_QUERY, QueryError};
+use foca_core::Instant;
+use foca_meta::QueryError;
 
 use crate::Addressable;
 use crate::election::HANDOVER_DELAY;
 use crate::election::member_key::MemberKey;
 use crate::election::ranking::{Records, Turn};
-use crate::node::Node;
 
 /// Number of consecutive pings that a peer must miss before the first candidate stops waiting for
 /// it. One would turn a burst of packet loss into a change of leader.
 const MISSED_PINGS_MAX: u32 = 2;
 
 pub(crate) struct ReachabilityCheck<I> {
+    /// The peers to ping.
+    queued: VecDeque<I>,
     /// Pings in flight, by query ID.
     pending: BTreeMap<u32, I>,
     /// The number of consecutive pings that each active participant has missed, if any.
@@ -29,57 +30,66 @@ pub(crate) struct ReachabilityCheck<I> {
     /// Peers that are reachable again, and when they count again. They may have elected another
     /// leader meanwhile, which needs the handover delay to demote this node.
     returned: VecDeque<(Instant, MemberKey)>,
-    /// Total number of failed probes when this node most recently pinged the election participants.
-    /// A higher total triggers new pings.
-    probe_failures: u64,
     pub(crate) turn: Option<Turn>,
-    /// Whether `turn` has started since the previous run.
-    is_new_turn: bool,
+    /// Whether there is a new reason to doubt the quorum, and so to ping all participants.
+    is_in_doubt: bool,
     was_probing_indirectly: bool,
 }
 
 impl<I: Addressable> ReachabilityCheck<I> {
     pub(crate) const fn new() -> Self {
         Self {
+            queued: VecDeque::new(),
             pending: BTreeMap::new(),
             missed: BTreeMap::new(),
             returned: VecDeque::new(),
-            probe_failures: 0,
             turn: None,
-            is_new_turn: false,
+            is_in_doubt: false,
             was_probing_indirectly: false,
         }
     }
 
-    /// Pings all election participants if this node has a reason to doubt its quorum. Returns
-    /// whether a returned peer counts again.
-    pub(crate) fn run<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &mut Node<I, C, B>,
-        records: &Records<I>,
-    ) -> bool {
-        let failures = node.probe_failures.total;
-        let has_failed = replace(&mut self.probe_failures, failures) != failures;
+    /// Handles the state of the failure detector: whether a probe has failed since the previous
+    /// call, and whether the current one depends on relays.
+    pub(crate) const fn on_probe(&mut self, has_failed: bool, is_indirect: bool) {
         // A first candidate that reaches its peers only through relays blocks the election.
-        let is_indirect = self.turn.is_some() && node.foca.is_probing_indirectly();
+        let is_indirect = is_indirect && self.turn.is_some();
         let needs_relay = !replace(&mut self.was_probing_indirectly, is_indirect) && is_indirect;
-        if take(&mut self.is_new_turn) || has_failed || needs_relay {
-            let in_flight: BTreeSet<_> = self.pending.values().map(MemberKey::new).collect();
-            for (addr, peer) in &records.peers {
-                if !in_flight.contains(addr) {
-                    self.ping(now, node, peer.id.clone());
-                }
-            }
+        self.is_in_doubt |= has_failed || needs_relay;
+    }
+
+    /// Queues pings to all election participants if the quorum is in doubt. Returns whether a
+    /// returned peer counts again.
+    pub(crate) fn run(&mut self, now: Instant, records: &Records<I>) -> bool {
+        if take(&mut self.is_in_doubt) {
+            let pinged = self.pending.values().chain(&self.queued);
+            let pinged: BTreeSet<_> = pinged.map(MemberKey::new).collect();
+            let others = records
+                .peers
+                .iter()
+                .filter(|(addr, _)| !pinged.contains(addr));
+            self.queued.extend(others.map(|(_, peer)| peer.id.clone()));
         }
         let expired = self.returned.partition_point(|(at, _)| *at <= now);
         self.returned.drain(..expired).count() > 0
     }
 
+    pub(crate) fn poll_ping(&mut self) -> Option<I> {
+        self.queued.pop_front()
+    }
+
+    /// Records the query ID of a ping. A peer that could not be pinged counts as reachable.
+    pub(crate) fn on_ping(&mut self, now: Instant, peer: I, query_id: Option<u32>) {
+        match query_id {
+            Some(query_id) => drop(self.pending.insert(query_id, peer)),
+            None => self.on_reached(now, MemberKey::new(&peer)),
+        }
+    }
+
     /// Records that this node is first in line.
     pub(crate) fn on_turn(&mut self, mut turn: Turn) {
         // A successor may be on the minority side of a partition without knowing it yet.
-        self.is_new_turn |= self.turn.is_none();
+        self.is_in_doubt |= self.turn.is_none();
         turn.has_led |= self.turn.as_ref().is_some_and(|turn| turn.has_led);
         self.turn = Some(turn);
     }
@@ -101,11 +111,11 @@ impl<I: Addressable> ReachabilityCheck<I> {
         self.turn.as_ref().is_some_and(is_blocking)
     }
 
-    /// Handles a completed ping. Returns whether it was missed.
-    pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
+    /// Handles a completed ping, and repeats it if it was missed. Returns whether it was.
+    pub(crate) fn on_response(
         &mut self,
         now: Instant,
-        node: &mut Node<I, C, B>,
+        records: &Records<I>,
         query_id: u32,
         error: Option<&QueryError>,
     ) -> bool {
@@ -113,13 +123,24 @@ impl<I: Addressable> ReachabilityCheck<I> {
             return false;
         };
         let addr = MemberKey::new(&peer);
-        let is_missed = error == Some(&QueryError::NoAnswer) && self.ping(now, node, peer);
+        let is_active = records
+            .peers
+            .get(&addr)
+            .is_some_and(|known| known.id == peer);
+        let is_missed = is_active && error == Some(&QueryError::NoAnswer);
         if is_missed {
             *self.missed.entry(addr).or_default() += 1;
-        } else if self.missed.contains_key(&addr) {
-            self.on_up(now, addr, true);
+            self.queued.push_back(peer);
+        } else {
+            self.on_reached(now, addr);
         }
         is_missed
+    }
+
+    fn on_reached(&mut self, now: Instant, addr: MemberKey) {
+        if self.missed.contains_key(&addr) {
+            self.on_up(now, addr, true);
+        }
     }
 
     /// Handles a peer that is new, or `has_returned` after being unreachable or down.
@@ -142,21 +163,5 @@ impl<I: Addressable> ReachabilityCheck<I> {
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         self.returned.front().map(|(at, _)| *at)
-    }
-
-    /// Pings a peer. Returns `false` if the ping could not be sent, as for a departed peer.
-    fn ping<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &mut Node<I, C, B>,
-        peer: I,
-    ) -> bool {
-        // Long enough for two retransmissions.
-        let timeout = node.config().probe_period * 3 / 2;
-        let Ok(query_id) = node.query(now, &peer, (PING_QUERY, &[]), timeout) else {
-            return false;
-        };
-        self.pending.insert(query_id, peer);
-        true
     }
 }

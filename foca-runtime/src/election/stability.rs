@@ -14,7 +14,6 @@ pub(crate) struct Stability {
     /// Time of the most recent event that may have changed the leader without the previous leader's
     /// knowledge: a peer was declared down, or this node's metadata changed.
     pub(crate) changed_at: Instant,
-    stalls: u64,
 }
 
 impl Stability {
@@ -24,7 +23,6 @@ impl Stability {
             initial_generation: generation,
             ready_since: None,
             changed_at: now,
-            stalls: 0,
         }
     }
 
@@ -32,12 +30,8 @@ impl Stability {
         self.changed_at = now;
     }
 
-    /// Records whether the node is ready. The stable period restarts if `stalls`, the driver's
-    /// count of process stalls, has changed.
-    pub(crate) fn update(&mut self, now: Instant, is_ready: bool, stalls: u64) {
-        let has_stalled = std::mem::replace(&mut self.stalls, stalls) != stalls;
-        let since = self.ready_since.filter(|_| !has_stalled);
-        self.ready_since = is_ready.then_some(since.unwrap_or(now));
+    pub(crate) fn update(&mut self, now: Instant, is_ready: bool) {
+        self.ready_since = is_ready.then(|| self.ready_since.unwrap_or(now));
     }
 
     /// Estimates the Unix time in milliseconds as the node's initial generation (its start time)

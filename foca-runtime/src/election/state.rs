@@ -1,12 +1,11 @@
 //! The leader election state machine: peer records, demotions and the local rank.
 
-use std::collections::BTreeSet;
+use std::mem::take;
 use std::sync::Arc;
 
-use foca_core::{Broadcasts, Codec, Instant};
+use foca_core::Instant;
 use foca_meta::QueryError;
 
-use crate::election::HANDOVER_DELAY;
 use crate::election::demotions::Demotions;
 use crate::election::down_peers::DownPeers;
 use crate::election::handover::Handover;
@@ -16,13 +15,9 @@ use crate::election::reachability::ReachabilityCheck;
 use crate::election::record::Record;
 use crate::election::stability::Stability;
 use crate::election::token::Token;
-use crate::node::Node;
-use crate::view::published::PublishedValue;
+use crate::election::{Action, Context, HANDOVER_DELAY, MemberTable};
+use crate::view::publisher::MemberChange;
 use crate::{Addressable, GoneReason, MemberView, View};
-
-/// Anti-entropy interval of an election participant, in probe periods. It is short because a lost
-/// election record can leave no leader, and repair takes ten seconds or more by default.
-const ANTI_ENTROPY_PERIODS: u32 = 2;
 
 pub(crate) struct ElectionState<I: Addressable> {
     records: Arc<Records<I>>,
@@ -30,15 +25,15 @@ pub(crate) struct ElectionState<I: Addressable> {
     published: Option<Record>,
     /// This node as its peers see it.
     announced: Option<MemberView<I>>,
-    published_value: PublishedValue<I>,
     identity: I,
     token: Token,
     /// The greatest fencing token of any departed peer.
     departed_token: u64,
     demotions: Demotions,
     down_peers: DownPeers<I>,
-    /// Tracks which peers respond to pings. Created once an election requires a quorum.
-    reachability: Option<ReachabilityCheck<I>>,
+    /// Whether any election of this node requires a quorum.
+    pub(crate) has_quorum: bool,
+    pub(crate) reachability: ReachabilityCheck<I>,
     handover: Handover<I>,
     /// The most recently computed generation of the next candidate that runs version 0.1.0.
     legacy_successor: Option<u64>,
@@ -49,8 +44,12 @@ pub(crate) struct ElectionState<I: Addressable> {
     is_newcomer: bool,
     /// Whether election records have changed since the previous [`run`](Self::run).
     is_dirty: bool,
-    /// Incremented whenever the result of an election may have changed.
-    pub(crate) version: u64,
+    /// Whether the result of an election may have changed since waiting tasks were last woken.
+    has_changed: bool,
+    /// Whether a peer cannot read this node's rank from its record, and orders by generation.
+    must_renew: bool,
+    /// Whether the record may differ from `published`.
+    must_publish: bool,
 }
 
 /// Handlers for view changes.
@@ -58,14 +57,14 @@ impl<I: Addressable> ElectionState<I> {
     pub(crate) fn new<'a>(
         identity: &I,
         stability: &Stability,
-        participants: impl Iterator<Item = (&'a MemberView<I>, Record)>,
+        participants: impl Iterator<Item = (&'a MemberView<I>, String)>,
     ) -> Self
     where
         I: 'a,
     {
-        let peers = participants.map(|(member, record)| {
-            let participant = Participant::new(member, record, None);
-            (MemberKey::new(&member.id), participant)
+        let peers = participants.filter_map(|(member, record)| {
+            let participant = Participant::new(member, Record::parse(&record)?, None);
+            Some((MemberKey::new(&member.id), participant))
         });
         let addr = MemberKey::new(identity);
         let records = Records {
@@ -77,31 +76,61 @@ impl<I: Addressable> ElectionState<I> {
             records: Arc::new(records),
             published: None,
             announced: None,
-            published_value: PublishedValue::new(),
             identity: identity.clone(),
             token: Token::new(addr, identity.generation()),
             departed_token: 0,
             demotions: Demotions::default(),
             down_peers: DownPeers::new(),
-            reachability: None,
+            has_quorum: false,
+            reachability: ReachabilityCheck::new(),
             handover: Handover::new(stability.changed_at),
             legacy_successor: None,
             stays_last_until: Instant::ZERO,
             is_newcomer: true,
             is_dirty: true,
-            version: 0,
+            has_changed: false,
+            must_renew: false,
+            must_publish: false,
         }
     }
 
-    /// Returns whether `record` equals the stored election record of this member.
-    pub(crate) fn knows(&self, member: &I, record: Option<&Record>) -> bool {
-        let known = self.records.peers.get(&MemberKey::new(member));
-        *member == self.identity || known.map(|peer| &peer.record) == record
+    pub(crate) fn on_change(&mut self, now: Instant, change: MemberChange<I>) {
+        match change {
+            MemberChange::Active {
+                before,
+                after,
+                hidden_tag,
+            } => {
+                let record = hidden_tag.as_deref().and_then(Record::parse);
+                let known = self.records.peers.get(&MemberKey::new(&after.id));
+                let is_known = after.is_me || known.map(|peer| &peer.record) == record.as_ref();
+                if before.as_deref() != Some(&after) || !is_known {
+                    self.on_active(now, before.as_deref(), &after, record);
+                }
+            }
+            MemberChange::Departed {
+                member,
+                reason,
+                remaining,
+                was_isolated,
+            } => {
+                self.on_departed(now, &member, reason, remaining, was_isolated);
+            }
+            // Peers decide by this entry whether we are a candidate, so the handover delay counts
+            // from its change.
+            MemberChange::Published(member) => {
+                if let Some(before) = self.announced.take().filter(|before| *before != member) {
+                    self.remember(now, &before);
+                    self.is_dirty = true;
+                }
+                self.announced = Some(member);
+            }
+        }
     }
 
     /// Handles a new active member, or a change to an active member's view entry or election
     /// record.
-    pub(crate) fn on_active(
+    fn on_active(
         &mut self,
         now: Instant,
         before: Option<&MemberView<I>>,
@@ -130,7 +159,7 @@ impl<I: Addressable> ElectionState<I> {
             let has_new_token = |known: &Participant<I>| known.record.token != record.token;
             if known.as_ref().is_some_and(has_new_token) && !self.demotions.contains(addr) {
                 // The peer may have taken over. If not, the next evaluation starts a new turn.
-                self.end_turn();
+                self.reachability.turn = None;
             }
             let participant = Participant::new(member, record, known);
             Arc::make_mut(&mut self.records)
@@ -146,29 +175,27 @@ impl<I: Addressable> ElectionState<I> {
     /// Handles a peer that has joined, restarted, or returned after being declared down.
     fn on_up(&mut self, now: Instant, addr: MemberKey, id: &I) {
         let down_peer = self.down_peers.on_up(id);
-        let Some(reachability) = &mut self.reachability else {
-            if let Some(down_peer) = down_peer {
-                if down_peer.was_isolated || down_peer.was_in_minority() {
-                    // The other side of the partition has had a leader, and is about to demote us.
-                    self.handover.restart(now);
-                }
+        if self.has_quorum {
+            self.reachability.on_up(now, addr, down_peer.is_some());
+            // Only one side of a partition has a quorum, so its leader need not guess who was cut
+            // off. It keeps every such peer behind itself, whatever the peer's clock.
+            if self.reachability.is_leading(&self.records) {
+                let rank = down_peer.and_then(|peer| peer.rank).unwrap_or_default();
                 self.demotions
-                    .on_return(now, addr, &down_peer, &self.records);
+                    .insert(addr, rank.max(self.records.own_position.rank));
             }
-            return;
-        };
-        reachability.on_up(now, addr, down_peer.is_some());
-        // Only one side of a partition has a quorum, so its leader need not guess who was cut off.
-        // It keeps every such peer behind itself, whatever the peer's clock.
-        if reachability.is_leading(&self.records) {
-            let rank = down_peer.and_then(|peer| peer.rank).unwrap_or_default();
+        } else if let Some(down_peer) = down_peer {
+            if down_peer.was_isolated || down_peer.was_in_minority() {
+                // The other side of the partition has had a leader, and is about to demote us.
+                self.handover.restart(now);
+            }
             self.demotions
-                .insert(addr, rank.max(self.records.own_position.rank));
+                .on_return(now, addr, &down_peer, &self.records);
         }
     }
 
     /// Handles a member that failed or left. `members` is the number of remaining active members.
-    pub(crate) fn on_departed(
+    fn on_departed(
         &mut self,
         now: Instant,
         member: &MemberView<I>,
@@ -183,9 +210,7 @@ impl<I: Addressable> ElectionState<I> {
         }
         let addr = MemberKey::new(&member.id);
         self.demotions.on_rank(addr, None);
-        if let Some(reachability) = &mut self.reachability {
-            reachability.on_departed(addr);
-        }
+        self.reachability.on_departed(addr);
         let known = self.remove_record(addr);
         let token = known.as_ref().map_or(0, |peer| peer.record.token);
         self.departed_token = self.departed_token.max(token);
@@ -218,100 +243,76 @@ impl<I: Addressable> ElectionState<I> {
 
 /// The rank and fencing token of the local node.
 impl<I: Addressable> ElectionState<I> {
-    /// Processes the changes since the previous call and publishes this node's election record.
-    ///
-    /// Returns a new identity to adopt if some peer cannot read this node's rank from the record
-    /// and orders candidates by generation instead. Peers see the new identity as a restart.
-    pub(crate) fn run<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &mut Node<I, C, B>,
-        stability: &Stability,
-    ) -> Option<I> {
-        if *node.identity() != self.identity {
-            self.adopt(node.identity());
+    /// Processes the changes since the previous call. Drain [`poll_action`](Self::poll_action)
+    /// afterwards.
+    pub(crate) fn run(&mut self, context: &Context<'_, I>) {
+        let Context {
+            now,
+            members,
+            stability,
+        } = *context;
+        if *members.local() != self.identity {
+            self.adopt(members.local());
             // On `Wire::Foca2` a member renews its identity after being declared down. That costs
             // its rank, unless we requested the identity.
             if self.identity.generation() != self.records.own.rank {
-                self.move_to_back(now, node, 0);
+                self.move_to_back(now, members, 0);
             }
-        }
-        if let Some(member) = self.published_value.poll(node) {
-            self.on_published(now, member);
         }
         self.settle(now, stability);
         self.is_dirty |= self.demotions.handle_timeout(now, &self.records);
-        if let Some(reachability) = &mut self.reachability {
-            self.is_dirty |= reachability.run(now, node, &self.records);
+        self.is_dirty |= self.has_quorum && self.reachability.run(now, &self.records);
+        if !take(&mut self.is_dirty) {
+            return;
         }
-        if !std::mem::take(&mut self.is_dirty) {
-            return None;
-        }
-        self.version += 1;
-        self.down_peers.retain(|addr| node.member(addr).is_some());
+        self.has_changed = true;
+        self.down_peers.retain(|addr| members.contains(addr));
         let demotions = self.demotions.list(&self.records);
         if demotions != self.records.own.demotions {
             Arc::make_mut(&mut self.records).own.demotions = demotions;
         }
         let own = self.records.own_position;
         let must_yield = self.is_newcomer && self.records.has_incumbent_behind(own);
-        let is_blocking = self
-            .reachability
-            .as_ref()
-            .is_some_and(|check| check.is_blocking(&self.records));
+        let is_blocking = self.reachability.is_blocking(&self.records);
         if must_yield || is_blocking || self.records.is_demoted(own) {
             // A demotion ends only when the rank changes, even if we are last already.
-            self.move_to_back(now, node, own.rank);
+            self.move_to_back(now, members, own.rank);
             self.settle(now, stability);
         }
+        self.must_publish = self.published.as_ref() != Some(&self.records.own);
         let rank = self.records.own_position.rank;
-        let is_unseen =
-            !self.publish(now, node) || self.legacy_successor.is_some_and(|next| next <= rank);
-        (is_unseen && rank > self.identity.generation())
-            .then(|| self.identity.outrank(rank - 1))
-            .flatten()
+        self.must_renew = self.legacy_successor.is_some_and(|next| next <= rank);
     }
 
-    /// Handles a change of this node's published metadata. Peers decide by that whether it is a
-    /// candidate, so the handover delay counts from the publication.
-    fn on_published(&mut self, now: Instant, member: MemberView<I>) {
-        if let Some(before) = self.announced.take().filter(|before| *before != member) {
-            self.remember(now, &before);
-            self.is_dirty = true;
+    pub(crate) fn poll_action(&mut self) -> Option<Action<I>> {
+        if let Some(peer) = self.reachability.poll_ping() {
+            return Some(Action::Ping(peer));
         }
-        self.announced = Some(member);
+        if take(&mut self.must_publish) {
+            let own = &self.records.own;
+            // Peers would name the wrong leader for as long as the rate limit delayed these.
+            let is_urgent = self.published.replace(own.clone()).is_none_or(|before| {
+                (before.rank, &before.demotions) != (own.rank, &own.demotions)
+            });
+            let record = own.to_string();
+            return Some(Action::Publish { record, is_urgent });
+        }
+        let rank = self.records.own_position.rank;
+        if take(&mut self.must_renew) && rank > self.identity.generation() {
+            return self.identity.outrank(rank - 1).map(Action::Renew);
+        }
+        None
     }
 
-    /// Writes the local election record to the node's metadata. Returns `false` if that fails.
-    fn publish<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &mut Node<I, C, B>,
-    ) -> bool {
-        let own = &self.records.own;
-        if self.published.as_ref() == Some(own) {
-            return true;
-        }
-        let text = own.to_string();
-        if node
-            .update_local_meta(now, |value| value.election = Some(text))
-            .is_err()
-        {
-            return false;
-        }
-        // Peers would name the wrong leader for as long as the rate limit delayed these.
-        let is_urgent = self
-            .published
-            .replace(own.clone())
-            .is_none_or(|before| (before.rank, &before.demotions) != (own.rank, &own.demotions));
-        let interval = node.config().probe_period * ANTI_ENTROPY_PERIODS;
-        if let Some(meta) = &mut node.meta {
-            meta.limit_anti_entropy_interval(interval);
-            if is_urgent {
-                meta.publish_now(now, &node.foca);
-            }
-        }
-        true
+    /// Handles a record that the metadata cannot carry, as on `Wire::Foca2`.
+    pub(crate) fn on_publish_failed(&mut self) {
+        self.published = None;
+        self.must_renew = true;
+    }
+
+    /// Returns whether the result of an election may have changed since the previous call.
+    pub(crate) fn take_changed(&mut self) -> bool {
+        take(&mut self.has_changed)
     }
 
     pub(crate) fn set_legacy_successor(&mut self, generation: Option<u64>) {
@@ -322,65 +323,36 @@ impl<I: Addressable> ElectionState<I> {
         self.legacy_successor = generation;
     }
 
-    /// Restarts the handover delay after a stall, because the view may be stale.
-    pub(crate) const fn on_stall(&mut self, now: Instant) {
-        self.handover.restart(now);
-    }
-
-    pub(crate) fn require_quorum(&mut self) {
-        self.reachability.get_or_insert_with(ReachabilityCheck::new);
-    }
-
     /// Records that this node is first in line in an election with a quorum.
     pub(crate) fn on_turn(&mut self, turn: Turn) {
-        if let Some(reachability) = &mut self.reachability {
-            reachability.on_turn(turn);
-            self.is_dirty |= reachability.is_blocking(&self.records);
-        }
-    }
-
-    fn end_turn(&mut self) {
-        if let Some(reachability) = &mut self.reachability {
-            reachability.turn = None;
-        }
+        self.reachability.on_turn(turn);
+        self.is_dirty |= self.reachability.is_blocking(&self.records);
     }
 
     /// Handles a completed query, in case it is a reachability ping.
-    pub(crate) fn on_response<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &mut Node<I, C, B>,
-        query_id: u32,
-        error: Option<&QueryError>,
-    ) {
-        if let Some(reachability) = &mut self.reachability {
-            self.is_dirty |= reachability.on_response(now, node, query_id, error);
-        }
+    pub(crate) fn on_response(&mut self, now: Instant, query_id: u32, error: Option<&QueryError>) {
+        self.is_dirty |= self
+            .reachability
+            .on_response(now, &self.records, query_id, error);
     }
 
     /// Expires the handover delays that have elapsed.
     fn settle(&mut self, now: Instant, stability: &Stability) {
-        self.version += u64::from(self.handover.expire(now, stability));
+        self.has_changed |= self.handover.expire(now, stability);
         self.is_newcomer &= !self.handover.is_settled();
     }
 
     /// Moves this node to the back of the line of succession, with a rank above `floor`.
-    fn move_to_back<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &Node<I, C, B>,
-        floor: u64,
-    ) {
-        let generations = node.all_members().map(|member| member.id.generation());
+    fn move_to_back(&mut self, now: Instant, members: &dyn MemberTable<I>, floor: u64) {
         let ranks = self.records.peers.values().map(|peer| peer.rank);
-        let known = generations.chain(ranks).chain(self.down_peers.ranks());
-        self.rank_behind(known.fold(floor, u64::max));
+        let known = ranks.chain(self.down_peers.ranks());
+        self.rank_behind(known.fold(floor.max(members.latest_generation()), u64::max));
         let records = Arc::make_mut(&mut self.records);
         records.own.has_yielded = true;
         // Our demotions of peers were decided on the losing side of the partition.
         records.own.demotions.clear();
         self.demotions = Demotions::default();
-        self.end_turn();
+        self.reachability.turn = None;
         self.down_peers.retain(|_| false);
         self.handover.restart(now);
         self.is_newcomer = false;
@@ -427,13 +399,9 @@ impl<I: Addressable> ElectionState<I> {
         }
     }
 
-    pub(crate) fn step_down<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        node: &Node<I, C, B>,
-    ) {
-        self.move_to_back(now, node, 0);
-        self.stays_last_until = now + HANDOVER_DELAY;
+    pub(crate) fn step_down(&mut self, context: &Context<'_, I>) {
+        self.move_to_back(context.now, context.members, 0);
+        self.stays_last_until = context.now + HANDOVER_DELAY;
     }
 
     /// Raises the fencing token after a store has rejected it. This covers stores that do not
@@ -460,7 +428,6 @@ impl<I: Addressable> ElectionState<I> {
     }
 
     pub(crate) fn standings(&self, view: View<I>) -> Standings<I> {
-        let reachability = self.reachability.as_ref();
         let newcomers = self.handover.newcomers();
         let demoted = newcomers
             .iter()
@@ -471,7 +438,7 @@ impl<I: Addressable> ElectionState<I> {
         Standings {
             view,
             records: Arc::clone(&self.records),
-            unreachable: reachability.map_or_else(BTreeSet::new, ReachabilityCheck::unreachable),
+            unreachable: self.reachability.unreachable(),
             legacy_successor: self.legacy_successor,
             demoted_newcomers: demoted.copied().collect(),
             newcomers,
@@ -482,10 +449,7 @@ impl<I: Addressable> ElectionState<I> {
     /// Returns the time at which the next handover delay ends or a deferred demotion is due.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let deferred = self.demotions.poll_timeout();
-        let returned = self
-            .reachability
-            .as_ref()
-            .and_then(ReachabilityCheck::poll_timeout);
+        let returned = self.reachability.poll_timeout();
         [deferred, returned, self.handover.poll_timeout()]
             .into_iter()
             .flatten()

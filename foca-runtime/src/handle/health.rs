@@ -47,12 +47,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// several nodes to locate broken network paths.
     #[must_use]
     pub fn probe_failures(&self) -> Vec<ProbeFailures<I>> {
-        self.shared()
-            .lock()
-            .node
-            .probe_failures
-            .iter()
-            .cloned()
-            .collect()
+        let state = self.shared().lock();
+        let failures = &state.engine.node.diagnostics().probe_failures;
+        failures.iter().cloned().collect()
     }
 }

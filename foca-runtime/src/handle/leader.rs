@@ -8,6 +8,8 @@ use std::task::Poll;
 use foca_codec::PostcardCodec;
 use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
+use crate::election::Context;
+use crate::election::state::ElectionState;
 use crate::notify::Watch;
 use crate::view::publisher::Latest;
 use crate::{Addressable, Ended, Handle, MemberView, NodeId};
@@ -79,8 +81,7 @@ where
     pub fn quorum(mut self, candidates: usize) -> Self {
         self.quorum = candidates;
         if candidates > 1 {
-            let shared = self.node.shared();
-            shared.elect(|election_state, _, _, _| election_state.require_quorum());
+            self.node.elect(|election, _| election.has_quorum = true);
         }
         self
     }
@@ -131,8 +132,7 @@ where
     /// token is stale and is ignored.
     pub fn rejected(&self, stored_token: u64) {
         self.node
-            .shared()
-            .elect(|election_state, now, _, _| election_state.on_rejected(now, stored_token));
+            .elect(|election, context| election.on_rejected(context.now, stored_token));
     }
 
     /// Moves this node to the back of the line of succession in all its elections, so that the next
@@ -140,8 +140,7 @@ where
     pub fn step_down(&self) {
         // Determines whether the next candidate is a version that cannot read our rank.
         self.evaluate();
-        let shared = self.node.shared();
-        shared.elect(|election_state, now, node, _| election_state.step_down(now, node));
+        self.node.elect(ElectionState::step_down);
     }
 
     fn evaluate(&self) -> Outcome<I> {
@@ -199,7 +198,7 @@ where
         &self,
         candidates: impl Fn(&MemberView<I>) -> bool + Send + Sync + 'static,
     ) -> Election<I, C, B> {
-        self.shared().elect(|_, _, _, _| ());
+        self.elect(|_, _| ());
         Election {
             node: self.clone(),
             is_candidate: Arc::new(candidates),
@@ -236,10 +235,20 @@ where
     /// time plus a margin that grows with each consecutive rejection. Prefer
     /// [`Election::rejected`], or [`Election::step_down`] for a planned handover.
     pub fn step_down(&self) {
-        self.shared().elect(|election_state, now, node, stability| {
-            election_state.step_down(now, node);
-            election_state.on_rejected_blindly(now, stability);
+        self.elect(|election, context| {
+            election.step_down(context);
+            election.on_rejected_blindly(context.now, context.stability);
         });
+    }
+
+    /// Runs `command` on the election state. Returns `None` if this node is no longer a member.
+    fn elect<R>(
+        &self,
+        command: impl FnOnce(&mut ElectionState<I>, &Context<'_, I>) -> R,
+    ) -> Option<R> {
+        self.shared().latest();
+        self.shared()
+            .command(|state, _| state.engine.elect(command))
     }
 
     fn evaluate_election(
@@ -247,28 +256,27 @@ where
         is_candidate: &dyn Fn(&MemberView<I>) -> bool,
         quorum: usize,
     ) -> Outcome<I> {
-        let Some(standings) = self.shared().standings() else {
+        self.shared().latest();
+        let Some(standings) = self.shared().command(|state, _| state.engine.standings()) else {
             return (None, None);
         };
         let tally = standings.tally(is_candidate, quorum);
         if tally.legacy_successor != standings.legacy_successor {
-            self.shared().elect(|election_state, _, _, _| {
-                election_state.set_legacy_successor(tally.legacy_successor)
-            });
+            self.elect(|election, _| election.set_legacy_successor(tally.legacy_successor));
         }
         let leads = tally.leader.as_ref().is_some_and(|leader| leader.is_me);
         if !leads && tally.turn.is_none() {
             return (tally.leader, None);
         }
-        let token = self.shared().elect(|election_state, now, _, _| {
+        let token = self.elect(|election, context| {
             // Another thread may have stepped down since the snapshot.
-            if !election_state.is_settled() {
+            if !election.is_settled() {
                 return None;
             }
             if let Some(turn) = tally.turn {
-                election_state.on_turn(turn);
+                election.on_turn(turn);
             }
-            leads.then(|| election_state.claim(now, tally.token_floor))
+            leads.then(|| election.claim(context.now, tally.token_floor))
         });
         let (Some(leader), Some(token)) = (tally.leader, token.flatten()) else {
             return (None, None);
@@ -291,6 +299,7 @@ mod tests {
     use crate::driver::shared::Shared;
     use crate::election::HANDOVER_DELAY;
     use crate::election::handover::RECENT_CHANGES_MAX;
+    use crate::engine::Engine;
     use crate::node::Node;
     use crate::{NodeConfig, NodeId, PostcardCodec};
 
@@ -310,10 +319,15 @@ mod tests {
         };
         let config = NodeConfig::new(id(1, 10), PostcardCodec);
         let node = Node::new(config, Instant::ZERO).expect("a valid configuration");
-        let node = Handle::new(Shared::new(node, 8, Instant::ZERO, None));
+        let node = Handle::new(Shared::new(
+            Engine::new(node, Default::default(), Instant::ZERO),
+            8,
+            None,
+            None,
+        ));
         let leading_at = |time| {
             let (mut state, now) = node.shared().lock_at(Instant::ZERO + time);
-            state.node.handle_timeout(now);
+            state.engine.node.handle_timeout(now);
             drop(state);
             node.leading(|_| true)
         };
@@ -324,7 +338,7 @@ mod tests {
         for generation in generations {
             let others = (2..RECENT_CHANGES_MAX + 3).map(|n| Member::alive(id(n, generation)));
             node.shared()
-                .command(|state, now| state.node.merge(now, others));
+                .command(|state, now| state.engine.node.merge(now, others));
             assert_eq!(node.view().len(), RECENT_CHANGES_MAX + 2);
         }
         assert_eq!(

@@ -7,7 +7,6 @@ use foca_meta::{EventError, MetaError, MetaStats};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::driver::shared::Phase;
 use crate::metadata::codec::Encoded;
 use crate::metadata::user_events::UserEvents;
 use crate::{Addressable, Handle};
@@ -24,9 +23,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn set_meta(&self, value: &(impl Serialize + ?Sized)) -> Result<(), MetaError> {
         // Serialize outside the node lock, because the value may take application locks.
         let value = Encoded::new(value).ok_or(MetaError::Encoding)?;
-        self.shared().command(|state, now| match state.phase {
-            Phase::Running => state.node.set_encoded_meta(now, value),
-            Phase::Stopping | Phase::Ended => Err(MetaError::Stopped),
+        self.shared().if_running(MetaError::Stopped, |node, now| {
+            node.set_encoded_meta(now, value)
         })
     }
 
@@ -43,9 +41,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         // The iterator is application code, so run it outside the node lock.
         let tags = tags.into_iter().map(|(key, tag)| (key.into(), tag.into()));
         let tags = tags.collect();
-        self.shared().command(|state, now| match state.phase {
-            Phase::Running => state.node.update_local_meta(now, |own| own.tags = tags),
-            Phase::Stopping | Phase::Ended => Err(MetaError::Stopped),
+        self.shared().if_running(MetaError::Stopped, |node, now| {
+            node.update_local_meta(now, |own| own.tags = tags)
         })
     }
 
@@ -60,9 +57,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// See [`EventError`]. On error nothing is sent.
     pub fn send_event(&self, event: &(impl Serialize + ?Sized)) -> Result<(), EventError> {
         let event = Encoded::new(event).ok_or(EventError::Encoding)?;
-        self.shared().command(|state, now| match state.phase {
-            Phase::Running => state.node.send_encoded_event(now, event),
-            Phase::Stopping | Phase::Ended => Err(EventError::Stopped),
+        self.shared().if_running(EventError::Stopped, |node, now| {
+            node.send_encoded_event(now, event)
         })
     }
 
@@ -75,8 +71,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn user_events<E: DeserializeOwned>(&self) -> UserEvents<I, E> {
         // The node receives user events only once the extension is enabled.
         let types = self.shared().command(|state, now| {
-            let _ = state.node.enable_meta(now);
-            Arc::clone(&state.node.event_decoder)
+            state.engine.node.enable_meta(now);
+            Arc::clone(state.engine.node.event_decoder())
         });
         UserEvents::new(self.shared().user_events.watch(), types)
     }
@@ -84,6 +80,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the counters for metadata, user events and queries.
     #[must_use]
     pub fn meta_stats(&self) -> MetaStats {
-        self.shared().lock().node.meta_stats()
+        self.shared().lock().engine.node.meta_stats()
     }
 }

@@ -56,8 +56,7 @@ where
         write_counters(&mut writer, "foca", self.stats().iter());
         write_counters(&mut writer, "foca_driver", self.driver_stats().iter());
         write_counters(&mut writer, "foca_meta", self.meta_stats().iter());
-        let transport_metrics = self.shared().lock().node.transport_metrics.clone();
-        if let Some(write) = transport_metrics {
+        if let Some(write) = &self.shared().transport_metrics {
             write(&mut writer);
         }
         writer.finish()

@@ -2,6 +2,7 @@
 
 pub(crate) mod health;
 pub(crate) mod leader;
+pub(crate) mod leave_error;
 pub(crate) mod metadata;
 pub(crate) mod metrics;
 pub(crate) mod query;
@@ -22,9 +23,11 @@ use foca_core::{
 
 use crate::crypto::error::SecretError;
 use crate::driver::event_queue::EventQueue;
-use crate::driver::shared::{Phase, Shared};
-use crate::driver::shutdown_deadline::{FLUSH_PERIODS, LeaveError};
+use crate::driver::shared::Shared;
 use crate::driver::stats::DriverStats;
+use crate::engine::Phase;
+use crate::handle::leave_error::LeaveError;
+use crate::node::leave::FLUSH_PERIODS;
 use crate::{Addressable, Ended, Events, NodeId, Readiness, Secret};
 
 /// A cloneable handle to a running node.
@@ -71,10 +74,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// See [`AnnounceError`].
     pub fn join(&self, addr: impl Into<I::Addr>) -> Result<(), AnnounceError> {
         let addr = addr.into();
-        self.0.command(|state, now| match state.phase {
-            Phase::Running => state.node.join(now, &addr),
-            Phase::Stopping | Phase::Ended => Err(AnnounceError::Stopped),
-        })
+        self.0
+            .if_running(AnnounceError::Stopped, |node, now| node.join(now, &addr))
     }
 
     /// Applies member records from an external source, such as a registry or another node's
@@ -91,12 +92,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn merge(&self, records: impl IntoIterator<Item = Member<I>>) -> Result<(), Ended> {
         // The iterator is application code, so run it outside the node lock.
         let records: Vec<_> = records.into_iter().collect();
-        self.0.command(|state, now| match state.phase {
-            Phase::Running => {
-                state.node.merge(now, records);
-                Ok(())
-            }
-            Phase::Stopping | Phase::Ended => Err(Ended),
+        self.0.if_running(Ended, |node, now| {
+            node.merge(now, records);
+            Ok(())
         })
     }
 
@@ -111,8 +109,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// [`left`](Self::left) returns immediately and no event is emitted.
     pub fn leave(&self) {
         self.0.command(|state, now| {
-            let period = state.node.config().probe_period;
-            state.leave(now, now + period.saturating_mul(FLUSH_PERIODS));
+            let period = state.engine.node.config().probe_period;
+            state
+                .engine
+                .leave(now + period.saturating_mul(FLUSH_PERIODS));
         });
     }
 
@@ -132,7 +132,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// node had peers, those peers will report the node as failed.
     #[must_use]
     pub fn leave_recipients(&self) -> usize {
-        self.0.lock().leave_recipients.len()
+        self.0.lock().engine.node.leaving().recipients()
     }
 
     /// Gossips a custom broadcast to the cluster.
@@ -141,9 +141,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// See [`BroadcastError`].
     pub fn broadcast(&self, item: &[u8]) -> Result<Accepted, BroadcastError> {
-        self.0.command(|state, now| match state.phase {
-            Phase::Running => state.node.broadcast(now, item),
-            Phase::Stopping | Phase::Ended => Err(BroadcastError::Stopped),
+        self.0.if_running(BroadcastError::Stopped, |node, now| {
+            node.broadcast(now, item)
         })
     }
 
@@ -154,7 +153,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Fails if the node's identity does not fit into datagrams of the new size.
     pub fn set_config(&self, config: Config) -> Result<(), ConfigError> {
         self.0
-            .command(|state, now| state.node.set_config(now, config))
+            .command(|state, now| state.engine.node.set_config(now, config))
     }
 
     /// Replaces the secret at runtime. Its first line is used to encrypt, and every line to
@@ -174,9 +173,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// Fails, without changing anything, if the secret is invalid.
     pub fn set_secret(&self, secret: impl Into<Secret>) -> Result<(), SecretError> {
-        let cluster = self.0.lock().node.sealing.cluster;
+        let cluster = self.0.lock().engine.node.encryption().cluster;
         let keys = secret.into().keys(cluster)?;
-        self.0.command(|state, now| state.node.set_keys(now, keys))
+        self.0
+            .command(|state, now| state.engine.node.set_keys(now, keys))
     }
 
     /// Returns the keys of the [`secret`](crate::NodeConfig::secret) in order, each with the number
@@ -184,7 +184,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// them.
     #[must_use]
     pub fn keys(&self) -> Vec<KeyUse> {
-        self.0.command(|state, now| state.node.keys(now))
+        self.0.command(|state, now| state.engine.node.keys(now))
     }
 
     /// Switches to a new identity. This also rejoins after a leave or after being permanently
@@ -194,9 +194,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ///
     /// See [`IdentityError`].
     pub fn set_identity(&self, next: I) -> Result<(), IdentityError> {
-        self.0.command(|state, now| {
-            state.rejoin(now, next)?;
-            if state.phase == Phase::Running {
+        self.0.command(|state, _| {
+            state.engine.rejoin(next)?;
+            if state.engine.phase() == Phase::Running {
                 self.0.leave_done.with(|is_over| *is_over = false);
             }
             Ok(())
@@ -206,7 +206,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Stops the driver at its next poll, without notifying peers. Use
     /// [`shut_down`](Self::shut_down) for a graceful shutdown.
     pub fn stop(&self) {
-        self.0.command(|state, _| state.stop());
+        self.0.command(|state, _| state.engine.stop());
     }
 
     /// Flushes recent user events and metadata, leaves the cluster and stops the driver, which
@@ -223,7 +223,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// See [`LeaveError`]. A failed flush is also logged as a warning.
     pub async fn leave_gracefully(&self, timeout: Duration) -> Result<(), LeaveError> {
         let was_sent = self.shut_down(timeout).await;
-        match self.0.lock().flush_error {
+        match self.0.lock().engine.node.leaving().flush_error() {
             Some(error) => Err(LeaveError::Unflushed(error)),
             None if was_sent => Ok(()),
             None => Err(LeaveError::NotSent),
@@ -235,10 +235,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns `true` if the leave notice was sent to at least one peer, or there were no peers.
     /// Otherwise peers will report this node as failed.
     pub async fn shut_down(&self, timeout: Duration) -> bool {
-        self.0.command(|state, now| {
-            let is_sent = self.0.leave_done.with(|is_over| *is_over);
-            state.shut_down(now, timeout, is_sent);
-        });
+        self.0.command(|state, _| state.engine.shut_down(timeout));
         let events = self.0.events.watch();
         poll_fn(|cx| events.poll(cx, |queue| queue.poll_end())).await;
         self.members_count() == 0 || self.leave_recipients() > 0
@@ -269,98 +266,87 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the identity of this node.
     #[must_use]
     pub fn identity(&self) -> I {
-        self.0.lock().node.identity().clone()
+        self.0.lock().engine.node.identity().clone()
     }
 
     /// Returns the membership status of this node. It is `Left` from the start of a graceful leave.
     #[must_use]
     pub fn status(&self) -> Status {
         let state = self.0.lock();
-        match state.is_flushing {
+        match state.engine.node.leaving().is_flushing() {
             true => Status::Left,
-            false => state.node.status(),
+            false => state.engine.node.status(),
         }
     }
 
     /// Returns the protocol configuration.
     #[must_use]
     pub fn config(&self) -> Config {
-        self.0.lock().node.config().clone()
+        self.0.lock().engine.node.config().clone()
     }
 
     /// Returns the record of the peer at an address.
     #[must_use]
     pub fn member(&self, addr: impl Into<I::Addr>) -> Option<Member<I>> {
-        self.0.lock().node.member(&addr.into()).cloned()
+        self.0.lock().engine.node.member(&addr.into()).cloned()
     }
 
     /// Returns the active peers, in no particular order.
     #[must_use]
     pub fn members(&self) -> Vec<Member<I>> {
-        self.0.lock().node.members().cloned().collect()
+        self.0.lock().engine.node.members().cloned().collect()
     }
 
     /// Returns the number of active peers. Unlike a [`view`](Self::view), it excludes this node.
     #[must_use]
     pub fn members_count(&self) -> usize {
-        self.0.lock().node.members().len()
+        self.0.lock().engine.node.members().len()
     }
 
     /// Returns all known peers, including departed ones, for restoring with
     /// [`NodeConfig::saved`](crate::NodeConfig::saved) after a restart.
     #[must_use]
     pub fn all_members(&self) -> Vec<Member<I>> {
-        self.0.lock().node.all_members().cloned().collect()
+        self.0.lock().engine.node.all_members().cloned().collect()
     }
 
     /// Calls a function with the application's broadcast handler. Keep it short, because it runs
     /// under the node lock.
     pub fn with_broadcasts<R>(&self, access: impl FnOnce(&mut B) -> R) -> R {
-        access(self.0.lock().node.broadcasts_mut())
+        access(self.0.lock().engine.node.broadcasts_mut())
     }
 
     /// Returns the protocol counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
-        self.0.lock().node.stats()
+        self.0.lock().engine.node.stats()
     }
 
     /// Returns the driver counters.
     #[must_use]
     pub fn driver_stats(&self) -> DriverStats {
-        let mut state = self.0.lock();
-        let gone_dropped = state.departed().map_or(0, |gone| gone.dropped);
-        let names_forgotten = state.departed().map_or(0, |gone| gone.names_forgotten);
-        let pending_timeouts = state
-            .publisher
-            .as_ref()
-            .map_or(0, |publisher| publisher.pending().timeouts);
-        let rings_evicted = state
-            .publisher
-            .as_ref()
-            .map_or(0, |publisher| publisher.view().rings.evicted());
-        let former_forgotten = state
-            .election_state()
-            .map_or(0, |state| state.changes_forgotten());
-        let stats = state.stats;
-        let sealed_forgotten = state.node.sealing.forgotten();
-        let silent_forgotten = state.node.probe_failures.forgotten;
-        let metadata_timeouts = state.node.joining.metadata_timeouts;
-        let types = [&state.node.meta_decoder, &state.node.event_decoder];
-        let undecodable = types.map(|types| types.undecodable()).iter().sum();
-        drop(state);
-        DriverStats {
-            events_lost: self.0.events.with(|queue| queue.lost),
-            sealed_forgotten,
-            gone_dropped,
-            pending_timeouts,
-            rings_evicted,
-            silent_forgotten,
-            undecodable,
-            metadata_timeouts,
-            changes_forgotten: names_forgotten + former_forgotten,
-            ..stats
+        let events_lost = self.0.events.with(|queue| queue.lost);
+        let state = self.0.lock();
+        let node = &state.engine.node;
+        let mut stats = DriverStats {
+            events_lost,
+            sealed_forgotten: node.encryption().forgotten(),
+            silent_forgotten: node.diagnostics().probe_failures.forgotten,
+            undecodable: node.meta_decoder().undecodable() + node.event_decoder().undecodable(),
+            metadata_timeouts: node.join_progress().metadata_timeouts,
+            changes_forgotten: state
+                .engine
+                .election()
+                .map_or(0, |election| election.changes_forgotten()),
+            ..state.stats
+        };
+        if let Some(publisher) = state.engine.publisher() {
+            stats.gone_dropped = publisher.departed.dropped;
+            stats.changes_forgotten += publisher.departed.names_forgotten;
+            stats.pending_timeouts = publisher.pending.timeouts;
+            stats.rings_evicted = publisher.view().rings.evicted();
         }
+        stats
     }
 
     /// Returns whether this node is [`ready`](Self::ready), or what it is waiting for.
@@ -377,9 +363,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// ```
     #[must_use]
     pub fn readiness(&self) -> Readiness {
-        self.0.command(|state, now| match state.phase {
-            Phase::Running if state.is_flushing => Readiness::Leaving,
-            Phase::Running => state.node.readiness(now),
+        self.0.command(|state, now| match state.engine.phase() {
+            Phase::Running if state.engine.node.leaving().is_flushing() => Readiness::Leaving,
+            Phase::Running => state.engine.node.readiness(now),
             Phase::Stopping | Phase::Ended => Readiness::Stopped,
         })
     }
@@ -392,7 +378,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn unreachable_seeds(&self) -> Vec<String> {
         self.0
-            .command(|state, now| state.node.unreachable_seeds(now))
+            .lock()
+            .engine
+            .node
+            .join_progress()
+            .unreachable_seeds()
     }
 
     /// Returns the most recent time at which an anti-entropy round found a peer with the same
@@ -400,7 +390,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     #[must_use]
     pub fn agreed(&self) -> Option<SystemTime> {
         let ago = self.0.command(|state, now| {
-            let agreed = state.node.agreed(now);
+            let agreed = state.engine.node.join_progress().agreed();
             agreed.map(|agreed| now.duration_since(agreed))
         });
         SystemTime::now().checked_sub(ago?)
@@ -409,13 +399,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     /// Returns the [`cluster`](crate::NodeConfig::cluster) name, or an empty string if none is set.
     #[must_use]
     pub fn cluster(&self) -> String {
-        self.0.lock().node.sealing.cluster_name.clone()
+        self.0.lock().engine.node.encryption().cluster_name.clone()
     }
 
     /// Returns whether the driver has stopped, failed or been dropped.
     #[must_use]
     pub fn has_ended(&self) -> bool {
-        self.0.lock().phase == Phase::Ended
+        self.0.lock().engine.phase() == Phase::Ended
     }
 }
 
@@ -429,9 +419,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Handle<I, C, 
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.0.lock();
         f.debug_struct("Handle")
-            .field("identity", state.node.identity())
-            .field("status", &state.node.status())
-            .field("members", &state.node.members().len())
+            .field("identity", state.engine.node.identity())
+            .field("status", &state.engine.node.status())
+            .field("members", &state.engine.node.members().len())
             .finish_non_exhaustive()
     }
 }

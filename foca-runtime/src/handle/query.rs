@@ -14,7 +14,7 @@ use foca_meta::{QueryError, RESPONSE_BYTES_MAX};
 use futures_core::Stream;
 
 use crate::driver::pending_queries::QueryResult;
-use crate::driver::shared::{LockedState, Phase};
+use crate::engine::Phase;
 use crate::notify::{Watch, Watched};
 use crate::{Addressable, Handle, NodeId};
 
@@ -51,16 +51,22 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<Vec<u8>, QueryError> {
-        let (query_id, slot) = self.shared().command(|state, now| match state.phase {
-            Phase::Running => {
-                let query_id = state.node.query(now, member, (name, payload), timeout)?;
-                let slot = Watched::new(None);
-                let waiting = &mut state.pending_queries.waiting;
-                waiting.insert(query_id, Arc::clone(&slot));
-                Ok((query_id, slot))
-            }
-            Phase::Stopping | Phase::Ended => Err(QueryError::Stopped),
-        })?;
+        let (query_id, slot) = self
+            .shared()
+            .command(|state, now| match state.engine.phase() {
+                Phase::Running => {
+                    let query_id =
+                        state
+                            .engine
+                            .node
+                            .query(now, member, (name, payload), timeout)?;
+                    let slot = Watched::new(None);
+                    let waiting = &mut state.pending_queries.waiting;
+                    waiting.insert(query_id, Arc::clone(&slot));
+                    Ok((query_id, slot))
+                }
+                Phase::Stopping | Phase::Ended => Err(QueryError::Stopped),
+            })?;
         let _question = CancelOnDrop {
             node: self,
             query_id,
@@ -91,8 +97,8 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     pub fn queries(&self) -> Queries<I, C, B> {
         self.shared().command(|state, now| {
             // The node receives queries only once the extension is enabled.
-            let _ = state.node.enable_meta(now);
-            state.query_streams += 1;
+            state.engine.node.enable_meta(now);
+            state.engine.query_streams += 1;
         });
         Queries {
             ended: self.shared().queries.watch(),
@@ -109,13 +115,14 @@ struct CancelOnDrop<'a, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for CancelOnDrop<'_, I, C, B> {
     fn drop(&mut self) {
-        let LockedState {
-            node,
-            pending_queries,
-            ..
-        } = &mut *self.node.shared().lock();
-        if pending_queries.waiting.remove(&self.query_id).is_some() {
-            node.cancel_query(self.query_id);
+        let mut state = self.node.shared().lock();
+        if state
+            .pending_queries
+            .waiting
+            .remove(&self.query_id)
+            .is_some()
+        {
+            state.engine.node.cancel_query(self.query_id);
         }
     }
 }
@@ -146,7 +153,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
             true => Poll::Ready(()),
             false => Poll::Pending,
         });
-        let query = self.node.shared().lock().node.poll_query();
+        let query = self.node.shared().lock().engine.node.poll_query();
         match query {
             Some(query) => Poll::Ready(Some(Query::new(query, self.node.clone()))),
             None => ended.map(|()| None),
@@ -157,9 +164,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Queries<I, C, B> {
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Queries<I, C, B> {
     fn drop(&mut self) {
         self.node.shared().command(|state, _| {
-            state.query_streams -= 1;
+            state.engine.query_streams -= 1;
             // Declines the queued queries if this was the last stream.
-            state.drain_node();
+            state.engine.update();
         });
     }
 }
@@ -257,7 +264,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Reply<I, C, B> {
     fn send(&mut self, code: u8, bytes: &[u8]) -> Result<(), QueryError> {
         if let Some(query) = &self.query {
             let shared = self.node.shared();
-            shared.command(|state, _| state.node.respond(query, code, bytes))?;
+            shared.command(|state, _| state.engine.node.respond(query, code, bytes))?;
         }
         self.query = None;
         Ok(())
@@ -268,7 +275,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Drop for Reply<I, C, B> {
     fn drop(&mut self) {
         if let Some(query) = self.query.take() {
             let shared = self.node.shared();
-            shared.command(|state, _| state.node.decline(&query));
+            shared.command(|state, _| state.engine.node.decline(&query));
         }
     }
 }

@@ -4,9 +4,8 @@ use std::net::SocketAddr;
 
 use foca_core::{Broadcasts, Codec};
 
-use crate::driver::shared::Phase;
 use crate::handle::Handle;
-use crate::join::seed_list::SeedStatus;
+use crate::join::seed::SeedStatus;
 use crate::{Addressable, Ended};
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
@@ -22,12 +21,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
     ) -> Result<(), Ended> {
         // The iterator is application code, so run it outside the node lock.
         let addrs: Vec<I::Addr> = addrs.into_iter().map(Into::into).collect();
-        self.shared().command(|state, now| match state.phase {
-            Phase::Running => {
-                state.node.add_seeds(now, addrs);
-                Ok(())
-            }
-            Phase::Stopping | Phase::Ended => Err(Ended),
+        self.shared().if_running(Ended, |node, now| {
+            node.add_seeds(now, addrs);
+            Ok(())
         })
     }
 
@@ -45,18 +41,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Handle<I, C, B> {
         I::Addr: From<SocketAddr>,
     {
         let names: Vec<String> = names.into_iter().map(Into::into).collect();
-        self.shared().command(|state, now| match state.phase {
-            Phase::Running => {
-                state.node.add_seed_names(now, names);
-                Ok(())
-            }
-            Phase::Stopping | Phase::Ended => Err(Ended),
+        self.shared().if_running(Ended, |node, now| {
+            node.add_seed_names(now, names);
+            Ok(())
         })
     }
 
     /// Returns the address or name of every seed, with its status.
     #[must_use]
     pub fn seeds(&self) -> Vec<(String, SeedStatus)> {
-        self.shared().lock().node.seeds()
+        self.shared().lock().engine.node.seeds()
     }
 }

@@ -59,8 +59,10 @@ where
     /// }
     /// ```
     pub fn forget(&self, gone: &I) -> bool {
-        self.shared()
-            .command(|state, _| state.departed().is_some_and(|members| members.forget(gone)))
+        self.shared().command(|state, _| {
+            let publisher = state.engine.publisher_mut();
+            publisher.is_some_and(|publisher| publisher.departed.forget(gone))
+        })
     }
 
     /// Removes a departed member from this node's view because another node has forgotten it.
@@ -80,18 +82,18 @@ where
             is_same && member.id.generation() <= id.generation()
         };
         self.shared().command(|state, now| {
-            let Some(publisher) = &mut state.publisher else {
+            let Some(publisher) = state.engine.publisher_mut() else {
                 return Vec::new();
             };
             let active = treap::get(&publisher.view().tree, id.addr());
             let listed = active.map(|active| active.listed().unwrap_or_else(|| Arc::clone(active)));
             if let Some(listed) = listed.filter(|listed| listed.id != *id && is_meant(listed)) {
-                publisher.departed().forget_on_departure(now, &listed.id);
+                publisher.departed.forget_on_departure(now, &listed.id);
             }
-            publisher.departed().forget_on_departure(now, id);
+            publisher.departed.forget_on_departure(now, id);
             // Another member may have the same name.
-            let is_listed = publisher.departed().get(id).is_some();
-            publisher.departed().remove_if(|member| match is_listed {
+            let is_listed = publisher.departed.get(id).is_some();
+            publisher.departed.remove_if(|member| match is_listed {
                 true => member.id == *id,
                 false => is_meant(member),
             })
@@ -132,9 +134,10 @@ where
         let ago = since.elapsed().unwrap_or_default();
         self.shared().command(|state, now| {
             let member = MemberView::new(gone.clone(), State::Down, false);
-            let member = member.with_meta(Some(&value), &state.node.meta_decoder);
-            let gone = state.departed();
-            gone.is_some_and(|gone| gone.add(now, member.with_since(since), ago))
+            let member = member.with_meta(Some(&value), state.engine.node.meta_decoder());
+            let publisher = state.engine.publisher_mut();
+            publisher
+                .is_some_and(|publisher| publisher.departed.add(now, member.with_since(since), ago))
         })
     }
 
@@ -162,7 +165,7 @@ where
     pub async fn ready(&self) -> Result<View<I>, Ended> {
         let latest = self.shared().latest().watch();
         self.shared()
-            .command(|state, now| state.node.readiness(now));
+            .command(|state, now| state.engine.node.readiness(now));
         poll_fn(|cx| {
             latest.poll(cx, |latest| match latest {
                 Latest { is_last: true, .. } => Poll::Ready(Err(Ended)),

@@ -1,6 +1,6 @@
 //! Seeds, joining and readiness.
 
-pub(crate) mod announce;
+pub(crate) mod announcer;
 pub(crate) mod metadata_wait;
 pub(crate) mod progress;
 pub(crate) mod readiness;
@@ -8,5 +8,4 @@ pub(crate) mod redirects;
 pub(crate) mod resolver;
 pub(crate) mod schedule;
 pub(crate) mod seed;
-pub(crate) mod seed_aliases;
-pub(crate) mod seed_list;
+pub(crate) mod state;

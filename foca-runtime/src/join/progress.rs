@@ -4,14 +4,19 @@ use std::collections::BTreeSet;
 use std::fmt::{Arguments, Display};
 use std::time::Duration;
 
-use foca_core::{Instant, Status};
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status, Wire};
+use foca_meta::Meta;
 
-use crate::Addressable;
-use crate::config::CommonConfig;
-use crate::join::metadata_wait::MetadataWait;
+use crate::join::metadata_wait::{META_WAIT, MetadataWait};
+use crate::join::readiness::list_seeds;
 
-/// Maximum number of seeds listed in one message.
-const SEEDS_LISTED_MAX: usize = 10;
+/// Maximum time that a joining node waits for a peer with the same member list. After that, it can
+/// become ready without one.
+const AGREEMENT_WAIT: Duration = Duration::from_secs(60);
+
+/// Interval between readiness checks. They run once the node has a peer or a caller is waiting for
+/// readiness.
+const CHECK_PERIOD: Duration = Duration::from_millis(50);
 
 /// Bounds of the interval between warnings about unresponsive seeds.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -20,16 +25,16 @@ const INTERVAL_MAX: Duration = Duration::from_secs(600);
 /// The progress of a node from startup to readiness.
 pub(crate) struct JoinProgress {
     /// The configured seeds other than this node.
-    pub(crate) seeds: Vec<String>,
+    seeds: Vec<String>,
     /// The addresses of the active members that were saved before a restart. Empty if the node has
     /// seeds, because it then joins through those.
-    pub(super) saved: Vec<String>,
+    saved: Vec<String>,
     /// How long to wait for unresponsive seeds. The first warning about them comes after the same
     /// time, and the interval between warnings then doubles.
-    pub(super) join_timeout: Duration,
-    pub(super) status: Status,
+    join_timeout: Duration,
+    status: Status,
     /// When the node's membership status most recently changed.
-    pub(super) since: Instant,
+    since: Instant,
     /// When the next warning about unresponsive seeds is due.
     due: Option<Instant>,
     /// Whether to log the next join. Only the first join and those after a warning are logged,
@@ -37,55 +42,52 @@ pub(crate) struct JoinProgress {
     log_next_join: bool,
     /// The end of the join timeout. Set only while the node is a newcomer, which means that it has
     /// not met an established member and some seeds have not responded.
-    pub(super) newcomer_until: Option<Instant>,
+    newcomer_until: Option<Instant>,
     /// Set when the join timeout expires, and cleared when the node becomes ready.
-    pub(super) has_timed_out: bool,
+    has_timed_out: bool,
     /// Deadline for the seeds to complete their join handshakes, set once all of them have
     /// responded. It has no timer of its own: the periodic readiness check tests it.
-    pub(super) handshakes_until: Option<Instant>,
+    handshakes_until: Option<Instant>,
     /// Whether the node is ready. Once set, it stays set until the node leaves.
-    pub(super) is_ready: bool,
+    is_ready: bool,
     /// When the node found the established cluster. Until then, when it met its first peer.
-    pub(super) contacted_at: Option<Instant>,
-    /// Number of anti-entropy rounds that found a peer with the same member list.
-    equal: u64,
+    contacted_at: Option<Instant>,
     /// When an anti-entropy round most recently found a peer with the same member list.
-    pub(super) agreed: Option<Instant>,
+    agreed: Option<Instant>,
     /// Whether a peer has had the same member list since this node found the cluster.
-    pub(super) has_agreed: bool,
+    has_agreed: bool,
     /// The wait for peers' metadata. Present only while all other conditions for readiness are met.
-    pub(super) metadata: Option<MetadataWait>,
+    metadata: Option<MetadataWait>,
+    /// Whether the node became ready with metadata missing.
+    has_missed_metadata: bool,
     pub(crate) metadata_timeouts: u64,
     /// Time of the next readiness check.
-    pub(super) check_at: Option<Instant>,
+    check_at: Option<Instant>,
 }
 
-/// Formats seeds for a message, abbreviating a long list. An empty list becomes "the saved
-/// members", because a node without seeds joins through those.
-pub(crate) fn list_seeds(seeds: &[String]) -> String {
-    match seeds.len().checked_sub(SEEDS_LISTED_MAX) {
-        None if seeds.is_empty() => "the saved members".to_owned(),
-        None | Some(0) => seeds.join(", "),
-        Some(others) => {
-            let listed = seeds[..SEEDS_LISTED_MAX].join(", ");
-            format!("{listed} and {others} others")
-        }
-    }
+/// The condition that keeps a node from being ready.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Missing {
+    Left,
+    Defunct,
+    Response,
+    Seeds,
+    Agreement,
+    Meta,
 }
 
 impl JoinProgress {
-    pub(crate) fn new<I: Addressable, C>(now: Instant, config: &CommonConfig<I, C>) -> Self {
-        let join_timeout = config.join_timeout;
-        let mut seeds = config.remote_seeds();
+    /// `saved` are the addresses of the active members that were saved before a restart.
+    pub(crate) fn new(
+        now: Instant,
+        join_timeout: Duration,
+        mut seeds: Vec<String>,
+        saved: impl Iterator<Item = String>,
+    ) -> Self {
         // An agent also passes its saved members as seeds, which can duplicate them.
         let mut seen = BTreeSet::new();
         seeds.retain(|seed| seen.insert(seed.clone()));
-        let saved: Vec<String> = config
-            .saved
-            .iter()
-            .filter(|member| seeds.is_empty() && member.state.is_active())
-            .map(|member| member.id.endpoint().to_string())
-            .collect();
+        let saved: Vec<String> = saved.filter(|_| seeds.is_empty()).collect();
         let expects_peers = !seeds.is_empty() || !saved.is_empty();
         Self {
             seeds,
@@ -100,10 +102,10 @@ impl JoinProgress {
             handshakes_until: None,
             is_ready: !expects_peers,
             contacted_at: None,
-            equal: 0,
             agreed: None,
             has_agreed: false,
             metadata: None,
+            has_missed_metadata: false,
             metadata_timeouts: 0,
             check_at: None,
         }
@@ -146,18 +148,96 @@ impl JoinProgress {
         }
     }
 
-    /// Records `equal`, the total of anti-entropy rounds that found a peer with the same member
-    /// list.
-    pub(super) fn record_agreements(&mut self, now: Instant, equal: u64) {
-        if equal > std::mem::replace(&mut self.equal, equal) {
-            self.agreed = Some(now);
-            self.has_agreed = true;
+    /// Records that an anti-entropy round found a peer with the same member list.
+    pub(crate) const fn on_agreed(&mut self, now: Instant) {
+        self.agreed = Some(now);
+        self.has_agreed = true;
+    }
+
+    /// Records that this node has found the cluster.
+    pub(crate) const fn on_established(&mut self, now: Instant) {
+        self.newcomer_until = None;
+        self.has_timed_out = false;
+        self.contacted_at = Some(now);
+        // Agreement with other newcomers says nothing about the members of the cluster.
+        self.has_agreed = false;
+    }
+
+    /// Returns whether the seeds have had `timeout` to complete their join handshakes, counted from
+    /// the first call.
+    pub(crate) fn have_handshakes_expired(&mut self, now: Instant, timeout: Duration) -> bool {
+        now >= *self.handshakes_until.get_or_insert(now + timeout)
+    }
+
+    /// Returns the first unmet readiness condition, ignoring metadata.
+    fn waits_for(&self, now: Instant, has_anti_entropy: bool) -> Option<Missing> {
+        let contacted_at = self.contacted_at.unwrap_or(now);
+        match self.status {
+            Status::Left => Some(Missing::Left),
+            Status::Defunct => Some(Missing::Defunct),
+            _ if self.is_ready => None,
+            Status::Alone => {
+                let is_first = !self.expects_peers() || now >= self.since + self.join_timeout;
+                (!is_first).then_some(Missing::Response)
+            }
+            Status::Joined if self.is_newcomer() => Some(Missing::Seeds),
+            Status::Joined if self.has_agreed || now >= contacted_at + AGREEMENT_WAIT => None,
+            Status::Joined => has_anti_entropy.then_some(Missing::Agreement),
+        }
+    }
+
+    /// Re-evaluates readiness, and returns the first unmet condition.
+    pub(crate) fn update<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        meta: Option<&mut Meta<I>>,
+    ) -> Option<Missing> {
+        let config = foca.config();
+        let has_anti_entropy = config.wire == Wire::Native && config.reconciliation.is_some();
+        let mut missing = self.waits_for(now, has_anti_entropy);
+        if missing.is_none() && !self.is_ready && self.status == Status::Joined {
+            // Without anti-entropy nothing proves the list complete, so allow time for gossip.
+            let is_settled =
+                has_anti_entropy || now >= self.contacted_at.unwrap_or(now) + META_WAIT;
+            let has_metadata = meta.is_none_or(|meta| {
+                let wait = self.metadata.get_or_insert_with(|| MetadataWait::new(now));
+                let is_over = wait.poll(now, meta, foca);
+                self.has_missed_metadata = wait.has_timed_out;
+                self.metadata_timeouts += u64::from(wait.has_timed_out);
+                is_over
+            });
+            missing = (!has_metadata || !is_settled).then_some(Missing::Meta);
+        }
+        if missing != Some(Missing::Meta) {
+            self.metadata = None;
+        }
+        self.is_ready = missing.is_none();
+        self.check_at = self.check_at.filter(|_| missing.is_some());
+        missing
+    }
+
+    /// Returns, once, whether the node is ready only because the join timeout has expired, although
+    /// it has peers.
+    pub(crate) fn take_timed_out(&mut self) -> bool {
+        self.is_ready && std::mem::take(&mut self.has_timed_out) && self.status == Status::Joined
+    }
+
+    /// Starts the periodic readiness check, which ends when the node is ready.
+    pub(crate) const fn start_checks(&mut self, now: Instant) {
+        self.check_at = Some(now);
+    }
+
+    /// Schedules the next readiness check if the current one was due.
+    pub(crate) fn schedule_check(&mut self, now: Instant) {
+        if self.check_at.is_some_and(|at| at <= now) {
+            self.check_at = self.is_participating().then(|| now + CHECK_PERIOD);
         }
     }
 
     /// Logs that no seed responds, if a warning is due, and returns whether it did. `addr` is the
     /// advertised address of this node, and `is_unresolved` tells which seeds have no address.
-    pub(super) fn warn(
+    pub(crate) fn warn(
         &mut self,
         now: Instant,
         addr: impl Display,
@@ -198,12 +278,38 @@ impl JoinProgress {
     }
 
     /// Stops waiting for the seeds, because all of them turned out to be this node.
-    pub(super) fn forget_seeds(&mut self, now: Instant) {
+    pub(crate) fn forget_seeds(&mut self, now: Instant) {
         self.seeds.clear();
         self.saved.clear();
         self.due = None;
         self.newcomer_until = None;
         self.check_at = Some(now);
+    }
+
+    pub(crate) fn seeds(&self) -> &[String] {
+        &self.seeds
+    }
+
+    /// Returns the addresses that the node tries to join through (its seeds, or else its saved
+    /// members) as long as no peer has responded.
+    pub(crate) fn unreachable_seeds(&self) -> Vec<String> {
+        match self.is_participating() && self.contacted_at.is_none() {
+            true => self.seeds.iter().chain(&self.saved).cloned().collect(),
+            false => Vec::new(),
+        }
+    }
+
+    /// Returns the most recent time at which a peer had the same member list as this node.
+    pub(crate) const fn agreed(&self) -> Option<Instant> {
+        self.agreed
+    }
+
+    pub(crate) const fn is_ready(&self) -> bool {
+        self.is_ready
+    }
+
+    pub(crate) const fn has_missed_metadata(&self) -> bool {
+        self.has_missed_metadata
     }
 
     pub(crate) const fn is_newcomer(&self) -> bool {
@@ -215,7 +321,7 @@ impl JoinProgress {
         !self.seeds.is_empty() || !self.saved.is_empty()
     }
 
-    pub(super) const fn is_participating(&self) -> bool {
+    const fn is_participating(&self) -> bool {
         matches!(self.status, Status::Alone | Status::Joined)
     }
 

@@ -1,36 +1,61 @@
-//! Tracking of join redirects. A member sends a redirect, which names its advertised address, when
-//! a join request reaches it at a different address.
+//! The warning about peers that ignore join redirects. A member sends a redirect, which names its
+//! advertised address, when a join request reaches it at a different address.
 
-use std::collections::VecDeque;
+use std::time::Duration;
 
 use foca_core::Instant;
 
-use crate::join::schedule::SEEDS_PER_ROUND_MAX;
-use crate::log_throttle::LogThrottle;
+use crate::log_throttle::{LOG_INTERVAL, LogThrottle};
+use crate::{Address as _, Addressable};
 
-/// The state for following join redirects, and for noticing peers that ignore this node's
-/// redirects.
-pub(crate) struct Redirects<A> {
-    /// The addresses to which the application recently sent join requests. A redirect in response
-    /// to one of those requests is followed.
-    pub(super) joins: VecDeque<A>,
+/// How long a peer must keep sending join requests to an address of this node other than the
+/// advertised one before a warning is logged.
+const REDIRECT_GRACE: Duration = Duration::from_secs(2);
+
+pub(crate) struct RedirectLog<I: Addressable> {
     /// A peer that sends join requests to an address of this node other than the advertised one,
     /// and when it first did.
-    pub(super) watched: Option<(A, Instant)>,
-    pub(super) throttle: LogThrottle,
+    watched: Option<(I::Addr, Instant)>,
+    throttle: LogThrottle,
 }
 
-impl<A> Redirects<A> {
+impl<I: Addressable> RedirectLog<I> {
     pub(crate) const fn new() -> Self {
         Self {
-            joins: VecDeque::new(),
             watched: None,
             throttle: LogThrottle::new(1),
         }
     }
 
-    pub(crate) fn expect_from(&mut self, addr: A) {
-        self.joins.truncate(SEEDS_PER_ROUND_MAX - 1);
-        self.joins.push_front(addr);
+    /// Warns about a peer that keeps sending join requests to `alias` instead of following the
+    /// redirect to this node's advertised address.
+    pub(crate) fn on_misaddressed(
+        &mut self,
+        now: Instant,
+        joiner: &I::Addr,
+        alias: &I::Addr,
+        own: &I,
+        is_active: impl Fn(&I::Addr) -> bool,
+    ) {
+        if is_active(joiner) {
+            return;
+        }
+        let watched = self.watched.as_ref();
+        let watched =
+            watched.filter(|(addr, since)| now < *since + LOG_INTERVAL && !is_active(addr));
+        let Some((addr, since)) = watched else {
+            self.watched = Some((joiner.clone(), now));
+            return;
+        };
+        if addr != joiner || now < *since + REDIRECT_GRACE || !self.throttle.admit(now) {
+            return;
+        }
+        let joiner = joiner.to_endpoint();
+        let alias = alias.to_endpoint();
+        let own = own.endpoint();
+        tracing::warn!(
+            "{joiner} cannot join through {alias}, because this node advertises {own}: it runs version 0.1.0 or \
+             `Wire::Foca2` and needs {own} as its seed, or the advertised addresses cannot reach each other"
+        );
     }
 }

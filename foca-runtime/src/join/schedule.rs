@@ -19,7 +19,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(1);
 /// inactive seeds are tried every `period`, which merges halves of a cluster that never met or have
 /// forgotten each other. Jitter shortens each interval by up to half, so that nodes that start
 /// together do not retry together.
-pub(crate) struct Seeds<A> {
+pub(crate) struct SeedSchedule<A> {
     addrs: Vec<A>,
     names: BTreeMap<String, Name<A>>,
     /// Seeds that have not responded since the node started or rejoined.
@@ -59,7 +59,7 @@ impl<A> Name<A> {
     };
 }
 
-impl<A: Clone + Ord> Seeds<A> {
+impl<A: Clone + Ord> SeedSchedule<A> {
     pub(crate) fn new(
         now: Instant,
         addrs: impl IntoIterator<Item = A>,
@@ -318,12 +318,12 @@ mod tests {
 
     const PERIOD: Duration = Duration::from_secs(60);
 
-    fn seeds(addrs: impl IntoIterator<Item = u16>) -> Seeds<u16> {
-        Seeds::new(Instant::from_micros(1_000), addrs, Vec::new(), PERIOD, 7)
+    fn seeds(addrs: impl IntoIterator<Item = u16>) -> SeedSchedule<u16> {
+        SeedSchedule::new(Instant::from_micros(1_000), addrs, Vec::new(), PERIOD, 7)
     }
 
     /// Runs this many rounds and returns the intervals between them.
-    fn pauses(seeds: &mut Seeds<u16>, rounds: usize) -> Vec<Duration> {
+    fn pauses(seeds: &mut SeedSchedule<u16>, rounds: usize) -> Vec<Duration> {
         let mut before = None;
         let mut pauses = Vec::new();
         for _ in 0..=rounds {
@@ -355,7 +355,7 @@ mod tests {
         for (pause, bound) in ours.iter().zip(bounds) {
             assert!(*pause >= bound / 2 && *pause <= bound, "{ours:?}");
         }
-        let mut other = Seeds::new(Instant::ZERO, [1], Vec::new(), PERIOD, 8);
+        let mut other = SeedSchedule::new(Instant::ZERO, [1], Vec::new(), PERIOD, 8);
         assert_ne!(ours, pauses(&mut other, bounds.len()));
     }
 
@@ -398,7 +398,7 @@ mod tests {
         seeds.observe(Instant::ZERO, Status::Alone, &Config::simple());
         assert!(seeds.poll_timeout().is_some());
         assert_eq!(
-            Seeds::<u16>::new(Instant::ZERO, [], Vec::new(), PERIOD, 1).poll_timeout(),
+            SeedSchedule::<u16>::new(Instant::ZERO, [], Vec::new(), PERIOD, 1).poll_timeout(),
             None
         );
     }
@@ -419,7 +419,7 @@ mod tests {
     #[test]
     fn lookups_replace_the_addresses_of_a_name() {
         let names = ["a:7946", "b:7946"].map(str::to_owned);
-        let mut seeds = Seeds::new(Instant::ZERO, [1], names.to_vec(), PERIOD, 7);
+        let mut seeds = SeedSchedule::new(Instant::ZERO, [1], names.to_vec(), PERIOD, 7);
         assert_eq!(seeds.poll_lookup(), None);
         let config = Config::simple();
         assert_eq!(seeds.handle_timeout(Instant::ZERO, &config), [1]);

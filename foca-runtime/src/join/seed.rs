@@ -207,6 +207,20 @@ fn is_short_ipv4(host: &str) -> bool {
     first.len() < 4 && first.iter().all(|part| *part < 256) && *last < 1 << (8 * (4 - first.len()))
 }
 
+/// The status of one of a node's seeds.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+#[non_exhaustive]
+pub enum SeedStatus {
+    /// The name has not resolved to a usable address.
+    Unresolved,
+    /// The seed is this node itself.
+    Local,
+    /// The seed has not responded, or has since departed.
+    Unresponsive,
+    /// The seed is an active peer. A seed host name is active if any of its addresses is.
+    Active,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

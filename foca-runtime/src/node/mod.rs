@@ -1,38 +1,29 @@
 //! The sans-I/O node: the membership protocol combined with seeds, metadata and encryption.
 
+mod diagnostics;
+mod extension;
 mod isolation;
-pub(crate) mod metadata;
+pub(crate) mod leave;
+mod metadata;
 pub(crate) mod name_conflict;
 pub(crate) mod probe_failures;
-mod receive;
-pub(crate) mod reject_log;
+mod reject_log;
+mod seeds;
 
 use std::fmt;
-use std::mem::take;
-use std::net::SocketAddr;
-use std::sync::Arc;
 
 use foca_codec::{KeyUse, SealingKey};
 use foca_core::{
-    Accepted, AnnounceError, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Foca,
-    IdentityError, Instant, Member, NoBroadcasts, RoundTrip, Setup, Stats, Status, Unsent,
+    Accepted, BroadcastError, Broadcasts, Codec, Config, ConfigError, Event, Evidence, Foca,
+    IdentityError, Instant, Member, NoBroadcasts, Reject, RoundTrip, Setup, Stats, Status, Unsent,
 };
-use foca_meta::{Meta, MetaSettings};
 
-use crate::config::Retention;
 use crate::crypto::envelope::{Encryption, SharedEnvelope};
 use crate::crypto::error::SecretError;
-use crate::io::adapter::WriteMetrics;
-use crate::join::progress::JoinProgress;
-use crate::join::redirects::Redirects;
-use crate::join::schedule::Seeds;
-use crate::log_throttle::LogThrottle;
-use crate::metadata::codec::ValueDecoder;
-use crate::metadata::tags::LocalMetadata;
-use crate::node::isolation::IsolationDetector;
-use crate::node::name_conflict::NameConflict;
-use crate::node::probe_failures::ProbeFailureLog;
-use crate::node::reject_log::RejectLog;
+use crate::join::state::Join;
+use crate::node::diagnostics::Diagnostics;
+use crate::node::extension::{Extension, with_extensions};
+use crate::node::leave::{Leave, Stage};
 use crate::start_error::StartError;
 use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
 
@@ -43,36 +34,16 @@ use crate::{Address as _, Addressable, Endpoint, NodeConfig, Secret};
 /// and commands, drain `poll_transmit`, `poll_event` and `poll_timeout`, in that order. With
 /// metadata or user events, also drain `poll_meta_change` and `poll_user_event`.
 pub struct Node<I: Addressable, C: Codec<I>, B: Broadcasts<I> = NoBroadcasts> {
-    pub(crate) foca: Foca<I, C, B>,
-    /// The protocol extension for metadata, user events and queries. `None` until one of them is
-    /// used.
-    pub(crate) meta: Option<Box<Meta<I>>>,
-    /// The settings and random seed with which `meta` is created.
-    pub(crate) meta_setup: Box<(MetaSettings, u64)>,
-    pub(crate) own: Box<LocalMetadata>,
-    pub(crate) meta_decoder: Arc<ValueDecoder>,
-    pub(crate) event_decoder: Arc<ValueDecoder>,
+    foca: Foca<I, C, B>,
+    extension: Box<Extension<I>>,
+    joining: Join<I, C, B>,
+    leaving: Leave<Endpoint<I>>,
+    diagnostics: Diagnostics<I>,
+    encryption: Encryption,
     /// The `now` of the most recent input.
-    pub(crate) now: Instant,
-    pub(crate) isolation: IsolationDetector,
-    pub(crate) retention: Retention,
-    pub(crate) probe_failures: ProbeFailureLog<I>,
-    pub(crate) seeds: Seeds<I::Addr>,
-    pub(crate) redirects: Redirects<I::Addr>,
-    pub(crate) joining: JoinProgress,
-    /// Whether a verified peer has sent us anything since we started or rejoined.
-    was_reached: bool,
-    name_conflict: NameConflict<I>,
-    pub(crate) addr_of: Option<fn(SocketAddr) -> I::Addr>,
-    reject_log: RejectLog<Endpoint<I>>,
-    /// Throttles the warning that peers suspected this node.
-    suspicion_log: LogThrottle,
-    /// The most recently seen value of `Stats::refutations`, kept to notice new suspicions.
-    refutations: u64,
-    pub(crate) sealing: Encryption,
+    now: Instant,
     /// The transport's datagram size limit, which caps `datagram_bytes_max`.
-    pub(crate) transport_bytes_max: Option<usize>,
-    pub(crate) transport_metrics: Option<WriteMetrics>,
+    transport_bytes_max: Option<usize>,
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
@@ -92,20 +63,11 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             config.config = with_extensions(&config.config)?;
         }
         let value = config.meta.value.take().transpose()?;
-        let own = Box::new(take(&mut config.meta.own));
-        let has_meta = config.config.extensions;
         config.warn();
         let random_seed = config.random_seed.map_or_else(getrandom::u64, Ok);
         let random_seed = random_seed.map_err(|_| StartError::Randomness)?;
-        let joining = JoinProgress::new(now, &config);
-        let (envelope, sealing) = config.envelope_config.build(now)?;
-        // `placeholder` normalizes an address to the form that identities use.
-        let seeds = config
-            .seeds
-            .iter()
-            .map(|addr| I::placeholder(addr).addr().clone());
-        let names = config.seed_names;
-        let seeds = Seeds::new(now, seeds, names, config.seed_period, random_seed);
+        let joining = config.take_join(now, random_seed);
+        let (envelope, encryption) = config.envelope_config.build(now)?;
         let setup = Setup {
             identity: config.identity,
             config: config.config,
@@ -116,39 +78,101 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         };
         let mut foca = Foca::new(setup, now)?;
         foca.enable_join_signals();
-        foca.set_newcomer(joining.is_newcomer());
+        foca.set_newcomer(joining.progress.is_newcomer());
         foca.restore(now, config.saved);
+        let has_tags = config.meta.own.has_tags();
+        let settings = config.meta.settings.unwrap_or_default();
         let mut node = Self {
             foca,
-            meta: None,
-            meta_setup: Box::new((config.meta.settings.unwrap_or_default(), random_seed)),
-            own,
-            meta_decoder: Arc::default(),
-            event_decoder: Arc::default(),
-            now,
-            isolation: IsolationDetector::new(now),
-            retention: config.retention,
-            probe_failures: ProbeFailureLog::new(),
-            seeds,
-            redirects: Redirects::new(),
+            extension: Box::new(Extension::new(settings, random_seed, config.meta.own)),
             joining,
-            was_reached: false,
-            name_conflict: NameConflict::new(now),
-            addr_of: config.addr_of,
-            reject_log: RejectLog::new(),
-            suspicion_log: LogThrottle::default(),
-            refutations: 0,
-            sealing,
-            transport_bytes_max: None,
-            transport_metrics: None,
+            leaving: Leave::new(),
+            diagnostics: Diagnostics::new(now),
+            encryption,
+            now,
+            transport_bytes_max: config.transport_bytes_max,
         };
-        node.meta = has_meta.then(|| node.new_meta(now));
+        if node.config().extensions {
+            node.enable_meta(now);
+        }
         match value {
             Some(value) => node.set_encoded_meta(now, value)?,
-            None if node.own.has_tags() => node.update_local_meta(now, |_| ())?,
+            None if has_tags => node.update_local_meta(now, |_| ())?,
             None => {}
         }
         Ok(node)
+    }
+
+    /// Handles an incoming datagram.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if the datagram is rejected. That changes only counters, and logs at most
+    /// one line per [`LOG_INTERVAL`](crate::limits::LOG_INTERVAL).
+    pub fn handle_datagram(&mut self, now: Instant, datagram: &[u8]) -> Result<(), Reject> {
+        self.receive(now, None, false, datagram).map(drop)
+    }
+
+    /// Handles an incoming datagram, and includes its source address in the log if it is rejected.
+    ///
+    /// # Errors
+    ///
+    /// See [`handle_datagram`](Self::handle_datagram).
+    pub fn handle_datagram_from(
+        &mut self,
+        now: Instant,
+        from: Endpoint<I>,
+        datagram: &[u8],
+    ) -> Result<(), Reject> {
+        self.receive(now, Some(from), false, datagram).map(drop)
+    }
+
+    /// Handles a datagram from a peer whose address the transport has authenticated.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Reject::WrongSender`] if the datagram claims to come from another address.
+    /// Otherwise see [`handle_datagram`](Self::handle_datagram).
+    pub fn handle_authenticated_datagram(
+        &mut self,
+        now: Instant,
+        from: Endpoint<I>,
+        datagram: &[u8],
+    ) -> Result<(), Reject> {
+        self.receive(now, Some(from), true, datagram).map(drop)
+    }
+
+    /// Handles a datagram, and returns what it proved.
+    pub(crate) fn receive(
+        &mut self,
+        now: Instant,
+        from: Option<Endpoint<I>>,
+        is_authenticated: bool,
+        datagram: &[u8],
+    ) -> Result<Evidence, Reject> {
+        let result = match &from {
+            Some(from) if is_authenticated => {
+                let is_sender = |claimed: &I::Addr| claimed.to_endpoint() == *from;
+                self.foca
+                    .handle_authenticated_datagram(now, datagram, &is_sender)
+            }
+            Some(_) | None => self.foca.handle_datagram(now, datagram),
+        };
+        let evidence = self.foca.take_evidence();
+        match result {
+            Ok(()) => {
+                self.diagnostics
+                    .on_accepted(now, self.foca.config(), evidence);
+                if let Some(meta) = &mut self.extension.meta {
+                    meta.handle_extension(now, &mut self.foca);
+                }
+            }
+            Err(reject) => self.diagnostics.rejects.record(now, reject, from, datagram),
+        }
+        let result = result.map(|()| evidence);
+        self.joining.on_datagram(now, &mut self.foca, result.ok());
+        self.sync_status(now);
+        result
     }
 
     /// Handles all timers that have expired at `now`.
@@ -157,25 +181,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
             self.foca.handle_timeout(now);
             self.record_probe_failure();
         }
-        if let Some(meta) = &mut self.meta {
+        if let Some(meta) = &mut self.extension.meta {
             meta.handle_timeout(now, &mut self.foca);
         }
-        self.reject_log.handle_timeout(now);
-        let stats = self.foca.stats();
-        let refutations = stats.refutations;
-        let equal = stats.comparisons_equal;
-        if refutations > std::mem::replace(&mut self.refutations, refutations)
-            && self.suspicion_log.admit(now)
-        {
-            tracing::warn!("other members suspected this one, because its acks were late or lost");
-        }
-        self.handle_seed_timeout(now);
-        self.sync_status(now);
-        self.handle_join_timeout(now, equal);
-        if let Some(name) = self.own.name() {
-            self.name_conflict
-                .check(now, name, &self.foca, self.meta.as_deref());
-        }
+        self.now = now;
+        self.joining
+            .handle_timeout(now, &mut self.foca, self.extension.meta.as_deref_mut());
+        self.diagnostics
+            .handle_timeout(now, &self.foca, &self.extension);
     }
 
     /// Reports that the last datagram from [`poll_transmit`](Self::poll_transmit) was not sent.
@@ -198,25 +211,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
 
     fn record_probe_failure(&mut self) {
         if let Some(id) = self.foca.take_probe_failure() {
-            self.probe_failures.record(id);
+            self.diagnostics.probe_failures.record(id);
         }
     }
 
     /// Reports that a datagram that was earlier reported as [`Unsent::Blocked`] has now been sent.
     pub fn handle_sent(&mut self, now: Instant) {
         self.foca.handle_sent(now);
-    }
-
-    /// Sends one join request to an address, without retrying.
-    ///
-    /// # Errors
-    ///
-    /// See [`AnnounceError`].
-    pub fn join(&mut self, now: Instant, addr: &I::Addr) -> Result<(), AnnounceError> {
-        let addr = I::placeholder(addr).addr().clone();
-        self.foca.announce(now, &addr)?;
-        self.redirects.expect_from(addr);
-        Ok(())
     }
 
     /// Starts a graceful leave. `Event::Left` reports when the leave notice has been sent.
@@ -232,8 +233,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// See [`IdentityError`].
     pub fn set_identity(&mut self, now: Instant, next: I) -> Result<(), IdentityError> {
         self.foca.set_identity(now, next)?;
-        if let Some(meta) = &mut self.meta {
+        let was_flushing = self.leaving.is_flushing();
+        self.leaving.stage = Stage::Staying;
+        // A leave notice of the previous identity may still be blocked on the socket.
+        self.leaving.is_sending_notice = false;
+        if let Some(meta) = &mut self.extension.meta {
             meta.handle_timeout(now, &mut self.foca);
+            if was_flushing {
+                // The node stays, so gossip delivers whatever is left.
+                let _ = meta.finish_flush(&self.foca);
+            }
         }
         self.sync_status(now);
         Ok(())
@@ -245,15 +254,14 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     ///
     /// Fails if the node's identity does not fit into datagrams of the new size.
     pub fn set_config(&mut self, now: Instant, config: Config) -> Result<(), ConfigError> {
-        let config = match self.meta {
+        let config = match self.extension.meta {
             Some(_) => with_extensions(&config)?,
             None => config,
         };
         let config = limit_datagrams(config, self.transport_bytes_max)?;
-        let has_meta = config.extensions;
         self.foca.set_config(now, config)?;
-        if has_meta && self.meta.is_none() {
-            self.meta = Some(self.new_meta(now));
+        if self.config().extensions {
+            self.enable_meta(now);
         }
         Ok(())
     }
@@ -268,7 +276,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         secret: impl Into<Secret>,
     ) -> Result<(), SecretError> {
-        let keys = secret.into().keys(self.sealing.cluster)?;
+        let keys = secret.into().keys(self.encryption.cluster)?;
         self.set_keys(now, keys)
     }
 
@@ -277,15 +285,15 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         now: Instant,
         keys: Vec<SealingKey>,
     ) -> Result<(), SecretError> {
-        let sealed = self.sealing.seal_with(now, keys)?;
+        let sealed = self.encryption.seal_with(now, keys)?;
         self.foca.set_envelope(SharedEnvelope::new(&sealed))?;
-        self.sealing.replace(sealed);
+        self.encryption.replace(sealed);
         Ok(())
     }
 
     /// Returns the usage of each encryption key. See [`Handle::keys`](crate::Handle::keys).
     pub fn keys(&self, now: Instant) -> Vec<KeyUse> {
-        self.sealing.keys(now)
+        self.encryption.keys(now)
     }
 
     /// Gossips a custom broadcast to the cluster.
@@ -300,11 +308,13 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     /// Writes the next outgoing datagram to the start of `out`. Returns its destination and length.
     #[must_use]
     pub fn poll_transmit(&mut self, now: Instant, out: &mut [u8]) -> Option<(Endpoint<I>, usize)> {
+        self.leaving.is_sending_notice = self.status() == Status::Left;
         if let Some(transmit) = self.foca.poll_transmit(now, out) {
             return Some((transmit.to.to_endpoint(), transmit.len));
         }
         // Metadata goes last, so that it never delays a probe.
         let (to, len) = self
+            .extension
             .meta
             .as_mut()?
             .poll_transmit(now, &mut self.foca, out)?;
@@ -324,28 +334,28 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
     #[must_use]
     pub fn poll_event(&mut self) -> Option<Event<I>> {
         let event = self.foca.poll_event()?;
-        if let Some(meta) = &mut self.meta {
+        if let Some(meta) = &mut self.extension.meta {
             meta.handle_event(self.now, &event, &self.foca);
         }
+        if event == Event::Left {
+            self.leaving.advance(Stage::Notifying, Stage::Notified);
+        }
+        #[cfg(not(feature = "tracing"))]
+        diagnostics::log_conflict(&event);
         Some(event)
     }
 
     /// Returns the time at which to call [`handle_timeout`](Self::handle_timeout).
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let meta = self.meta.as_ref().and_then(|meta| meta.poll_timeout());
-        let others = [
-            self.seeds.poll_timeout(),
-            self.joining.poll_timeout(),
-            self.reject_log.poll_timeout(),
-            self.own.name().map(|_| self.name_conflict.next_check()),
-            meta,
+        let deadlines = [
+            self.foca.poll_timeout(),
+            self.meta().and_then(|meta| meta.poll_timeout()),
+            self.joining.announcer.schedule.poll_timeout(),
+            self.joining.progress.poll_timeout(),
+            self.diagnostics.poll_timeout(&self.extension),
         ];
-        self.foca
-            .poll_timeout()
-            .into_iter()
-            .chain(others.into_iter().flatten())
-            .min()
+        deadlines.into_iter().flatten().min()
     }
 
     /// Returns the identity of this node.
@@ -394,33 +404,39 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Node<I, C, B> {
         self.sync_status(now);
     }
 
-    /// Returns the node's membership status, except that `Joined` is reported as `Alone` until a
-    /// peer has actually reached this node. Members saved before a restart do not count, because
-    /// they may no longer exist.
-    pub(crate) fn known_status(&self) -> Status {
-        let status = self.foca.status();
-        match status == Status::Joined && !self.was_reached && self.joining.expects_peers() {
-            true => Status::Alone,
-            false => status,
-        }
+    /// Records the time, and passes the node's status on to the join state.
+    fn sync_status(&mut self, now: Instant) {
+        self.now = now;
+        self.joining.sync_status(now, &mut self.foca);
     }
 
-    /// Records the time, and passes the node's status on to the seed schedule and the join
-    /// progress.
-    pub(crate) fn sync_status(&mut self, now: Instant) {
-        self.now = now;
-        // After a rejoin, the previously known peers may all be gone.
-        self.was_reached &= !matches!(self.foca.status(), Status::Left | Status::Defunct);
-        let status = self.known_status();
-        self.joining.observe(now, status);
-        // Rescheduling must not skip a round that is already due.
-        if self.seeds.poll_timeout().is_none_or(|due| now < due) {
-            self.seeds.observe(now, status, self.foca.config());
-        }
-        if status == Status::Joined {
-            self.mark_responsive_seeds(now);
-        }
-        self.foca.set_newcomer(self.joining.is_newcomer());
+    pub(crate) const fn now(&self) -> Instant {
+        self.now
+    }
+
+    pub(crate) const fn core(&self) -> &Foca<I, C, B> {
+        &self.foca
+    }
+
+    pub(crate) const fn encryption(&self) -> &Encryption {
+        &self.encryption
+    }
+
+    pub(crate) const fn diagnostics(&self) -> &Diagnostics<I> {
+        &self.diagnostics
+    }
+
+    /// Returns whether a probe has failed since the previous call.
+    pub(crate) fn take_probe_failure(&mut self) -> bool {
+        std::mem::take(&mut self.diagnostics.probe_failures.has_new)
+    }
+
+    pub(crate) const fn leaving(&self) -> &Leave<Endpoint<I>> {
+        &self.leaving
+    }
+
+    pub(crate) const fn leaving_mut(&mut self) -> &mut Leave<Endpoint<I>> {
+        &mut self.leaving
     }
 }
 
@@ -430,10 +446,6 @@ pub(crate) fn limit_datagrams(config: Config, limit: Option<usize>) -> Result<Co
         Some(limit) => config.with(|settings| settings.datagram_bytes_max = limit),
         None => Ok(config),
     }
-}
-
-fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
-    config.with(|settings| settings.extensions = true)
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> fmt::Debug for Node<I, C, B> {

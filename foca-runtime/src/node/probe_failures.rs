@@ -22,8 +22,8 @@ pub struct ProbeFailures<I> {
 pub(crate) struct ProbeFailureLog<I> {
     members: Vec<ProbeFailures<I>>,
     pub(crate) forgotten: u64,
-    /// Total number of failed probes, across all peers.
-    pub(crate) total: u64,
+    /// Whether a probe has failed since the election last asked.
+    pub(super) has_new: bool,
 }
 
 impl<I: PartialEq> ProbeFailureLog<I> {
@@ -31,7 +31,7 @@ impl<I: PartialEq> ProbeFailureLog<I> {
         Self {
             members: Vec::new(),
             forgotten: 0,
-            total: 0,
+            has_new: false,
         }
     }
 
@@ -41,7 +41,7 @@ impl<I: PartialEq> ProbeFailureLog<I> {
     }
 
     pub(crate) fn record(&mut self, id: I) {
-        self.total += 1;
+        self.has_new = true;
         let known = self.members.iter().position(|member| member.id == id);
         let times = known.map_or(0, |known| self.members.remove(known).times);
         if self.members.len() == PROBE_FAILURES_MAX {

@@ -5,7 +5,6 @@ pub(crate) mod json;
 pub(crate) mod member;
 mod names;
 pub(crate) mod pending_metadata;
-pub(crate) mod published;
 pub(crate) mod publisher;
 pub(crate) mod ring;
 pub(crate) mod ring_cache;

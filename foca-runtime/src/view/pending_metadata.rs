@@ -70,7 +70,7 @@ impl<I: Addressable> Pending<I> {
         // we do.
         let became_ready = !std::mem::replace(&mut self.was_ready, node.is_ready())
             && self.was_ready
-            && node.joining.metadata_timeouts == 0;
+            && !node.join_progress().has_missed_metadata();
         let is_due = self.check_at <= now;
         if self.checks.is_empty() || !(is_due || became_ready) {
             return Vec::new();
@@ -79,16 +79,13 @@ impl<I: Addressable> Pending<I> {
             self.check_at = now + CHECK_PERIOD;
         }
         let is_in_use = node.meta_bytes(node.identity().addr()).is_some()
-            || node
-                .meta
-                .as_ref()
-                .is_some_and(|meta| meta.peers_with_value() > 0);
+            || node.meta().is_some_and(|meta| meta.peers_with_value() > 0);
         let mut expired = Vec::new();
         self.checks.retain(|addr, checks| {
             *checks += u8::from(is_due);
             let is_supported = node
                 .member(addr)
-                .and_then(|member| node.foca.is_extended(&member.id));
+                .and_then(|member| node.core().is_extended(&member.id));
             let is_expected = is_in_use && !became_ready && is_supported != Some(false);
             let is_pending = *checks < if is_expected { CHECKS_MAX } else { CHECKS_MIN };
             if !is_pending {

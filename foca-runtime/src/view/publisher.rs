@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Event, Instant, Member, State, Status};
+use foca_meta::Meta;
 
-use crate::election::record::Record;
-use crate::election::stability::Stability;
-use crate::election::state::ElectionState;
+use crate::config::Retention;
 use crate::metadata::tags::split_election;
 use crate::node::Node;
 use crate::node::name_conflict::name_overlap_max;
@@ -25,55 +24,49 @@ pub(crate) struct Latest<I: Addressable> {
     pub(crate) is_last: bool,
 }
 
-/// The interface of a [`Publisher`]. It is a trait only so that nodes without views can use
-/// identities that are not `Sync`.
-pub(crate) trait Publish<I: Addressable, C: Codec<I>, B: Broadcasts<I>>: Send {
-    /// Updates the view entry of the member that `event` refers to.
-    fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>);
-
-    /// Reloads the metadata of the member at `addr`.
-    fn refresh_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr);
-
-    /// Publishes the accumulated changes. Returns the tasks to wake once the lock is released.
-    fn publish(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Wakers;
-
-    /// Returns the retained departed members.
-    fn departed(&mut self) -> &mut Departed<I>;
-
-    fn pending(&self) -> &Pending<I>;
-
-    /// Returns when a departed member next expires, or the next check for missing metadata is due.
-    fn poll_timeout(&self) -> Option<Instant>;
-
-    /// Returns the working view, including unpublished changes.
-    fn view(&self) -> &View<I>;
-
-    /// Starts maintaining the leader election state.
-    fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability);
-
-    fn election_state(&mut self) -> Option<&mut ElectionState<I>>;
-
-    /// Returns whether an election result may have changed since the last
-    /// [`publish`](Self::publish).
-    fn has_election_changes(&self) -> bool;
-
-    fn latest(&self) -> Arc<Watched<Latest<I>>>;
+/// A change of the view.
+pub(crate) enum MemberChange<I> {
+    /// A peer or this node is active. `before` equals `after` if only `hidden_tag` may have changed.
+    Active {
+        before: Option<Arc<MemberView<I>>>,
+        after: MemberView<I>,
+        /// The tag of the member that the application does not see.
+        hidden_tag: Option<String>,
+    },
+    Departed {
+        member: Arc<MemberView<I>>,
+        reason: GoneReason,
+        /// The number of members that remain active.
+        remaining: usize,
+        /// Whether this node was receiving nothing at the time.
+        was_isolated: bool,
+    },
+    /// The entry that peers have of this node. It lags behind the view while the rate limit delays
+    /// a change.
+    Published(MemberView<I>),
 }
 
 pub(crate) struct Publisher<I: Addressable> {
     view: View<I>,
-    departed: Departed<I>,
-    pending: Pending<I>,
+    pub(crate) departed: Departed<I>,
+    pub(crate) pending: Pending<I>,
     /// Whether to mark a new member as pending until its metadata arrives.
     awaits_metadata: bool,
-    election_state: Option<Box<ElectionState<I>>>,
-    /// The version of the election state when the view was most recently published.
-    election_version: u64,
+    /// The changes that have not been drained, once they are [reported](Self::report_changes).
+    changes: Option<Vec<MemberChange<I>>>,
+    /// The identity and value behind the most recent [`MemberChange::Published`].
+    published: Option<(I, Arc<[u8]>)>,
+    /// Whether the view may need publishing. Most rounds of the I/O loop change nothing.
+    is_dirty: bool,
+    was_ready: bool,
     latest: Arc<Watched<Latest<I>>>,
 }
 
 impl<I: Addressable> Publisher<I> {
-    pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(node: &Node<I, C, B>) -> Self
+    pub(crate) fn new<C: Codec<I>, B: Broadcasts<I>>(
+        node: &Node<I, C, B>,
+        retention: Retention,
+    ) -> Self
     where
         I: Send + Sync + 'static,
     {
@@ -87,12 +80,14 @@ impl<I: Addressable> Publisher<I> {
         };
         let mut publisher = Self {
             view,
-            departed: Departed::new(node.retention),
+            departed: Departed::new(retention),
             pending: Pending::new(),
             // A node that is ready has the metadata of the members that it knows.
             awaits_metadata: !node.is_ready(),
-            election_state: None,
-            election_version: 0,
+            changes: None,
+            published: None,
+            is_dirty: true,
+            was_ready: false,
             latest: Watched::new(latest),
         };
         publisher.update_all(node);
@@ -143,14 +138,14 @@ impl<I: Addressable> Publisher<I> {
                 true => (State::Left, GoneReason::Left),
                 false => (State::Down, GoneReason::Down),
             };
-            let is_isolated = node
-                .isolation
-                .is_isolated(node.now, node.config().probe_period);
-            return self.remove(node.now, addr, end, is_isolated);
+            let isolation = &node.diagnostics().isolation;
+            let is_isolated = isolation.is_isolated(node.now(), node.config().probe_period);
+            return self.remove(node.now(), addr, end, is_isolated);
         };
         let current = treap::get(&self.view.tree, addr).cloned();
         let same = current.as_deref().filter(|current| current.id == *id);
-        let (meta, record) = read_meta(node, addr);
+        let (meta, hidden_tag) = node.meta_bytes(addr).map(split_hidden).unzip();
+        let hidden_tag = hidden_tag.flatten();
         // Fall back to the known value: a later generation's value can displace it in the store
         // before that generation is active, and a false failure can drop it.
         let meta = meta.or_else(|| {
@@ -159,18 +154,20 @@ impl<I: Addressable> Publisher<I> {
         });
         if meta.is_some() || is_me {
             self.pending.remove(addr);
-        } else if same.is_none() && self.awaits_metadata && node.meta.is_some() {
-            self.pending.insert(node.now, addr);
+        } else if same.is_none() && self.awaits_metadata && node.meta().is_some() {
+            self.pending.insert(node.now(), addr);
         }
         let is_pending = self.pending.contains(addr);
         if let Some(same) = same
             && (same.state, same.is_me, same.is_pending()) == (state, is_me, is_pending)
             && same.value() == meta.as_deref()
         {
-            if let Some(election_state) = &mut self.election_state
-                && !election_state.knows(id, record.as_ref())
-            {
-                election_state.on_active(node.now, Some(same), same, record);
+            if !is_me {
+                self.report(|| MemberChange::Active {
+                    before: current.clone(),
+                    after: same.clone(),
+                    hidden_tag,
+                });
             }
             return;
         }
@@ -178,14 +175,13 @@ impl<I: Addressable> Publisher<I> {
             None => MemberView::new(id.clone(), state, is_me),
             Some(current) => current.successor(id.clone(), state, is_me),
         };
-        let next = next.with_meta(meta.as_ref(), &node.meta_decoder);
-        // Merely leaving the pending state does not affect elections.
-        if let Some(election_state) = &mut self.election_state
-            && (same != Some(&next) || !election_state.knows(id, record.as_ref()))
-        {
-            election_state.on_active(node.now, current.as_deref(), &next, record);
-        }
-        self.insert(node.now, next, current.as_ref());
+        let next = next.with_meta(meta.as_ref(), node.meta_decoder());
+        self.report(|| MemberChange::Active {
+            before: current.clone(),
+            after: next.clone(),
+            hidden_tag,
+        });
+        self.insert(node.now(), next, current.as_ref());
     }
 
     /// Replaces the view entry `current` with `next`, and updates the departed list for the member
@@ -217,15 +213,19 @@ impl<I: Addressable> Publisher<I> {
         now: Instant,
         addr: &I::Addr,
         (state, reason): (State, GoneReason),
-        is_isolated: bool,
+        was_isolated: bool,
     ) {
-        let Some(current) = treap::get(&self.view.tree, addr) else {
+        let Some(current) = treap::get(&self.view.tree, addr).cloned() else {
             return;
         };
         current.set_gone_reason(reason);
-        if let Some(election_state) = &mut self.election_state {
-            election_state.on_departed(now, current, reason, self.view.len() - 1, is_isolated);
-        }
+        let remaining = self.view.len() - 1;
+        self.report(|| MemberChange::Departed {
+            member: Arc::clone(&current),
+            reason,
+            remaining,
+            was_isolated,
+        });
         // A process whose metadata never arrived is most likely a failed restart of the previous
         // member at its address.
         match current.listed() {
@@ -233,20 +233,25 @@ impl<I: Addressable> Publisher<I> {
                 self.departed.on_departed(now, &previous, State::Down);
             }
             None if self.departed.has_failed_at(addr) => {}
-            Some(_) | None => self.departed.on_departed(now, current, state),
+            Some(_) | None => self.departed.on_departed(now, &current, state),
         }
         self.pending.remove(addr);
         self.view.remove(addr);
     }
-}
 
-impl<I, C, B> Publish<I, C, B> for Publisher<I>
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync,
-    C: Codec<I>,
-    B: Broadcasts<I>,
-{
-    fn refresh(&mut self, node: &Node<I, C, B>, event: &Event<I>) {
+    fn report(&mut self, change: impl FnOnce() -> MemberChange<I>) {
+        if let Some(changes) = &mut self.changes {
+            changes.push(change());
+        }
+    }
+
+    /// Updates the view entry of the member that `event` refers to.
+    pub(crate) fn refresh<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+        event: &Event<I>,
+    ) {
+        self.is_dirty = true;
         self.sync_own_addr(node);
         match event {
             Event::MemberUp(id)
@@ -266,11 +271,36 @@ where
         }
     }
 
-    fn refresh_meta(&mut self, node: &Node<I, C, B>, addr: &I::Addr) {
+    /// Reloads the metadata of the member at `addr`.
+    pub(crate) fn refresh_meta<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+        addr: &I::Addr,
+    ) {
+        self.is_dirty = true;
         self.update(node, addr);
     }
 
-    fn publish(&mut self, now: Instant, node: &Node<I, C, B>, is_last: bool) -> Wakers {
+    /// Makes the next [`publish`](Self::publish) look for changes that the node does not report.
+    pub(crate) const fn invalidate(&mut self) {
+        self.is_dirty = true;
+    }
+
+    /// Publishes the accumulated changes. Returns the tasks to wake once the lock is released: all
+    /// subscribers if anything changed or `must_wake` is set.
+    pub(crate) fn publish<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        node: &Node<I, C, B>,
+        is_last: bool,
+        must_wake: bool,
+    ) -> Wakers {
+        let is_ready = node.is_ready();
+        self.is_dirty |= is_ready != std::mem::replace(&mut self.was_ready, is_ready);
+        let is_due = is_last || must_wake || self.poll_timeout().is_some_and(|due| due <= now);
+        if !std::mem::take(&mut self.is_dirty) && !is_due {
+            return Wakers::default();
+        }
         self.sync_own_addr(node);
         self.update(node, node.identity().addr());
         for addr in self.pending.expire(now, node) {
@@ -278,18 +308,13 @@ where
         }
         self.departed.handle_timeout(now);
         self.view.set_gone(self.departed.members());
-        let is_ready = node.is_ready();
         let is_published = |latest: &mut Latest<I>| {
             latest.view.is_same(&self.view)
                 && (latest.is_ready, latest.is_last) == (is_ready, is_last)
         };
-        if self.latest.with(is_published) && !Publish::<I, C, B>::has_election_changes(self) {
+        if self.latest.with(is_published) && !must_wake {
             return Wakers::default();
         }
-        self.election_version = self
-            .election_state
-            .as_ref()
-            .map_or(0, |state| state.version);
         let next = Latest {
             view: self.view.clone(),
             is_ready,
@@ -298,56 +323,57 @@ where
         self.latest.change_deferred(|latest| *latest = next)
     }
 
-    fn departed(&mut self) -> &mut Departed<I> {
-        &mut self.departed
-    }
-
-    fn pending(&self) -> &Pending<I> {
-        &self.pending
-    }
-
-    fn poll_timeout(&self) -> Option<Instant> {
+    /// Returns when a departed member next expires, or the next check for missing metadata is due.
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let expiry = self.departed.poll_timeout();
         expiry.into_iter().chain(self.pending.poll_timeout()).min()
     }
 
-    fn view(&self) -> &View<I> {
+    /// Returns the working view, including unpublished changes.
+    pub(crate) const fn view(&self) -> &View<I> {
         &self.view
     }
 
-    fn start_elections(&mut self, node: &Node<I, C, B>, stability: &Stability) {
-        let participants = self
-            .view
-            .iter()
-            .filter(|member| !member.is_me)
-            .filter_map(|member| Some((member, read_meta(node, member.id.addr()).1?)));
-        let election_state = ElectionState::new(node.identity(), stability, participants);
-        self.election_state = Some(Box::new(election_state));
-    }
-
-    fn election_state(&mut self) -> Option<&mut ElectionState<I>> {
-        self.election_state.as_deref_mut()
-    }
-
-    fn has_election_changes(&self) -> bool {
-        let election_state = self.election_state.as_ref();
-        election_state.is_some_and(|state| state.version != self.election_version)
-    }
-
-    fn latest(&self) -> Arc<Watched<Latest<I>>> {
+    pub(crate) fn latest(&self) -> Arc<Watched<Latest<I>>> {
         Arc::clone(&self.latest)
+    }
+
+    /// Starts collecting changes for [`drain_changes`](Self::drain_changes). Returns the peers that
+    /// have a hidden tag so far, with that tag.
+    pub(crate) fn report_changes<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+    ) -> impl Iterator<Item = (&MemberView<I>, String)> {
+        self.changes = Some(Vec::new());
+        let peers = self.view.iter().filter(|member| !member.is_me);
+        peers.filter_map(|peer| Some((peer, split_hidden(node.meta_bytes(peer.id.addr())?).1?)))
+    }
+
+    pub(crate) fn drain_changes<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+    ) -> Vec<MemberChange<I>> {
+        let id = node.identity();
+        if let Some(value) = node.meta().and_then(Meta::published)
+            && !matches!(&self.published, Some((known, bytes)) if known == id && Arc::ptr_eq(bytes, value))
+        {
+            self.published = Some((id.clone(), Arc::clone(value)));
+            let member = MemberView::new(id.clone(), State::Alive, true);
+            let member = member.with_meta(Some(&split_hidden(value).0), node.meta_decoder());
+            self.report(|| MemberChange::Published(member));
+        }
+        self.changes
+            .as_mut()
+            .map(std::mem::take)
+            .unwrap_or_default()
     }
 }
 
-/// Returns the metadata of a member as the application sees it, and its election record separately.
-fn read_meta<I: Addressable, C: Codec<I>, B: Broadcasts<I>>(
-    node: &Node<I, C, B>,
-    addr: &I::Addr,
-) -> (Option<Arc<[u8]>>, Option<Record>) {
-    let value = node.meta_bytes(addr);
-    match value.and_then(|value| split_election(value)) {
-        Some((rest, record)) => (Some(rest.into()), Record::parse(record)),
-        None => (value.cloned(), None),
+/// Splits a metadata value into what the application sees, and the hidden tag.
+fn split_hidden(value: &Arc<[u8]>) -> (Arc<[u8]>, Option<String>) {
+    match split_election(value) {
+        Some((rest, tag)) => (rest.into(), Some(tag.to_owned())),
+        None => (Arc::clone(value), None),
     }
 }
 
@@ -393,13 +419,13 @@ mod tests {
     /// A node with its publisher, as in a driver.
     struct Watched {
         node: TestNode,
-        publisher: Box<dyn Publish<NodeId, PostcardCodec, NoBroadcasts>>,
+        publisher: Publisher<NodeId>,
     }
 
     impl Watched {
         fn new() -> Self {
             let node = node();
-            let publisher = Box::new(Publisher::new(&node));
+            let publisher = Publisher::new(&node, Retention::default());
             Self { node, publisher }
         }
 
@@ -413,7 +439,7 @@ mod tests {
                 self.publisher.refresh(&self.node, &event);
             }
             self.publisher
-                .publish(Instant::ZERO, &self.node, false)
+                .publish(Instant::ZERO, &self.node, false, false)
                 .wake();
         }
 

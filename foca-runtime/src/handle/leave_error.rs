@@ -1,22 +1,10 @@
-//! The time budget and error type of a graceful leave.
+//! The error type of a graceful leave.
 
 use std::fmt;
-use std::time::Duration;
 
-use foca_core::Instant;
 use foca_meta::FlushError;
 
 use crate::macros::impl_error;
-
-/// How long [`Handle::leave`](crate::Handle::leave) waits for peers to acknowledge recent user
-/// events and metadata, in probe periods.
-pub(crate) const FLUSH_PERIODS: u32 = 2;
-
-/// Returns the deadline for peers to acknowledge user events and metadata, in a graceful leave that
-/// must finish within `timeout`. The final third of `timeout` is reserved for the leave notice.
-pub(crate) fn flush_deadline(now: Instant, timeout: Duration) -> Instant {
-    now + timeout / 3 * 2
-}
 
 /// An incomplete graceful leave. The node has stopped regardless.
 #[derive(Clone, Copy, Eq, PartialEq)]

@@ -1,0 +1,16 @@
+//! The facts that a datagram established, for callers that decide by them.
+
+/// What an accepted datagram proved, reported by
+/// [`Foca::take_evidence`](crate::Foca::take_evidence).
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Evidence {
+    /// The datagram is too old to check for replay, so anyone may have recorded and sent it.
+    pub may_be_replayed: bool,
+    /// The sender was challenged, because it has not proven that it receives at its address.
+    pub is_unverified: bool,
+    /// The datagram completed an anti-entropy round with a peer that has the same member list.
+    pub has_same_members: bool,
+    /// Peers suspected this node, which has refuted that.
+    pub was_suspected: bool,
+}

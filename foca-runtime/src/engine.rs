@@ -1,0 +1,442 @@
+//! The engine: a node with its view and its elections, still without I/O.
+//!
+//! Data flows one way. The view reads the node and reports member changes. The election reads those
+//! and asks for actions, which the engine applies to the node. Their effects come around in the
+//! next [`update`](Engine::update).
+
+use std::borrow::BorrowMut;
+use std::mem::take;
+use std::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
+use foca_meta::{PING_QUERY, QueryError, UserEvent};
+
+use crate::Addressable;
+use crate::config::Retention;
+use crate::election::ranking::Standings;
+use crate::election::stability::Stability;
+use crate::election::state::ElectionState;
+use crate::election::{ANTI_ENTROPY_PERIODS, Action, Context, MemberTable};
+use crate::node::Node;
+use crate::node::leave::{Stage, flush_deadline};
+use crate::notify::Wakers;
+use crate::view::publisher::Publisher;
+
+/// Minimum time by which the driver must be overdue before leader election treats it as stalled,
+/// however short the probe period is.
+const STALL_MIN: Duration = Duration::from_secs(1);
+
+pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
+    pub(crate) node: Node<I, C, B>,
+    /// Created when a view is first requested. The trait object lets nodes without views use
+    /// identities that are not `Sync`.
+    observers: Option<Box<dyn BorrowMut<Observers<I>> + Send>>,
+    retention: Retention,
+    stability: Stability,
+    phase: Phase,
+    /// The deadline of [`shut_down`](Self::shut_down), at which the driver stops even if the leave
+    /// notice is unsent.
+    stop_by: Option<Instant>,
+    /// The latest known time.
+    now: Instant,
+    /// Number of live streams of incoming queries. Queries are declined while there is none.
+    pub(crate) query_streams: usize,
+    output: Output<I>,
+}
+
+/// The view, and the election state once the application uses an election.
+struct Observers<I: Addressable> {
+    publisher: Publisher<I>,
+    election: Option<Box<ElectionState<I>>>,
+}
+
+/// What the node has produced for the application.
+pub(crate) struct Output<I> {
+    pub(crate) member_events: Vec<Event<I>>,
+    pub(crate) user_events: Vec<UserEvent<I>>,
+    /// The results of outgoing queries, by query ID.
+    pub(crate) responses: Vec<(u32, Result<Vec<u8>, QueryError>)>,
+}
+
+impl<I> Default for Output<I> {
+    fn default() -> Self {
+        Self {
+            member_events: Vec::new(),
+            user_events: Vec::new(),
+            responses: Vec::new(),
+        }
+    }
+}
+
+/// The lifecycle phase of the driver.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Phase {
+    Running,
+    Stopping,
+    Ended,
+}
+
+/// The flow of data.
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
+    pub(crate) fn new(node: Node<I, C, B>, retention: Retention, now: Instant) -> Self {
+        Self {
+            stability: Stability::new(now, node.identity().generation()),
+            node,
+            observers: None,
+            retention,
+            phase: Phase::Running,
+            stop_by: None,
+            now,
+            query_streams: 0,
+            output: Output::default(),
+        }
+    }
+
+    /// Advances the known time, which never goes backwards, and returns it.
+    pub(crate) fn advance(&mut self, now: Instant) -> Instant {
+        self.now = self.now.max(now);
+        self.now
+    }
+
+    /// Runs the node's timers, or stops at the deadline of a shutdown. Returns whether any deadline
+    /// had expired; those of the view and the election are handled by [`update`](Self::update).
+    pub(crate) fn handle_timeout(&mut self) -> bool {
+        let now = self.now;
+        if self.node.poll_timeout().is_some_and(|due| due <= now) {
+            self.node.handle_timeout(now);
+            return true;
+        }
+        if self.stop_by.is_some_and(|by| by <= now) {
+            self.stop();
+        }
+        self.own_timeout().is_some_and(|due| due <= now)
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        self.node
+            .poll_timeout()
+            .into_iter()
+            .chain(self.own_timeout())
+            .min()
+    }
+
+    fn own_timeout(&self) -> Option<Instant> {
+        let view = self.publisher().and_then(Publisher::poll_timeout);
+        let election = self.election().and_then(ElectionState::poll_timeout);
+        [self.stop_by, view, election].into_iter().flatten().min()
+    }
+
+    /// Drains the node into the view, and the view into the election, and applies the election's
+    /// actions to the node.
+    pub(crate) fn update(&mut self) {
+        let node = &mut self.node;
+        let mut observers = Observers::of(&mut self.observers);
+        let first = self.output.member_events.len();
+        while let Some(event) = node.poll_event() {
+            if matches!(event, Event::MemberDown(_) | Event::Lost(_)) {
+                self.stability.on_change(self.now);
+            }
+            self.output.member_events.push(event);
+        }
+        // Until all events are polled, a new generation can appear to have the metadata of the old
+        // one.
+        if let Some(observers) = &mut observers {
+            for event in &self.output.member_events[first..] {
+                observers.publisher.refresh(node, event);
+            }
+        }
+        while let Some(addr) = node.poll_meta_change() {
+            if addr == *node.identity().addr() {
+                self.stability.on_change(self.now);
+            }
+            if let Some(observers) = &mut observers {
+                observers.publisher.refresh_meta(node, &addr);
+            }
+        }
+        node.log_mtu_black_hole();
+        self.output
+            .user_events
+            .extend(std::iter::from_fn(|| node.poll_user_event()));
+        while self.query_streams == 0
+            && let Some(query) = node.poll_query()
+        {
+            node.decline(&query);
+        }
+        let mut election = observers.and_then(|observers| observers.feed_election(node));
+        while let Some((query_id, response)) = node.poll_response() {
+            if let Some(election) = &mut election {
+                election.on_response(self.now, query_id, response.as_ref().err());
+            }
+            self.output.responses.push((query_id, response));
+        }
+        self.run_election();
+    }
+
+    fn run_election(&mut self) {
+        let now = self.now;
+        let is_member = self.is_member();
+        let node = &mut self.node;
+        self.stability.update(now, is_member && node.is_ready());
+        let observers = Observers::of(&mut self.observers);
+        let Some(election) = observers.and_then(|observers| observers.election.as_mut()) else {
+            return;
+        };
+        election.reachability.on_probe(
+            node.take_probe_failure(),
+            node.core().is_probing_indirectly(),
+        );
+        election.run(&Context {
+            now,
+            members: node,
+            stability: &self.stability,
+        });
+        let probe_period = node.config().probe_period;
+        while let Some(action) = election.poll_action() {
+            match action {
+                Action::Ping(peer) => {
+                    // Long enough for two retransmissions.
+                    let sent = node.query(now, &peer, (PING_QUERY, &[]), probe_period * 3 / 2);
+                    election.reachability.on_ping(now, peer, sent.ok());
+                }
+                Action::Publish { record, is_urgent } => {
+                    let repair_interval = probe_period * ANTI_ENTROPY_PERIODS;
+                    if node
+                        .set_election_record(now, record, is_urgent, repair_interval)
+                        .is_err()
+                    {
+                        election.on_publish_failed();
+                    }
+                }
+                Action::Renew(next) if is_member => drop(node.set_identity(now, next)),
+                Action::Renew(_) => {}
+            }
+        }
+    }
+
+    /// Publishes the view if it may have changed. Returns the tasks to wake once the lock is
+    /// released.
+    pub(crate) fn publish_view(&mut self) -> Wakers {
+        let Some(observers) = Observers::of(&mut self.observers) else {
+            return Wakers::default();
+        };
+        // Elections wait for their result on the view's cell.
+        let must_wake = observers
+            .election
+            .as_mut()
+            .is_some_and(|election| election.take_changed());
+        let is_last = self.phase == Phase::Ended;
+        let waiting = observers
+            .publisher
+            .publish(self.now, &self.node, is_last, must_wake);
+        observers.feed_election(&self.node);
+        waiting
+    }
+
+    pub(crate) fn take_output(&mut self) -> Output<I> {
+        take(&mut self.output)
+    }
+
+    /// Returns the view's publisher, if a view is being maintained.
+    pub(crate) fn publisher(&self) -> Option<&Publisher<I>> {
+        Some(&self.observers.as_deref()?.borrow().publisher)
+    }
+
+    pub(crate) fn publisher_mut(&mut self) -> Option<&mut Publisher<I>> {
+        Some(&mut Observers::of(&mut self.observers)?.publisher)
+    }
+
+    /// Starts maintaining the view, unless that has happened before.
+    pub(crate) fn start_view(&mut self) -> &mut Publisher<I>
+    where
+        I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
+    {
+        self.update();
+        let observers = self.observers.get_or_insert_with(|| {
+            let publisher = Publisher::new(&self.node, self.retention);
+            Box::new(Observers {
+                publisher,
+                election: None,
+            })
+        });
+        &mut (**observers).borrow_mut().publisher
+    }
+
+    pub(crate) fn election(&self) -> Option<&ElectionState<I>> {
+        self.observers.as_deref()?.borrow().election.as_deref()
+    }
+
+    /// Brings the election state up to date, creating it on first use, and runs `command` on it.
+    /// Returns `None` if this node has no view, or is no longer a member.
+    pub(crate) fn elect<R>(
+        &mut self,
+        command: impl FnOnce(&mut ElectionState<I>, &Context<'_, I>) -> R,
+    ) -> Option<R> {
+        if !self.is_member() {
+            return None;
+        }
+        let observers = Observers::of(&mut self.observers)?;
+        if observers.election.is_none() {
+            // Starts the periodic readiness check.
+            self.node.readiness(self.now);
+            let participants = observers.publisher.report_changes(&self.node);
+            let election = ElectionState::new(self.node.identity(), &self.stability, participants);
+            observers.election = Some(Box::new(election));
+        }
+        self.update();
+        let election = Observers::of(&mut self.observers)?.election.as_mut()?;
+        let context = Context {
+            now: self.now,
+            members: &self.node,
+            stability: &self.stability,
+        };
+        let output = command(election, &context);
+        self.update();
+        Some(output)
+    }
+
+    /// Returns a snapshot of the election state, or `None` while this node cannot tell who leads.
+    pub(crate) fn standings(&mut self) -> Option<Standings<I>> {
+        // After a stall, the application may run before the driver has detected it.
+        let tolerance = (2 * self.node.config().probe_period).max(STALL_MIN);
+        if self
+            .node
+            .poll_timeout()
+            .is_some_and(|due| self.now >= due + tolerance)
+        {
+            self.on_stall();
+        }
+        self.elect(|_, _| ())?;
+        let election = self.election().filter(|election| election.is_settled())?;
+        Some(election.standings(self.publisher()?.view().clone()))
+    }
+
+    /// Restarts the handover delay, because the view may be stale after a stall of the process.
+    pub(crate) const fn on_stall(&mut self) {
+        self.stability.ready_since = None;
+    }
+}
+
+/// Leaving and stopping.
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
+    pub(crate) const fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    fn is_member(&self) -> bool {
+        let is_active = matches!(self.node.status(), Status::Alone | Status::Joined);
+        is_active && self.phase == Phase::Running && !self.node.leaving().is_flushing()
+    }
+
+    /// Starts a graceful leave, which first flushes user events and metadata until `flush_by` at
+    /// the latest.
+    pub(crate) fn leave(&mut self, flush_by: Instant) {
+        if self.node.status() == Status::Left {
+            return;
+        }
+        let deadline = match self.phase {
+            Phase::Running => flush_by,
+            Phase::Stopping | Phase::Ended => self.now,
+        };
+        // The flush must not wait for members that have already departed.
+        self.update();
+        self.node.start_flush(self.now, deadline);
+        self.leave_if_flushed();
+    }
+
+    /// Starts sending the leave notice if the flush is over. Returns whether it did.
+    pub(crate) fn leave_if_flushed(&mut self) -> bool {
+        let has_left = self.node.leave_if_flushed(self.now);
+        if let Some(publisher) = self.publisher_mut().filter(|_| has_left) {
+            publisher.invalidate();
+        }
+        has_left
+    }
+
+    /// Completes a leave whose notices have all reached the network, and returns whether there was
+    /// one. This ends a shutdown.
+    pub(crate) fn finish_leave(&mut self) -> bool {
+        let is_complete = self
+            .node
+            .leaving_mut()
+            .advance(Stage::Notified, Stage::Complete);
+        if is_complete && self.stop_by.is_some() {
+            self.stop();
+        }
+        is_complete
+    }
+
+    /// Starts a graceful leave, after which the driver stops. It stops after `timeout` at the
+    /// latest.
+    pub(crate) fn shut_down(&mut self, timeout: Duration) {
+        let by = self.now + timeout;
+        self.leave(flush_deadline(self.now, timeout));
+        // If an earlier leave is complete, report it again so that the driver stops.
+        self.node
+            .leaving_mut()
+            .advance(Stage::Complete, Stage::Notified);
+        self.stop_by = Some(self.stop_by.map_or(by, |earlier| earlier.min(by)));
+    }
+
+    /// Rejoins the cluster as `next`. This cancels a leave, but a shutdown leaves again.
+    pub(crate) fn rejoin(&mut self, next: I) -> Result<(), IdentityError> {
+        if self.node.leaving().is_flushing() && next == *self.node.identity() {
+            // The core accepts the current identity again only after a leave.
+            self.node.leave(self.now);
+        }
+        self.update();
+        self.node.set_identity(self.now, next)?;
+        if self.phase == Phase::Running {
+            self.node.leaving_mut().forget_recipients();
+        }
+        if let Some(by) = self.stop_by {
+            self.leave(flush_deadline(self.now, by.duration_since(self.now)));
+        }
+        Ok(())
+    }
+
+    /// Makes the driver stop at its next poll.
+    pub(crate) fn stop(&mut self) {
+        if self.phase == Phase::Running {
+            self.phase = Phase::Stopping;
+        }
+    }
+
+    /// Records that the driver has stopped.
+    pub(crate) fn end(&mut self) {
+        self.phase = Phase::Ended;
+        self.node.finish_flush();
+    }
+}
+
+impl<I: Addressable> Observers<I> {
+    fn of(erased: &mut Option<Box<dyn BorrowMut<Self> + Send>>) -> Option<&mut Self> {
+        Some(erased.as_deref_mut()?.borrow_mut())
+    }
+
+    /// Passes the changes of the view to the election, and returns the election.
+    fn feed_election<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        node: &Node<I, C, B>,
+    ) -> Option<&mut ElectionState<I>> {
+        let election = self.election.as_deref_mut()?;
+        for change in self.publisher.drain_changes(node) {
+            election.on_change(node.now(), change);
+        }
+        Some(election)
+    }
+}
+
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> MemberTable<I> for Node<I, C, B> {
+    fn local(&self) -> &I {
+        self.identity()
+    }
+
+    fn contains(&self, addr: &I::Addr) -> bool {
+        self.member(addr).is_some()
+    }
+
+    fn latest_generation(&self) -> u64 {
+        let generations = self.all_members().map(|member| member.id.generation());
+        generations.max().unwrap_or_default()
+    }
+}

@@ -1,0 +1,210 @@
+//! The join state of a node, which connects its join requests to its readiness.
+
+use foca_core::{Broadcasts, Codec, Evidence, Foca, Instant, JoinSignal, Status};
+use foca_meta::Meta;
+
+use crate::Addressable;
+use crate::join::announcer::Announcer;
+use crate::join::progress::{JoinProgress, Missing};
+use crate::join::readiness::{Readiness, list_seeds};
+use crate::join::redirects::RedirectLog;
+
+pub(crate) struct Join<I: Addressable, C, B> {
+    pub(crate) announcer: Announcer<I, C, B>,
+    pub(crate) progress: JoinProgress,
+    redirect_log: RedirectLog<I>,
+}
+
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Join<I, C, B> {
+    pub(crate) const fn new(announcer: Announcer<I, C, B>, progress: JoinProgress) -> Self {
+        Self {
+            announcer,
+            progress,
+            redirect_log: RedirectLog::new(),
+        }
+    }
+
+    /// Handles a datagram. `evidence` is `None` if it was rejected.
+    pub(crate) fn on_datagram(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        evidence: Option<Evidence>,
+    ) {
+        let signal = foca.take_join_signal();
+        // A challenged or possibly replayed datagram does not prove that its sender can receive
+        // from us. Nor does one about an alias.
+        let is_from_member = matches!(
+            signal,
+            None | Some(JoinSignal::Feed { .. } | JoinSignal::Announced { .. })
+        );
+        if is_from_member
+            && evidence.is_some_and(|evidence| !evidence.is_unverified && !evidence.may_be_replayed)
+        {
+            self.announcer.awaits_contact = false;
+        }
+        if evidence.is_some_and(|evidence| evidence.has_same_members) {
+            self.progress.on_agreed(now);
+        }
+        if let Some(signal) = signal {
+            self.handle_signal(now, foca, signal);
+        }
+    }
+
+    fn handle_signal(&mut self, now: Instant, foca: &mut Foca<I, C, B>, signal: JoinSignal<I>) {
+        let announcer = &mut self.announcer;
+        match signal {
+            JoinSignal::Feed { from, is_newcomer } => {
+                announcer.schedule.confirm(from.addr());
+                if !is_newcomer && self.progress.is_newcomer() {
+                    self.establish(now, foca, Some(from));
+                }
+            }
+            JoinSignal::Announced { from } => announcer.schedule.confirm(from.addr()),
+            JoinSignal::Redirect { from, nonce } => {
+                announcer.follow_redirect(now, foca, from.addr(), nonce)
+            }
+            JoinSignal::Misaddressed { from, to } => {
+                let is_active = |addr: &I::Addr| announcer.is_active(foca, addr);
+                self.redirect_log.on_misaddressed(
+                    now,
+                    from.addr(),
+                    &to,
+                    foca.identity(),
+                    is_active,
+                );
+            }
+            JoinSignal::Looped { to } => {
+                let is_only_seed = announcer.on_own_alias(foca, &to);
+                if is_only_seed {
+                    announcer.awaits_contact = false;
+                    self.progress.forget_seeds(now);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Passes the node's status on to the seed schedule and the join progress.
+    pub(crate) fn sync_status(&mut self, now: Instant, foca: &mut Foca<I, C, B>) {
+        if matches!(foca.status(), Status::Left | Status::Defunct) {
+            // After a rejoin, the previously known peers may all be gone.
+            self.announcer.awaits_contact = self.progress.expects_peers();
+        }
+        let status = self.announcer.status(foca);
+        self.progress.observe(now, status);
+        let schedule = &mut self.announcer.schedule;
+        // Rescheduling must not skip a round that is already due.
+        if schedule.poll_timeout().is_none_or(|due| now < due) {
+            schedule.observe(now, status, foca.config());
+        }
+        if status == Status::Joined && (schedule.is_retrying() || self.progress.is_newcomer()) {
+            self.announcer.mark_responsive(foca);
+            if self.progress.is_newcomer() && self.announcer.schedule.have_all_responded() {
+                self.finish_handshakes(now, foca);
+            }
+            if !self.progress.is_newcomer() {
+                self.announcer.schedule.finish_retries(now);
+            }
+        }
+        foca.set_newcomer(self.progress.is_newcomer());
+    }
+
+    /// Ends the wait for seeds once all of them are members.
+    ///
+    /// A seed becomes a member halfway through the join handshake, before it has sent its member
+    /// list (the `Feed` message). Two joining nodes could agree on a list that lacks the seed's
+    /// peers, so this node waits one probe timeout for the `Feed`. After that, it fetches the list
+    /// through anti-entropy.
+    fn finish_handshakes(&mut self, now: Instant, foca: &mut Foca<I, C, B>) {
+        let Some(addr) = self
+            .announcer
+            .schedule
+            .first_unconfirmed(foca.identity().addr())
+        else {
+            return self.establish(now, foca, None);
+        };
+        if self
+            .progress
+            .have_handshakes_expired(now, foca.config().probe_rtt)
+        {
+            let seed = foca.member(addr).map(|member| member.id.clone());
+            self.establish(now, foca, seed);
+        }
+    }
+
+    /// Records that this node has found the cluster, through `peer` if there is one.
+    fn establish(&mut self, now: Instant, foca: &mut Foca<I, C, B>, peer: Option<I>) {
+        self.progress.on_established(now);
+        // Rounds with other newcomers say nothing about the members that `peer` knows.
+        if foca.has_reconciled() {
+            foca.reconcile_now(now, peer);
+        }
+    }
+
+    /// Runs the join requests, readiness check and warnings that are due.
+    pub(crate) fn handle_timeout(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        meta: Option<&mut Meta<I>>,
+    ) {
+        self.announcer
+            .handle_timeout(now, foca, self.progress.is_newcomer());
+        self.sync_status(now, foca);
+        if !self.progress.is_ready() {
+            self.update_readiness(now, foca, meta);
+        }
+        let schedule = &self.announcer.schedule;
+        let is_unresolved = |seed: &String| schedule.unresolved().any(|name| name == seed);
+        if self
+            .progress
+            .warn(now, foca.identity().endpoint(), &is_unresolved)
+        {
+            self.announcer.warn_about_aliases(foca);
+        }
+        self.progress.schedule_check(now);
+    }
+
+    /// Re-evaluates readiness, and starts the periodic check if the node is not ready.
+    pub(crate) fn readiness(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        meta: Option<&mut Meta<I>>,
+    ) -> Readiness {
+        self.progress.start_checks(now);
+        match self.update_readiness(now, foca, meta) {
+            None => Readiness::Ready,
+            Some(Missing::Left) => Readiness::Left,
+            Some(Missing::Defunct) => Readiness::Defunct,
+            Some(Missing::Response) => Readiness::AwaitingPeer {
+                seeds: self.progress.seeds().to_vec(),
+            },
+            Some(Missing::Seeds) => Readiness::AwaitingSeeds {
+                seeds: self.announcer.unresponsive(foca),
+            },
+            Some(Missing::Agreement) => Readiness::AwaitingMembers,
+            Some(Missing::Meta) => Readiness::AwaitingMetadata,
+        }
+    }
+
+    fn update_readiness(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        meta: Option<&mut Meta<I>>,
+    ) -> Option<Missing> {
+        let missing = self.progress.update(now, foca, meta);
+        if self.progress.take_timed_out()
+            && let seeds @ [_, ..] = &*self.announcer.unresponsive(foca)
+        {
+            tracing::warn!(
+                "the join timeout has ended with only other newcomers, and no answer from {}; if a cluster runs there, this \
+                 member is cut off from it",
+                list_seeds(seeds)
+            );
+        }
+        missing
+    }
+}

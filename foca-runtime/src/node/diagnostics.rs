@@ -1,0 +1,74 @@
+//! Observations of a node that serve warnings and reports, and not the protocol.
+
+use foca_core::{Broadcasts, Codec, Config, Evidence, Foca, Instant};
+
+use crate::log_throttle::LogThrottle;
+use crate::node::extension::Extension;
+use crate::node::isolation::IsolationDetector;
+use crate::node::name_conflict::NameConflict;
+use crate::node::probe_failures::ProbeFailureLog;
+use crate::node::reject_log::RejectLog;
+use crate::{Addressable, Endpoint};
+
+pub(crate) struct Diagnostics<I: Addressable> {
+    pub(crate) isolation: IsolationDetector,
+    pub(crate) probe_failures: ProbeFailureLog<I>,
+    pub(super) rejects: RejectLog<Endpoint<I>>,
+    name_conflict: NameConflict<I>,
+    /// Throttles the warning that peers suspected this node.
+    suspicion_log: LogThrottle,
+}
+
+impl<I: Addressable> Diagnostics<I> {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            isolation: IsolationDetector::new(now),
+            probe_failures: ProbeFailureLog::new(),
+            rejects: RejectLog::new(),
+            name_conflict: NameConflict::new(now),
+            suspicion_log: LogThrottle::default(),
+        }
+    }
+
+    pub(super) fn on_accepted(&mut self, now: Instant, config: &Config, evidence: Evidence) {
+        self.isolation.on_received(now, config.probe_period);
+        if evidence.was_suspected && self.suspicion_log.admit(now) {
+            tracing::warn!("other members suspected this one, because its acks were late or lost");
+        }
+    }
+
+    pub(super) fn handle_timeout<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &Foca<I, C, B>,
+        extension: &Extension<I>,
+    ) {
+        self.rejects.handle_timeout(now);
+        if let Some(name) = extension.name() {
+            self.name_conflict
+                .check(now, name, foca, extension.meta.as_deref());
+        }
+    }
+
+    pub(super) fn poll_timeout(&self, extension: &Extension<I>) -> Option<Instant> {
+        let name_check = extension.name().map(|_| self.name_conflict.next_check());
+        name_check
+            .into_iter()
+            .chain(self.rejects.poll_timeout())
+            .min()
+    }
+}
+
+/// Logs the remedy for an `Event::Conflict`. With the `tracing` feature, `foca-core` logs it
+/// instead.
+#[cfg(not(feature = "tracing"))]
+pub(super) fn log_conflict<I: foca_core::Identity>(event: &foca_core::Event<I>) {
+    if let foca_core::Event::Conflict(theirs) = event {
+        tracing::warn!(
+            generation = theirs.generation(),
+            "peers know a later generation of our address, and `Identity::outrank` found none above it; its default \
+             gives up after {} renewals, so a custom identity may need to implement it",
+            foca_core::RENEWALS_MAX
+        );
+    }
+}

@@ -1,0 +1,103 @@
+//! The protocol extension for metadata, user events and queries, which starts on first use.
+
+use std::sync::Arc;
+
+use foca_core::{Broadcasts, Codec, Config, ConfigError, Foca, Instant};
+use foca_meta::{FALLBACK_DATAGRAM_BYTES, Meta, MetaError, MetaSettings};
+
+use crate::metadata::codec::ValueDecoder;
+use crate::metadata::tags::LocalMetadata;
+use crate::{Address as _, Addressable};
+
+pub(super) struct Extension<I: Addressable> {
+    /// `None` until metadata, user events or queries are used.
+    pub(super) meta: Option<Box<Meta<I>>>,
+    settings: MetaSettings,
+    random_seed: u64,
+    own: LocalMetadata,
+    pub(super) meta_decoder: Arc<ValueDecoder>,
+    pub(super) event_decoder: Arc<ValueDecoder>,
+}
+
+impl<I: Addressable> Extension<I> {
+    pub(super) fn new(settings: MetaSettings, random_seed: u64, own: LocalMetadata) -> Self {
+        Self {
+            meta: None,
+            settings,
+            random_seed,
+            own,
+            meta_decoder: Arc::default(),
+            event_decoder: Arc::default(),
+        }
+    }
+
+    /// Starts the extension if necessary. Returns `None` if the wire format does not support it.
+    pub(super) fn enable<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) -> Option<&mut Meta<I>> {
+        if !foca.config().extensions {
+            let config = with_extensions(foca.config()).ok()?;
+            foca.set_config(now, config).ok()?;
+        }
+        let new = || {
+            Box::new(Meta::new(
+                self.settings.clone(),
+                self.random_seed,
+                now,
+                foca,
+            ))
+        };
+        Some(self.meta.get_or_insert_with(new))
+    }
+
+    /// Applies `change` to the local metadata and publishes the result.
+    pub(super) fn update<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        change: impl FnOnce(&mut LocalMetadata),
+    ) -> Result<(), MetaError> {
+        let mut own = self.own.clone();
+        change(&mut own);
+        let value = own.to_value()?;
+        let meta = self.enable(now, foca).ok_or(MetaError::NeedsNative)?;
+        meta.set(now, &value, foca)?;
+        if let Some(delay) = meta.poll_long_delay() {
+            tracing::warn!(
+                "peers will see this member's metadata change only after {delay:.0?}, because the cluster's changes \
+                 exceed the rate limit: change tags and metadata less often, make them smaller, or raise \
+                 `spread_bytes_per_second` on all members"
+            );
+        }
+        self.own = own;
+        Ok(())
+    }
+
+    /// Returns the published name of this node, if it has one.
+    pub(super) fn name(&self) -> Option<&str> {
+        self.own.name()
+    }
+
+    /// Warns if the path to a peer was found to drop datagrams of `bytes_max`.
+    pub(super) fn log_mtu_black_hole(&mut self, bytes_max: usize) {
+        let Some(peer) = self
+            .meta
+            .as_mut()
+            .and_then(|meta| meta.poll_mtu_black_hole())
+        else {
+            return;
+        };
+        let peer = peer.to_endpoint();
+        tracing::warn!(
+            "the path to {peer} drops datagrams of {bytes_max} bytes, so metadata is sent in datagrams of \
+             {FALLBACK_DATAGRAM_BYTES}; large events, queries and member lists may still be lost: raise the MTU of that \
+             path, or lower `datagram_bytes_max` (the agent's --datagram-size) on all members"
+        );
+    }
+}
+
+pub(super) fn with_extensions(config: &Config) -> Result<Config, ConfigError> {
+    config.with(|settings| settings.extensions = true)
+}
