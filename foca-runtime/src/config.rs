@@ -439,7 +439,7 @@ mod tests {
             let config = NodeConfig::new(id, PostcardCodec)
                 .pause_tolerance(Duration::from_secs(seconds))
                 .config(Config::wan());
-            let node = crate::protocol::Node::new(config, crate::io::Instant::ZERO);
+            let node = crate::protocol::Node::new(config, Instant::ZERO);
             node.map(|node| node.config().pause_tolerance.as_secs())
         };
         assert_eq!(start(10), Ok(10));

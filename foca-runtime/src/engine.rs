@@ -92,6 +92,10 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
         }
     }
 
+    pub(crate) const fn now(&self) -> Instant {
+        self.now
+    }
+
     /// Advances the known time, which never goes backwards, and returns it.
     pub(crate) fn advance(&mut self, now: Instant) -> Instant {
         self.now = self.now.max(now);

@@ -19,7 +19,6 @@ use foca_core::{Broadcasts, Codec, NoBroadcasts};
 
 use crate::driver::poll::{IoLoop, POLL_TIME_MAX, Work};
 use crate::driver::shared::Shared;
-use crate::engine::Phase;
 use crate::io::adapter::Io;
 use crate::join::resolver::Resolver;
 use crate::{Addressable, Endpoint, NodeId};
@@ -39,14 +38,13 @@ pub const ROUNDS_PER_POLL_MAX: usize = 8;
 /// 1. Receive until the socket is empty, up to [`RECEIVES_PER_ROUND_MAX`] datagrams, so that an ack
 ///    that has already arrived is handled before its timeout. If this takes longer than
 ///    [`POLL_TIME_MAX`], step 2 is postponed until a later poll has read the rest.
-/// 2. Handle an expired deadline, or arm the timer. Expiry is judged by the clock, because an
-///    executor may fire timers late.
-/// 3. Start seed lookups that are due, and announce to the resolved addresses.
-/// 4. Send until the queue is empty or the socket is full, up to [`SENDS_PER_ROUND_MAX`] datagrams.
-///    A blocked datagram is kept and its probe timeout is paused. Then read up to as many ICMP
-///    errors, and handle the transport's own deadline.
-/// 5. Publish the latest view, and push events to a bounded queue.
-/// 6. Sleep, unless the round did any work or a handle used the node.
+/// 2. Handle an expired deadline. Expiry is judged by the clock, because an executor may fire
+///    timers late.
+/// 3. Send until the queue is empty or the socket is full, up to [`SENDS_PER_ROUND_MAX`] datagrams.
+///    A blocked datagram is kept and its probe timeout is paused.
+/// 4. Publish the latest view, and push events to a bounded queue.
+/// 5. Start the seed lookups that are due, read ICMP errors, and handle the transport's deadline.
+/// 6. Sleep, unless the round did any work.
 ///
 /// # Completion
 ///
@@ -117,13 +115,16 @@ impl<T: Io<Endpoint<I>> + Unpin, I: Addressable, C: Codec<I>, B: Broadcasts<I>> 
         io_loop.detect_stall();
         let yield_at = io_loop.io.now() + POLL_TIME_MAX;
         for _ in 0..ROUNDS_PER_POLL_MAX {
-            if driver.shared.start_round() != Phase::Running {
-                driver.end();
-                return Poll::Ready(Ok(()));
-            }
             match io_loop.round(cx, yield_at) {
-                Ok(Work::Nothing) if io_loop.park(cx.waker()) => return Poll::Pending,
-                Ok(Work::Nothing | Work::Done) if io_loop.io.now() < yield_at => {}
+                Ok(Work::Stop) => {
+                    driver.end();
+                    return Poll::Ready(Ok(()));
+                }
+                Ok(Work::Nothing) => {
+                    io_loop.park(cx.waker());
+                    return Poll::Pending;
+                }
+                Ok(Work::Done) if io_loop.io.now() < yield_at => {}
                 Ok(_) => break,
                 Err(error) => {
                     tracing::debug!(%error, "the socket failed");

@@ -23,10 +23,10 @@ impl PendingQueries {
     /// driver `has_ended`, all other queries fail.
     pub(crate) fn complete(
         &mut self,
-        responses: Vec<(u32, QueryResult)>,
+        responses: &mut Vec<(u32, QueryResult)>,
         has_ended: bool,
     ) -> CompletedQueries {
-        let responses = responses.into_iter();
+        let responses = responses.drain(..);
         let mut completed = Vec::from_iter(
             responses.filter_map(|(id, response)| Some((self.waiting.remove(&id)?, response))),
         );

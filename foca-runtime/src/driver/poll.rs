@@ -1,20 +1,21 @@
 //! The driver's I/O loop: receive, handle timers, resolve seeds, send and publish.
 
-use std::fmt::Display;
 use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use foca_core::{Broadcasts, Codec, Instant, Reject, Unsent};
+use foca_core::{Broadcasts, Codec, Instant, Reject, RoundTrip, Unsent};
 
-use crate::driver::shared::Shared;
+use crate::driver::shared::{Guard, LockedState, Shared};
+use crate::engine::Phase;
 use crate::io::adapter::Io;
 use crate::io::send_grace::SendGrace;
 use crate::io::socket_error::SocketError;
 use crate::io::transport::PeerBlocked;
 use crate::join::resolver::{Lookup, Resolver};
 use crate::log_throttle::LogThrottle;
+use crate::node::leave::Stage;
 use crate::{Addressable, Endpoint};
 
 /// Maximum number of datagrams that the driver receives before it handles timers, even if it yields
@@ -42,6 +43,8 @@ const STALL_MIN: Duration = Duration::from_secs(1);
 const RECEIVED_BYTES_MAX: usize = 65_536;
 
 /// The socket, buffers and timer state of a [`Driver`](crate::Driver).
+///
+/// The node lock is never held during a call to the [`Io`], which may be the application's code.
 pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     shared: Arc<Shared<I, C, B>>,
     pub(crate) io: T,
@@ -50,6 +53,8 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     outgoing: Vec<u8>,
     /// Destination and length of the datagram in `outgoing`, while the socket is blocked.
     pub(crate) unsent: Option<(Endpoint<I>, usize)>,
+    /// The request in `outgoing`, to report to the transport once it has been sent.
+    round_trip: Option<(Endpoint<I>, RoundTrip)>,
     send_grace: SendGrace,
     receive_resume_at: Option<Instant>,
     /// Datagrams received since timers were last handled. Nonzero only if the driver had to yield
@@ -60,7 +65,7 @@ pub(crate) struct IoLoop<T, I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     stall_log: LogThrottle,
     /// The deadline of the armed timer.
     wakes_at: Option<Instant>,
-    /// The probe period that was in effect when the timer was most recently set.
+    /// The probe period that was in effect at the end of the most recent round.
     probe_period: Duration,
     /// The total time that the machine had been suspended as of the previous check.
     suspended: Duration,
@@ -79,20 +84,22 @@ pub(crate) enum Work {
     /// The time limit for receiving expired before the socket was drained. The driver yields, and
     /// handles timers in a later poll.
     TimeUp,
+    /// The driver was told to stop.
+    Stop,
 }
 
 impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T, I, C, B> {
     pub(crate) fn new(shared: Arc<Shared<I, C, B>>, io: T, resolver: Resolver) -> Self {
-        let received_bytes = {
-            let mut state = shared.lock();
-            state.engine.node.expect_refusals();
-            match io.cuts_off() {
-                // The extra byte reveals an oversized datagram.
-                true => state.engine.node.config().datagram_bytes_max + 1,
-                false => RECEIVED_BYTES_MAX,
-            }
+        let cuts_off = io.cuts_off();
+        let mut state = shared.lock();
+        state.engine.node.expect_refusals();
+        let probe_period = state.engine.node.config().probe_period;
+        let received_bytes = match cuts_off {
+            // The extra byte reveals an oversized datagram.
+            true => state.engine.node.config().datagram_bytes_max + 1,
+            false => RECEIVED_BYTES_MAX,
         };
-        let probe_period = shared.lock().engine.node.config().probe_period;
+        drop(state);
         Self {
             shared,
             wakes_at: None,
@@ -102,6 +109,7 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
             received: vec![0; received_bytes],
             outgoing: Vec::new(),
             unsent: None,
+            round_trip: None,
             send_grace: SendGrace::default(),
             receive_resume_at: None,
             read_before: 0,
@@ -113,30 +121,56 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
     }
 
     /// Runs each step of the I/O loop once. Receiving stops at `yield_at`.
+    ///
+    /// A round takes the node lock once, and once more for each datagram.
     pub(crate) fn round(&mut self, cx: &mut Context<'_>, yield_at: Instant) -> io::Result<Work> {
-        let work = match self.receive(cx, yield_at)? {
-            Work::TimeUp => Work::TimeUp,
-            work @ (Work::Nothing | Work::Done | Work::LimitReached) => {
-                work.max(self.handle_timers(cx))
-            }
-        };
-        let work = work.max(self.resolve_seeds(cx)).max(self.send(cx));
-        let work = work.max(self.receive_icmp_errors(cx));
-        let work = work.max(self.handle_io_deadline(cx));
-        self.publish();
-        Ok(work)
+        let mut work = self.receive(cx, yield_at)?;
+        let resolved = self.lookup.poll(cx);
+        let shared = Arc::clone(&self.shared);
+        // Wakers are foreign code, so this is dropped after the lock is released.
+        let _replaced_waker;
+        let (mut state, now) = shared.lock_at(self.io.now());
+        if state.engine.phase() != Phase::Running {
+            return Ok(Work::Stop);
+        }
+        // From here on, a command that this round misses wakes the driver again.
+        _replaced_waker = state.register(cx.waker());
+        let mut has_progressed = work != Work::TimeUp && state.engine.handle_timeout();
+        if let Some((name, found)) = resolved {
+            let ignored = state.engine.node.handle_lookup(now, &name, found);
+            state.stats.seed_addrs_ignored += ignored as u64;
+            has_progressed = true;
+        }
+        let names = state.engine.node.poll_lookup();
+
+        let (mut state, sent) = self.send(cx, &shared, state);
+        has_progressed |= state.engine.leave_if_flushed();
+        let publication = state.publish();
+        let due = state.engine.poll_timeout();
+        let is_notified = state.engine.node.leaving().stage() == Stage::Notified;
+        self.probe_period = state.engine.node.config().probe_period;
+        drop(state);
+        shared.deliver(publication);
+
+        if is_notified && self.unsent.is_none() && self.io.is_flushed() {
+            shared.finish_leave();
+            has_progressed = true;
+        }
+        if let Some(names) = names {
+            let delayed = self.lookup.start(names);
+            shared.lock().stats.lookups_delayed += delayed as u64;
+            has_progressed = true;
+        }
+        work = work.max(sent).max(self.receive_icmp_errors(cx));
+        let is_idle = work == Work::Nothing && !has_progressed;
+        Ok(work.max(self.poll_deadlines(cx, due, is_idle)))
     }
 
-    /// Registers the driver's waker after an idle round of the I/O loop. Returns `false` if a
-    /// handle used the node meanwhile, in which case the loop must run again.
-    pub(crate) fn park(&self, waker: &Waker) -> bool {
-        let is_parked = self.shared.park(waker);
-        if is_parked {
-            self.shared
-                .watchdog
-                .on_park(self.wakes_at, self.probe_period, waker);
-        }
-        is_parked
+    /// Tells the watchdog that the driver sleeps.
+    pub(crate) fn park(&self, waker: &Waker) {
+        self.shared
+            .watchdog
+            .on_park(self.wakes_at, self.probe_period, waker);
     }
 
     /// Detects a process stall or system suspend since the last poll.
@@ -274,138 +308,110 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         self.io.now() < due.map_or(again, |due| due.min(again))
     }
 
-    fn handle_timers(&mut self, cx: &mut Context<'_>) -> Work {
-        let due = {
-            let (mut state, _) = self.shared.lock_at(self.io.now());
-            if state.engine.handle_timeout() {
-                return Work::Done;
-            }
-            self.probe_period = state.engine.node.config().probe_period;
-            state.engine.poll_timeout()
-        };
-        self.wakes_at = due.into_iter().chain(self.receive_resume_at).min();
-        if let Some(deadline) = self.io.deadline() {
-            self.wakes_at = Some(self.wakes_at.map_or(deadline, |at| at.min(deadline)));
+    /// Handles the transport's deadline, and arms the timer if the round was idle. `due` is the
+    /// engine's deadline. Runs last, because every other step may move either.
+    fn poll_deadlines(
+        &mut self,
+        cx: &mut Context<'_>,
+        due: Option<Instant>,
+        is_idle: bool,
+    ) -> Work {
+        let now = self.io.now();
+        let io_due = self.io.deadline();
+        if io_due.is_some_and(|due| due <= now) {
+            self.io.handle_deadline(cx);
         }
-        match self.wakes_at {
-            Some(deadline) if self.io.poll_sleep(cx, deadline).is_ready() => Work::Done,
-            Some(_) | None => Work::Nothing,
-        }
+        let next = [due, io_due, self.receive_resume_at]
+            .into_iter()
+            .flatten()
+            .min();
+        // A deadline that passed during this round is no sign of a stall.
+        self.wakes_at = next.map(|next| next.max(now));
+        let sleeps =
+            is_idle && next.is_none_or(|at| now < at && self.io.poll_sleep(cx, at).is_pending());
+        if sleeps { Work::Nothing } else { Work::Done }
     }
 
-    /// Handles the transport's deadline. Runs last, because every other step may move it.
-    fn handle_io_deadline(&mut self, cx: &mut Context<'_>) -> Work {
-        match self.io.deadline() {
-            Some(deadline) if deadline <= self.io.now() => {
-                self.io.handle_deadline(cx);
-                Work::Done
-            }
-            // The next round arms the timer for it.
-            Some(deadline) if self.wakes_at.is_none_or(|at| deadline < at) => Work::Done,
-            Some(_) | None => Work::Nothing,
-        }
-    }
-
-    /// Starts the seed lookups that are due, and passes one completed result to the node.
-    fn resolve_seeds(&mut self, cx: &mut Context<'_>) -> Work {
-        let names = self.shared.lock().engine.node.poll_lookup();
-        if let Some(names) = names {
-            let delayed = self.lookup.start(names);
-            self.shared.lock().stats.lookups_delayed += delayed as u64;
-        }
-        let Some((name, found)) = self.lookup.poll(cx) else {
-            return Work::Nothing;
-        };
-        let (mut state, now) = self.shared.lock_at(self.io.now());
-        let ignored = state.engine.node.handle_lookup(now, &name, found);
-        state.stats.seed_addrs_ignored += ignored as u64;
-        Work::Done
-    }
-
-    fn send(&mut self, cx: &mut Context<'_>) -> Work {
+    /// Sends until the queue is empty or the socket is full. Releases the lock around each send.
+    fn send<'a>(
+        &mut self,
+        cx: &mut Context<'_>,
+        shared: &'a Shared<I, C, B>,
+        mut state: Guard<'a, I, C, B>,
+    ) -> (Guard<'a, I, C, B>, Work) {
         let mut work = Work::Nothing;
         for _ in 0..SENDS_PER_ROUND_MAX {
             let waited = self.unsent.take();
             let has_waited = waited.is_some();
-            let Some((to, len)) = waited.or_else(|| self.next_datagram()) else {
-                return work;
+            let Some((to, len)) = waited.or_else(|| self.next_datagram(&mut state)) else {
+                return (state, work);
             };
-            let outcome = self.io.poll_send(cx, &self.outgoing[..len], to.clone());
-            if let Poll::Ready(Err(error)) = &outcome {
-                tracing::trace!(%error, %to, "sending failed");
-            }
-            let (mut state, now) = self.shared.lock_at(self.io.now());
-            match outcome {
-                Poll::Pending => {
-                    self.unsent = Some((to, len));
-                    if !has_waited {
-                        state.stats.sends_blocked += 1;
-                        state.engine.node.handle_unsent(now, Unsent::Blocked);
-                    }
-                    return work;
-                }
-                Poll::Ready(Ok(())) => {
-                    state.stats.datagrams_sent += 1;
-                    state.engine.node.leaving_mut().on_sent(to);
-                    if has_waited {
-                        state.engine.node.handle_sent(now);
-                    }
-                }
-                Poll::Ready(Err(error)) if PeerBlocked::is(&error) => {
-                    // This counts as packet loss, so that a peer that stops reading is detected.
-                    state.stats.sends_dropped += 1;
-                    if has_waited {
-                        state.engine.node.handle_sent(now);
-                    }
-                }
-                Poll::Ready(Err(error)) => {
-                    let kind = SocketError::of(&error);
-                    state.stats.send_errors.count(kind);
-                    log_send_error(&mut self.send_error_log, now, to, &error);
-                    let probe_period = state.engine.node.config().probe_period;
-                    if kind.is_local() && self.send_grace.on_error(now, probe_period) {
-                        state.engine.node.handle_unsent(now, Unsent::Failed);
-                    } else {
-                        state.stats.send_errors_as_loss += u64::from(kind.is_local());
-                        // The datagram counts as sent and lost, so that its probe can fail.
-                        if has_waited {
-                            state.engine.node.handle_sent(now);
-                        }
-                    }
-                }
-            }
-            let round_trip = state.engine.node.take_round_trip();
             drop(state);
-            if let Some((peer, step)) = round_trip {
+            let outcome = self.io.poll_send(cx, &self.outgoing[..len], to.clone());
+            if let Some((peer, step)) = self.round_trip.take_if(|_| outcome.is_ready()) {
                 self.io.handle_round_trip(peer, step);
+            }
+            let now;
+            (state, now) = shared.lock_at(self.io.now());
+            let Poll::Ready(result) = outcome else {
+                self.unsent = Some((to, len));
+                if !has_waited {
+                    state.stats.sends_blocked += 1;
+                    state.engine.node.handle_unsent(now, Unsent::Blocked);
+                }
+                return (state, work);
+            };
+            if !self.counts_as_sent(&mut state, now, to, result) {
+                state.engine.node.handle_unsent(now, Unsent::Failed);
+            } else if has_waited {
+                state.engine.node.handle_sent(now);
             }
             work = Work::Done;
         }
-        Work::LimitReached
+        (state, Work::LimitReached)
     }
 
-    fn next_datagram(&mut self) -> Option<(Endpoint<I>, usize)> {
-        let (mut state, now) = self.shared.lock_at(self.io.now());
-        let bytes_max = state.engine.node.config().datagram_bytes_max;
+    /// Records the result of a send. Most errors count as packet loss, so that a probe can fail.
+    fn counts_as_sent(
+        &mut self,
+        state: &mut LockedState<I, C, B>,
+        now: Instant,
+        to: Endpoint<I>,
+        result: io::Result<()>,
+    ) -> bool {
+        let Err(error) = result else {
+            state.stats.datagrams_sent += 1;
+            state.engine.node.leaving_mut().on_sent(to);
+            return true;
+        };
+        tracing::trace!(%error, %to, "sending failed");
+        if PeerBlocked::is(&error) {
+            state.stats.sends_dropped += 1;
+            return true;
+        }
+        let kind = SocketError::of(&error);
+        state.stats.send_errors.count(kind);
+        if self.send_error_log.admit(now) {
+            let datagrams = 1 + self.send_error_log.take_suppressed();
+            tracing::warn!(datagrams, %to, %error, "datagrams could not be sent; this is the last error");
+        }
+        let probe_period = state.engine.node.config().probe_period;
+        let is_excused = kind.is_local() && self.send_grace.on_error(now, probe_period);
+        state.stats.send_errors_as_loss += u64::from(kind.is_local() && !is_excused);
+        !is_excused
+    }
+
+    fn next_datagram(&mut self, state: &mut LockedState<I, C, B>) -> Option<(Endpoint<I>, usize)> {
+        let now = state.engine.now();
+        let node = &mut state.engine.node;
+        let bytes_max = node.config().datagram_bytes_max;
         if self.outgoing.len() < bytes_max {
             self.outgoing.resize(bytes_max, 0);
             let received_bytes = self.received.len().max(bytes_max + 1);
             self.received.resize(received_bytes, 0);
         }
-        state.engine.node.poll_transmit(now, &mut self.outgoing)
-    }
-
-    fn publish(&mut self) {
-        self.shared.publish();
-        if self.unsent.is_none() && self.io.is_flushed() {
-            self.shared.finish_leave();
-        }
-    }
-}
-
-fn log_send_error(throttle: &mut LogThrottle, now: Instant, to: impl Display, error: &io::Error) {
-    if throttle.admit(now) {
-        let datagrams = 1 + throttle.take_suppressed();
-        tracing::warn!(datagrams, %to, %error, "datagrams could not be sent; this is the last error");
+        let datagram = node.poll_transmit(now, &mut self.outgoing)?;
+        self.round_trip = node.take_round_trip();
+        Some(datagram)
     }
 }

@@ -8,15 +8,15 @@ use foca_meta::Meta;
 
 use crate::Addressable;
 use crate::driver::event_queue::EventQueue;
-use crate::driver::pending_queries::PendingQueries;
+use crate::driver::pending_queries::{CompletedQueries, PendingQueries};
 use crate::driver::stats::DriverStats;
 use crate::driver::watchdog::Watchdog;
-use crate::engine::{Engine, Phase};
+use crate::engine::{Engine, Output, Phase};
 use crate::io::adapter::WriteMetrics;
 use crate::io::clock::Clock;
 use crate::metadata::user_events::EventLog;
 use crate::node::Node;
-use crate::notify::{Watched, lock};
+use crate::notify::{Wakers, Watched, lock};
 use crate::view::publisher::Latest;
 
 pub(crate) struct Shared<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
@@ -32,13 +32,14 @@ pub(crate) struct Shared<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) leave_done: Arc<Watched<bool>>,
 }
 
+pub(crate) type Guard<'a, I, C, B> = MutexGuard<'a, LockedState<I, C, B>>;
+
 /// The state that the node lock protects.
 pub(crate) struct LockedState<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     pub(crate) engine: Engine<I, C, B>,
     pub(crate) stats: DriverStats,
     pub(crate) pending_queries: PendingQueries,
-    /// Whether a handle used the node since the latest round of the I/O loop began.
-    touched: bool,
+    /// Taken and woken by the next command.
     driver: Option<Waker>,
 }
 
@@ -58,7 +59,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
             engine,
             stats: DriverStats::default(),
             pending_queries: PendingQueries::default(),
-            touched: false,
             driver: None,
         };
         Arc::new(Self {
@@ -73,7 +73,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         })
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, LockedState<I, C, B>> {
+    pub(crate) fn lock(&self) -> Guard<'_, I, C, B> {
         lock(&self.state)
     }
 
@@ -83,7 +83,7 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
 
     /// Locks the node and advances its clock to `now`. Returns the resulting time, which never goes
     /// backwards.
-    pub(crate) fn lock_at(&self, now: Instant) -> (MutexGuard<'_, LockedState<I, C, B>>, Instant) {
+    pub(crate) fn lock_at(&self, now: Instant) -> (Guard<'_, I, C, B>, Instant) {
         let mut state = self.lock();
         let now = state.engine.advance(now);
         (state, now)
@@ -98,7 +98,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let mut driver = WakeOnDrop(None);
         let mut state = self.lock();
         driver.0 = state.driver.take();
-        state.touched = true;
         if let Some(publisher) = state.engine.publisher_mut() {
             publisher.invalidate();
         }
@@ -120,43 +119,16 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         })
     }
 
-    /// Marks the start of a driver round, and returns the current phase.
-    pub(crate) fn start_round(&self) -> Phase {
-        let mut state = self.lock();
-        state.touched = false;
-        state.engine.phase()
-    }
-
-    /// Registers the driver's waker. Returns `false` instead if a handle used the node during the
-    /// round.
-    pub(crate) fn park(&self, waker: &Waker) -> bool {
-        let mut state = self.lock();
-        if state.touched {
-            return false;
-        }
-        let replaced = match &mut state.driver {
-            Some(known) if known.will_wake(waker) => None,
-            known => known.replace(waker.clone()),
-        };
-        drop(state);
-        drop(replaced);
-        true
-    }
-
-    /// Publishes the node's output to subscribers. The view is updated before events are queued, so
+    /// Passes the node's output to subscribers. The view is updated before events are queued, so
     /// that the reader of an event finds its effect in the view.
-    pub(crate) fn publish(&self) {
-        let mut state = self.lock();
-        // The driver may be past the send step of its round.
-        state.touched |= state.engine.leave_if_flushed();
-        state.engine.update();
-        let waiting = state.engine.publish_view();
-        let output = state.engine.take_output();
-        let has_ended = state.engine.phase() == Phase::Ended;
-        let completed = state.pending_queries.complete(output.responses, has_ended);
-        let has_query = state.engine.node.meta().is_some_and(Meta::has_query);
-        drop(state);
-        waiting.wake();
+    pub(crate) fn deliver(&self, publication: Publication<I>) {
+        let Publication {
+            view_subscribers,
+            completed,
+            has_query,
+            output,
+        } = publication;
+        view_subscribers.wake();
         completed.deliver();
         if has_query {
             self.queries.change(|_| ());
@@ -191,32 +163,62 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
     /// Wakes the tasks waiting for a leave, if the node has finished it. Must not be called while a
     /// datagram is blocked on the socket.
     pub(crate) fn finish_leave(&self) {
-        let waiting = {
-            let mut state = self.lock();
-            if !state.engine.finish_leave() {
-                return;
-            }
-            state.touched = true;
+        let mut state = self.lock();
+        if state.engine.finish_leave() {
             // Set under the node lock, so that it cannot be attributed to a later identity's leave.
-            self.leave_done.change_deferred(|is_over| *is_over = true)
-        };
-        waiting.wake();
+            let waiting = self.leave_done.change_deferred(|is_over| *is_over = true);
+            drop(state);
+            waiting.wake();
+        }
     }
 
     /// Publishes any remaining output, and notifies all waiting tasks that the driver has stopped.
     pub(crate) fn end(&self) {
-        let driver = {
-            let mut state = self.lock();
-            state.engine.end();
-            state.driver.take()
-        };
+        let mut state = self.lock();
+        state.engine.end();
+        let publication = state.publish();
+        let driver = state.driver.take();
+        drop(state);
         drop(driver);
-        self.publish();
+        self.deliver(publication);
         self.queries.change(|has_ended| *has_ended = true);
         self.events.change(EventQueue::end);
         self.user_events.change(EventLog::end);
         self.leave_done.change(|is_over| *is_over = true);
     }
+}
+
+impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
+    /// Registers the driver's waker. Returns the one that it replaces.
+    pub(crate) fn register(&mut self, waker: &Waker) -> Option<Waker> {
+        match &self.driver {
+            Some(known) if known.will_wake(waker) => None,
+            Some(_) | None => self.driver.replace(waker.clone()),
+        }
+    }
+
+    /// Updates the engine and publishes the view. Returns the rest for [`Shared::deliver`].
+    pub(crate) fn publish(&mut self) -> Publication<I> {
+        self.engine.update();
+        let mut output = self.engine.take_output();
+        let has_ended = self.engine.phase() == Phase::Ended;
+        Publication {
+            view_subscribers: self.engine.publish_view(),
+            completed: self
+                .pending_queries
+                .complete(&mut output.responses, has_ended),
+            has_query: self.engine.node.meta().is_some_and(Meta::has_query),
+            output,
+        }
+    }
+}
+
+/// The output of a round. It is delivered outside the node lock, because wakers are foreign code.
+pub(crate) struct Publication<I> {
+    view_subscribers: Wakers,
+    completed: CompletedQueries,
+    has_query: bool,
+    output: Output<I>,
 }
 
 struct WakeOnDrop(Option<Waker>);
@@ -262,12 +264,18 @@ mod tests {
     }
 
     #[test]
-    fn command_during_a_round_prevents_parking() {
+    fn command_wakes_the_registered_driver_once() {
+        struct Wakes(AtomicU64);
+        impl std::task::Wake for Wakes {
+            fn wake(self: Arc<Self>) {
+                self.0.fetch_add(1, Ordering::Relaxed);
+            }
+        }
         let shared = shared(None);
-        assert_eq!(shared.start_round(), Phase::Running);
+        let wakes = Arc::new(Wakes(AtomicU64::new(0)));
+        shared.lock().register(&Arc::clone(&wakes).into());
         shared.command(|_, _| ());
-        assert!(!shared.park(Waker::noop()));
-        assert_eq!(shared.start_round(), Phase::Running);
-        assert!(shared.park(Waker::noop()));
+        shared.command(|_, _| ());
+        assert_eq!(wakes.0.load(Ordering::Relaxed), 1);
     }
 }

@@ -69,6 +69,10 @@ impl<A: Ord> Leave<A> {
         self.recipients.clear();
     }
 
+    pub(crate) const fn stage(&self) -> Stage {
+        self.stage
+    }
+
     pub(crate) fn is_flushing(&self) -> bool {
         self.stage == Stage::Flushing
     }
