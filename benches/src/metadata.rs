@@ -81,6 +81,16 @@ pub(crate) fn value(node: usize, changes: usize) -> String {
     value
 }
 
+/// Returns the change number in an encoded [`value`], or `None` for the initial value.
+fn change_number(encoded: &[u8]) -> Option<usize> {
+    let value = &encoded[encoded.len().checked_sub(VALUE_BYTES)?..];
+    let number = str::from_utf8(&value[8..16]).ok()?.parse().ok();
+    number.filter(|number| *number > 0)
+}
+
+/// The numbers and times of each member's changes, in order.
+type Changed = BTreeMap<SocketAddr, Vec<(usize, Instant)>>;
+
 /// Measures a converged cluster of `nodes` members with 1 % packet loss.
 pub(crate) fn ours(nodes: usize, changes: Changes) -> Results {
     let link = Link {
@@ -97,7 +107,7 @@ pub(crate) fn ours(nodes: usize, changes: Changes) -> Results {
 
     let before = network.stats().bytes_sent;
     let per_second = changes.per_second(nodes);
-    let mut changed = BTreeMap::new();
+    let mut changed = Changed::new();
     for change in 0..per_second * MEASURED.as_secs() as usize {
         // Stride through the members so that adjacent addresses do not change consecutively.
         let node = change * 7 % nodes;
@@ -107,38 +117,39 @@ pub(crate) fn ours(nodes: usize, changes: Changes) -> Results {
             set.expect("it is short");
             host.record_events(now);
         });
-        changed.insert(addr, network.now());
+        changed
+            .entry(addr)
+            .or_default()
+            .push((change + 1, network.now()));
         network.run_for(Duration::from_secs(1) / per_second as u32);
     }
     let bytes = (network.stats().bytes_sent - before) as f64;
-    let known_after = (changes == Changes::Few).then(|| known_after(&mut network, &changed));
+    let known_after = known_after(&mut network, &changed);
     let joined_after = (changes == Changes::Few).then(|| joined_after(&mut network, nodes));
     Results {
         bytes_per_second: bytes / MEASURED.as_secs_f64() / nodes as f64,
-        known_after: known_after.flatten(),
+        known_after,
         joined_after: joined_after.flatten(),
         suspected: network.machines().map(|(_, host)| host.suspected).sum(),
     }
 }
 
-fn known_after(
-    network: &mut Network<Host>,
-    changed: &BTreeMap<SocketAddr, Instant>,
-) -> Option<Duration> {
+/// Returns the 99th percentile of the time until a peer has a change, or a later one of its member.
+fn known_after(network: &mut Network<Host>, changed: &Changed) -> Option<Duration> {
     network.run_for(Duration::from_secs(20));
     let mut delays = Vec::new();
+    let mut missing = 0;
     for (own, host) in network.machines() {
-        let mut learnt = BTreeMap::new();
-        for (addr, at) in &host.learnt {
-            if changed.get(addr).is_some_and(|since| at >= since) {
-                learnt.entry(addr).or_insert(*at);
+        for (addr, changes) in changed.iter().filter(|(addr, _)| *addr != own) {
+            let learnt = host.learnt.get(addr).map_or(&[][..], Vec::as_slice);
+            for (number, since) in changes {
+                match learnt.iter().find(|(learnt, _)| learnt >= number) {
+                    Some((_, at)) => delays.push(at.duration_since(*since)),
+                    None => missing += 1,
+                }
             }
         }
-        let others = learnt.iter().filter(|(addr, _)| **addr != own);
-        delays.extend(others.map(|(addr, at)| at.duration_since(changed[*addr])));
     }
-    let pairs = changed.len() * (network.machines().count() - 1);
-    let missing = pairs - delays.len();
     percentile_99(delays, missing)
 }
 
@@ -193,9 +204,8 @@ pub(crate) fn start(nodes: usize, value_bytes: usize) -> Start {
 /// A node that records when metadata changes arrive.
 pub(crate) struct Host {
     node: Node<NodeId, PostcardCodec>,
-    /// For each metadata change received, the address of the member that changed and the arrival
-    /// time.
-    learnt: Vec<(SocketAddr, Instant)>,
+    /// The changes received from each member.
+    learnt: Changed,
     suspected: usize,
 }
 
@@ -220,7 +230,7 @@ impl Host {
     pub(crate) fn from_config(config: NodeConfig<NodeId, PostcardCodec>, now: Instant) -> Self {
         Self {
             node: Node::new(config, now).expect("a valid configuration"),
-            learnt: Vec::new(),
+            learnt: Changed::new(),
             suspected: 0,
         }
     }
@@ -235,7 +245,13 @@ impl Host {
             self.suspected += usize::from(matches!(event, Event::MemberSuspect(_)));
         }
         while let Some(addr) = self.node.poll_meta_change() {
-            self.learnt.push((addr, now));
+            if let Some(number) = self
+                .node
+                .meta_bytes(&addr)
+                .and_then(|bytes| change_number(bytes))
+            {
+                self.learnt.entry(addr).or_default().push((number, now));
+            }
         }
     }
 }
