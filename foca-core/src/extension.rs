@@ -69,6 +69,19 @@ impl<I: Identity, C: Codec<I>, B: Broadcasts<I>> Foca<I, C, B> {
         Some(self.seal(now, to.clone(), &mut out[..len]))
     }
 
+    /// Returns whether `bytes_per_second_max` currently leaves no room for an extension datagram.
+    #[must_use]
+    pub fn is_rate_limited(&self, now: Instant) -> bool {
+        !self.machine.gossip.has_room(now, &self.machine.config)
+    }
+
+    /// Returns whether an anti-entropy round of this node has ever found a peer with the same member
+    /// list. Until then the list may be incomplete.
+    #[must_use]
+    pub const fn has_agreed(&self) -> bool {
+        self.machine.sync.has_agreed
+    }
+
     /// Returns the identity codec.
     pub const fn codec(&self) -> &C {
         &self.machine.addressing.codec

@@ -20,6 +20,7 @@ mod query;
 mod stats;
 mod store;
 mod user_events;
+mod values;
 mod wire;
 
 pub use compat::*;
@@ -32,4 +33,4 @@ pub use error::{EventError, FlushError, MetaError, QueryError};
 pub use meta::Meta;
 pub use query::incoming::{PING_QUERY, UserQuery};
 pub use stats::MetaStats;
-pub use user_events::UserEvent;
+pub use user_events::log::UserEvent;

@@ -16,8 +16,8 @@ const MESSAGES_MAX: usize = 65_536;
 pub(crate) enum Message {
     /// The digest of the whole store, which starts an anti-entropy round.
     RootDigest,
-    /// A deliberately wrong digest of the whole store, so that the peer responds even if it has the
-    /// same metadata and events.
+    /// A deliberately wrong digest of the whole store. Peers of every version then respond even if
+    /// they have the same items, whereas their silence would look like a lost datagram.
     SyncCheck,
     /// The contents of a range of the hash space: the versions stored in it, or the digests of its
     /// subranges.
@@ -33,16 +33,20 @@ pub(crate) enum Message {
     Have(Key),
     /// A request for a metadata value or event, starting at byte `offset`.
     Want { key: Key, offset: usize },
-    /// The bytes of a metadata value or event from `offset` on, in at most `datagrams` datagrams.
-    Send {
-        key: Key,
-        offset: usize,
-        datagrams: u8,
-    },
+    /// The bytes of a metadata value or event.
+    Send(Transfer),
     /// An outgoing query, with the milliseconds left until it times out.
     Query { number: u32, millis: u32 },
     /// The response to the peer's query with this number.
     Response(u32),
+}
+
+/// The bytes of a metadata value or event from `offset` on, in at most `datagrams` datagrams.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Transfer {
+    pub(crate) key: Key,
+    pub(crate) offset: usize,
+    pub(crate) datagrams: u8,
 }
 
 /// Maximum number of datagrams sent per request for a metadata value that spans several datagrams.
@@ -61,18 +65,18 @@ pub(crate) const fn datagrams_from(offset: usize) -> u8 {
 impl Message {
     /// Creates the response to a request for a metadata value or event from byte `offset` on.
     pub(crate) const fn send(key: Key, offset: usize) -> Self {
-        Self::Send {
+        Self::Send(Transfer {
             key,
             offset,
             datagrams: datagrams_from(offset),
-        }
+        })
     }
 
     /// Returns whether the message responds to a peer's request. Such messages are rate limited.
     pub(crate) const fn is_response(self) -> bool {
         matches!(
             self,
-            Self::Describe(_) | Self::Have(_) | Self::Send { .. } | Self::Response(_)
+            Self::Describe(_) | Self::Have(_) | Self::Send(_) | Self::Response(_)
         )
     }
 
@@ -194,9 +198,7 @@ impl<I: Clone + PartialEq> Outbox<I> {
     }
 
     pub(crate) fn clear(&mut self) {
-        *self = Self {
-            dropped: self.dropped,
-            ..Self::new()
-        };
+        self.queue = VecDeque::new();
+        self.messages = 0;
     }
 }

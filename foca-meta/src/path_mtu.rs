@@ -33,22 +33,17 @@ const FALLBACK_TIME: Duration = Duration::from_secs(600);
 const SMALL_PROBE: Key = 0xFFFF_FFFC << 32;
 const LARGE_PROBE: Key = 0xFFFF_FFFE << 32;
 
-/// An identifier for the content of a response, used to recognize that a peer requests the same
-/// content again.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) struct ResponseId {
+/// A large response. The digest and offset identify the content of its first message, to recognize
+/// that a peer requests it again.
+#[derive(PartialEq)]
+struct Response<A> {
+    to: A,
     digest: u32,
     offset: usize,
 }
 
-impl ResponseId {
-    pub(crate) const fn new(digest: u32, offset: usize) -> Self {
-        Self { digest, offset }
-    }
-}
-
-/// The offset that marks a [`ResponseId`] as a response in anti-entropy rather than a fragment of a
-/// value. The `digest` field then holds the digest of the peer's whole store.
+/// The offset that marks a [`Response`] as one in anti-entropy rather than a fragment of a value.
+/// The `digest` field then holds the digest of the peer's whole store.
 const LISTING: usize = usize::MAX;
 
 enum State<I> {
@@ -65,8 +60,7 @@ pub(crate) struct PathMtu<I: Identity> {
     state: State<I>,
     /// When to send the next MTU probes, or to return to full-size datagrams.
     pub(crate) due: Instant,
-    /// Recent large responses: the destination of each, and the ID of its first message.
-    responses: VecDeque<(I::Addr, ResponseId)>,
+    responses: VecDeque<Response<I::Addr>>,
     /// The peer that most recently started an anti-entropy round with us, and the digest of its
     /// store.
     last_round: Option<(I::Addr, u32)>,
@@ -98,20 +92,21 @@ impl<I: Identity> PathMtu<I> {
         }
     }
 
-    pub(crate) fn on_response(&mut self, to: &I::Addr, response: ResponseId, len: usize) {
+    pub(crate) fn on_response(&mut self, to: &I::Addr, digest: u32, offset: usize, len: usize) {
         if len <= FALLBACK_DATAGRAM_BYTES {
             return;
         }
         if self.responses.len() == RESPONSES_MAX {
             self.responses.pop_front();
         }
-        self.responses.push_back((to.clone(), response));
+        let to = to.clone();
+        self.responses.push_back(Response { to, digest, offset });
     }
 
     /// Handles the start of a peer's anti-entropy round. If the digest of the peer's store is
     /// unchanged, our response to its previous round was probably lost.
     pub(crate) fn on_round(&mut self, now: Instant, from: &Peer<I>, root_digest: u32) {
-        self.on_request(now, from, ResponseId::new(root_digest, LISTING));
+        self.on_request(now, from, root_digest, LISTING);
         self.last_round = Some((from.id.addr().clone(), root_digest));
     }
 
@@ -119,17 +114,17 @@ impl<I: Identity> PathMtu<I> {
     pub(crate) fn on_listing_sent(&mut self, to: &I::Addr, len: usize) {
         let is_large = len > FALLBACK_DATAGRAM_BYTES;
         if let Some((_, digest)) = self.last_round.take_if(|(peer, _)| is_large && peer == to) {
-            self.on_response(to, ResponseId::new(digest, LISTING), len);
+            self.on_response(to, digest, LISTING, len);
         }
     }
 
-    pub(crate) fn on_request(&mut self, now: Instant, from: &Peer<I>, response: ResponseId) {
+    pub(crate) fn on_request(&mut self, now: Instant, from: &Peer<I>, digest: u32, offset: usize) {
         // Probes would exceed the amplification limit of an unverified peer.
         if !matches!(self.state, State::Normal) || from.is_unverified() {
             return;
         }
-        let mut responses = self.responses.iter();
-        if responses.any(|(to, sent)| *sent == response && to == from.id.addr()) {
+        let to = from.id.addr().clone();
+        if self.responses.contains(&Response { to, digest, offset }) {
             self.state = State::Probing {
                 peer: from.clone(),
                 sent: 0,

@@ -1,13 +1,186 @@
-//! Dissemination of metadata values and user events, together called items.
+//! Replication of metadata values and user events, together called items.
 //!
 //! A node announces new versions to a few random peers (`push`), which request the items that they
 //! lack (`pull`). Periodic anti-entropy rounds repair whatever gossip missed.
 
-mod anti_entropy;
-mod apply;
-pub(crate) mod pacer;
-pub(crate) mod pull;
+pub(crate) mod anti_entropy;
+mod pull;
 mod push;
-mod receive;
-mod request;
-mod sync_check;
+
+use alloc::collections::BTreeMap;
+
+use foca_base::random::Random;
+use foca_base::range_sums::Range;
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
+
+use crate::gossip::anti_entropy::AntiEntropy;
+use crate::gossip::pull::{Pulls, Request};
+use crate::gossip::push::Gossip;
+use crate::outbox::{Message, Outbox, Peer};
+use crate::stats::MetaStats;
+use crate::store::key::{Key, is_event};
+use crate::store::{Item, Store};
+use crate::wire::entry::Version;
+
+/// This node's copy of all items, and the three protocols that keep it up to date.
+pub(crate) struct Replica<I> {
+    /// The node's identity as most recently read from `Foca`, kept to detect a change.
+    pub(crate) local_id: I,
+    /// The key under which this node's metadata is stored.
+    pub(crate) local_key: Key,
+    /// The stored items that this node published, and when a peer first acknowledged each.
+    pub(crate) local_items: BTreeMap<Key, Option<Instant>>,
+    pub(crate) store: Store<I>,
+    pub(crate) gossip: Gossip,
+    pub(crate) pulls: Pulls<I>,
+    pub(crate) anti_entropy: AntiEntropy,
+    pub(crate) random: Random,
+    pub(crate) stats: MetaStats,
+}
+
+impl<I: Identity> Replica<I> {
+    pub(crate) fn new(id: &I, store: Store<I>, seed: u64, codec: &impl Codec<I>) -> Self {
+        Self {
+            local_id: id.clone(),
+            local_key: store.hashes.member_key(codec, id.addr()),
+            local_items: BTreeMap::new(),
+            store,
+            gossip: Gossip::new(),
+            pulls: Pulls::new(),
+            anti_entropy: AntiEntropy::new(),
+            random: Random::new(seed),
+            stats: MetaStats::default(),
+        }
+    }
+
+    /// Returns this node's published metadata.
+    pub(crate) fn local_value(&self) -> Option<&Item<I>> {
+        self.store.any(self.local_key)
+    }
+
+    /// Stores an item of this node, and offers it to peers.
+    pub(crate) fn publish(&mut self, now: Instant, key: Key, item: Item<I>) {
+        self.store.insert(key, item);
+        self.local_items.insert(key, None);
+        self.show(now, key);
+    }
+
+    /// Makes a stored item visible to peers, and queues it for gossip if it has gossip rounds left.
+    /// Returns whether it was hidden before.
+    pub(crate) fn show(&mut self, now: Instant, key: Key) -> bool {
+        let is_new = self.store.set_visible(key, true);
+        if is_new && self.store.get(key).is_some_and(|item| item.rounds_left > 0) {
+            self.gossip.enqueue(now, key, &self.store);
+        }
+        is_new
+    }
+
+    pub(crate) fn remove(&mut self, key: Key) {
+        self.local_items.remove(&key);
+        self.store.remove(key);
+    }
+
+    /// Handles a peer's report that it holds this version of another member's item, and requests
+    /// that version if ours is missing or older. Returns whether to tell the peer that ours is
+    /// newer.
+    pub(crate) fn on_version(&mut self, from: &Peer<I>, version: Version, is_gossip: bool) -> bool {
+        let key = version.key;
+        if let Some(item) = self.store.any(key) {
+            let ours = Version::new(key, item);
+            if ours.digest == version.digest {
+                return false;
+            }
+            // A restarted member counts from 1 again, and we may not know of the restart yet.
+            let may_be_restart = is_gossip && version.version == 1;
+            if ours.rank() > version.rank() && self.store.get(key).is_some() && !may_be_restart {
+                return !is_gossip;
+            }
+        } else if !is_event(key) && self.store.is_full() {
+            self.stats.values_refused += 1;
+            return false;
+        }
+        self.pulls.add_announced(key, from, is_gossip);
+        false
+    }
+
+    /// Compares a peer's digest of a range with ours. Returns whether they differ.
+    pub(crate) fn on_digest(&mut self, now: Instant, range: Range, sum: u32) -> bool {
+        let is_equal = self.store.sum(range) == sum;
+        if is_equal && range == Range::ALL {
+            // The peer holds all items that this node published.
+            for seen in self.local_items.values_mut() {
+                seen.get_or_insert(now);
+            }
+        }
+        !is_equal
+    }
+
+    /// Runs the rounds that are due and retries pulls. `needs_clock` is whether local events are
+    /// waiting for a peer's Lamport clock.
+    pub(crate) fn handle_timeout<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        needs_clock: bool,
+        outbox: &mut Outbox<I>,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let (store, random) = (&mut self.store, &mut self.random);
+        if self.anti_entropy.due <= now {
+            if foca.status() != Status::Joined {
+                self.anti_entropy.due = Instant::MAX;
+            } else if let Some(peer) = self.anti_entropy.start_round(now, store, random, foca) {
+                self.gossip.resume(now);
+                self.stats.comparisons += 1;
+                outbox.push(&peer, Message::RootDigest);
+                // A peer with the same items as ours would stay silent, but it answers a check.
+                if needs_clock {
+                    outbox.push(&peer, Message::Check(self.local_key));
+                }
+            } else if self.anti_entropy.is_alone(foca.status()) {
+                self.gossip.drop_events(store);
+            }
+        }
+        if self.gossip.due <= now {
+            let targets = self.gossip.draw_targets(self.local_key, store, foca);
+            if !targets.is_empty() {
+                self.gossip.run_round(now, targets, store, random, outbox);
+            } else if self.anti_entropy.is_alone(foca.status()) {
+                self.gossip.drop_events(store);
+            }
+        }
+        if self.pulls.due() <= now && self.pulls.handle_timeout(now) {
+            self.anti_entropy.expedite(now);
+        }
+    }
+
+    /// Requests missing items, up to the limit on responses in flight.
+    pub(crate) fn send_pulls<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        outbox: &mut Outbox<I>,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        // Most responses arrive well within the probe timeout.
+        let timeout = foca.config().probe_rtt / 4;
+        while let Some(Request { key, offset, to }) = self.pulls.next_request(now, timeout) {
+            match to.or_else(|| foca.draw_extended().map(Peer::unsolicited)) {
+                Some(to) => outbox.push(&to, Message::Want { key, offset }),
+                None => self.pulls.postpone(key, now + timeout),
+            }
+        }
+    }
+
+    pub(crate) fn due(&self) -> Instant {
+        self.pulls
+            .due()
+            .min(self.gossip.due)
+            .min(self.anti_entropy.due)
+    }
+
+    /// Cancels all rounds and pulls.
+    pub(crate) fn stop(&mut self) {
+        self.gossip.due = Instant::MAX;
+        self.anti_entropy.due = Instant::MAX;
+        self.pulls.clear();
+    }
+}

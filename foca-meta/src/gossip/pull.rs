@@ -319,7 +319,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
     /// Queues the requests that are due or have timed out. Returns whether any was abandoned after
     /// too many attempts.
     pub(crate) fn handle_timeout(&mut self, now: Instant) -> bool {
-        let dropped = self.dropped;
+        let mut has_abandoned = false;
         let due: Vec<Key> = self
             .all
             .iter()
@@ -334,6 +334,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
             if pull.stage == Stage::InFlight {
                 if pull.attempts >= ATTEMPTS_MAX {
                     self.dropped += 1;
+                    has_abandoned = true;
                     self.remove(key);
                     continue;
                 }
@@ -351,7 +352,7 @@ impl<I: Clone + PartialEq> Pulls<I> {
         }
         let due = self.all.values().map(|pull| pull.due);
         self.next = due.min().unwrap_or(Instant::MAX);
-        self.dropped > dropped
+        has_abandoned
     }
 
     pub(crate) fn clear(&mut self) {

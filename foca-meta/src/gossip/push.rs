@@ -1,75 +1,93 @@
 //! Gossip rounds, which announce new metadata versions and events to random peers.
+//!
+//! Rounds are limited to one per interval on average, with a short burst. In a quiet cluster a new
+//! item is therefore forwarded at once, so that each hop takes a few network delays. In a busy
+//! cluster items wait for the next round and share its datagrams.
 
-use alloc::sync::Arc;
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
+use foca_base::random::Random;
 use foca_base::range_sums::Range;
-use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Status};
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::meta::Meta;
-use crate::outbox::{Message, Peer};
-use crate::store::Item;
+use crate::outbox::{Message, Outbox, Peer};
 use crate::store::key::{Key, is_event, position};
-use crate::user_events::Age;
+use crate::store::{GOSSIP_ROUNDS, Store};
 
 /// Peers contacted per gossip round.
 const FANOUT: usize = 3;
 
-/// Number of gossip rounds in which a new metadata value or event is announced. About one member in
-/// a few thousand misses all of these rounds and catches up through anti-entropy.
-const ROUNDS: u8 = 3;
-
 /// Maximum number of metadata values and events announced per gossip round.
 const ITEMS_PER_ROUND: usize = 100;
-
-/// The node considers itself alone after this many failed attempts to find a peer that supports
-/// metadata. The attempts take about five seconds in total.
-const PEERLESS_ATTEMPTS_MAX: u32 = 8;
 
 /// Interval between gossip rounds for metadata and events if membership gossip is disabled.
 const INTERVAL_DEFAULT: Duration = Duration::from_millis(200);
 
-impl<I: Identity> Meta<I> {
-    /// Publishes the pending local metadata, if the rate limit allows it.
-    pub(crate) fn publish_value<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        foca: &Foca<I, C, B>,
-    ) {
-        if let Some(bytes) = self.local.publish(now) {
-            if self.published().is_some() {
-                let members = self.peers_with_value() + 1;
-                self.local.on_change(now, bytes.len(), &self.store);
-                self.local.charge_share(now, bytes.len(), members);
-            }
-            let id = self.local_id.clone();
-            let key = self.local_key;
-            let item = self.item(key, id, self.local.version, bytes, None);
-            self.store.insert(key, item);
-            self.local_items.insert(key, None);
-            self.show_and_gossip(now, key, foca);
+pub(crate) struct Gossip {
+    /// Keys of the items to announce in the next rounds.
+    queue: VecDeque<Key>,
+    /// When the next round starts; [`Instant::MAX`] while there is none.
+    pub(super) due: Instant,
+    interval: Duration,
+    /// The time at which the rounds so far would have ended, had each taken one full interval.
+    busy_until: Instant,
+    /// Whether the next round forwards a new item without delay.
+    is_immediate: bool,
+}
+
+impl Gossip {
+    pub(super) const fn new() -> Self {
+        Self {
+            queue: VecDeque::new(),
+            due: Instant::MAX,
+            interval: INTERVAL_DEFAULT,
+            busy_until: Instant::ZERO,
+            is_immediate: false,
         }
     }
 
-    /// Returns whether the node has not joined, or has repeatedly found no peer that supports
-    /// metadata.
-    pub(crate) fn is_alone<C: Codec<I>, B: Broadcasts<I>>(&self, foca: &Foca<I, C, B>) -> bool {
-        foca.status() != Status::Joined || self.peerless_attempts >= PEERLESS_ATTEMPTS_MAX
+    pub(crate) fn len(&self) -> usize {
+        self.queue.len()
     }
 
-    /// Removes events from the gossip queue if the node is alone, because they have no other
-    /// recipient.
-    pub(crate) fn stop_gossiping_events<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        foca: &Foca<I, C, B>,
-    ) {
-        if !self.is_alone(foca) {
-            return;
+    /// Follows the interval of membership gossip, which depends on the size of the cluster.
+    pub(crate) fn set_interval(&mut self, interval: Option<Duration>) {
+        self.interval = interval.unwrap_or(INTERVAL_DEFAULT);
+    }
+
+    pub(super) fn enqueue<I>(&mut self, now: Instant, key: Key, store: &Store<I>) {
+        // Purge stale keys, because events can be evicted faster than they are gossiped.
+        if self.queue.len() >= 2 * store.visible() {
+            self.queue.retain(|key| store.get(*key).is_some());
         }
-        let store = &mut self.store;
-        self.gossip_queue.retain(|key| match store.get_mut(*key) {
+        if !self.queue.contains(&key) {
+            self.queue.push_back(key);
+        }
+        self.expedite(now);
+    }
+
+    /// Resumes gossip that stopped for lack of a peer.
+    pub(crate) fn resume(&mut self, now: Instant) {
+        if self.due == Instant::MAX && !self.queue.is_empty() {
+            self.expedite(now);
+        }
+    }
+
+    /// Starts the next round as soon as possible. Rounds may run one interval ahead of the average
+    /// rate.
+    fn expedite(&mut self, now: Instant) {
+        let ahead = self.busy_until.duration_since(now);
+        let delay = ahead.saturating_sub(self.interval);
+        self.is_immediate |= delay.is_zero() && self.due > now;
+        self.due = self.due.min(now + delay);
+    }
+
+    /// Removes events from the queue, because they have no recipient.
+    pub(super) fn drop_events<I>(&mut self, store: &mut Store<I>) {
+        self.queue.retain(|key| match store.get_mut(*key) {
             Some(item) if item.age.is_some() => {
                 item.rounds_left = 0;
                 false
@@ -78,141 +96,75 @@ impl<I: Identity> Meta<I> {
         });
     }
 
-    /// Creates the store entry for a metadata value or event that has not been gossiped yet.
-    pub(crate) fn item(
-        &self,
-        key: Key,
-        owner: I,
-        version: u32,
-        bytes: Arc<[u8]>,
-        age: Option<Age>,
-    ) -> Item<I> {
-        Item {
-            digest: self.hashes.digest(key, owner.generation(), version, &bytes),
-            owner,
-            version,
-            bytes,
-            rounds_left: ROUNDS,
-            age,
-        }
-    }
-
-    /// Makes a stored value or event visible to peers, and queues it for gossip if it has gossip
-    /// rounds left. Returns whether it was hidden before.
-    pub(crate) fn show_and_gossip<C: Codec<I>, B: Broadcasts<I>>(
+    /// Chooses the peers of the round that is due. Without any, gossip stops until it is resumed.
+    pub(super) fn draw_targets<I: Identity, C: Codec<I>, B: Broadcasts<I>>(
         &mut self,
-        now: Instant,
-        key: Key,
-        foca: &Foca<I, C, B>,
-    ) -> bool {
-        let is_new = self.store.set_visible(key, true);
-        if is_new && self.store.get(key).is_some_and(|item| item.rounds_left > 0) {
-            // Purge stale keys, because events can be evicted faster than they are gossiped.
-            if self.gossip_queue.len() >= 2 * self.store.visible() {
-                let store = &self.store;
-                self.gossip_queue.retain(|key| store.get(*key).is_some());
-            }
-            if !self.gossip_queue.contains(&key) {
-                self.gossip_queue.push_back(key);
-            }
-            self.expedite_gossip(now, foca);
-        }
-        is_new
-    }
-
-    /// Resumes gossip that stopped for lack of a peer.
-    pub(crate) fn schedule_gossip<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        foca: &Foca<I, C, B>,
-    ) {
-        if self.gossip_at == Instant::MAX && !self.gossip_queue.is_empty() {
-            self.expedite_gossip(now, foca);
-        }
-    }
-
-    /// Starts the next gossip round as soon as the pacer allows it.
-    fn expedite_gossip<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
-        foca: &Foca<I, C, B>,
-    ) {
-        let delay = self.gossip_pacer.delay(now, gossip_interval(foca));
-        self.gossip_pacer.is_immediate |= delay.is_zero() && self.gossip_at > now;
-        self.gossip_at = self.gossip_at.min(now + delay);
-    }
-
-    /// Returns this node's successor: the member whose metadata key follows ours in key order,
-    /// wrapping around.
-    ///
-    /// Members whose metadata is about to be announced for the first time are skipped, because they
-    /// already have that metadata, and a member that has just joined does not know its own
-    /// successor.
-    fn successor(&self) -> Option<&I> {
-        let from_ours = Range {
-            first: position(self.local_key),
-            last: u32::MAX,
-        };
-        self.store
-            .list(from_ours)
-            .filter(|(key, _)| *key > self.local_key)
-            .chain(self.store.list(Range::ALL))
-            .filter(|(key, _)| !is_event(*key) && *key != self.local_key)
-            .find(|(_, item)| item.rounds_left < ROUNDS)
-            .map(|(_, item)| &item.owner)
-    }
-
-    /// Runs one gossip round: announces the queued metadata values and events to a few random
-    /// peers.
-    pub(crate) fn gossip<C: Codec<I>, B: Broadcasts<I>>(
-        &mut self,
-        now: Instant,
+        local_key: Key,
+        store: &Store<I>,
         foca: &mut Foca<I, C, B>,
-    ) {
-        self.gossip_at = Instant::MAX;
+    ) -> Vec<I> {
+        self.due = Instant::MAX;
         let mut targets: Vec<I> = Vec::new();
-        if take(&mut self.gossip_pacer.is_immediate) {
+        if take(&mut self.is_immediate) {
             // Forwarding to random peers alone misses one member in seventeen, which would have to
             // wait for a later round. Every member with a value is another one's successor.
             let is_supported = |id: &&I| foca.is_extended(id) != Some(false);
-            targets.extend(self.successor().filter(is_supported).cloned());
+            targets.extend(successor(local_key, store).filter(is_supported).cloned());
         }
         for _ in targets.len()..FANOUT {
             targets.extend(foca.draw_extended().filter(|id| !targets.contains(id)));
         }
-        if targets.is_empty() {
-            // Gossip resumes when a peer is found.
-            return self.stop_gossiping_events(foca);
-        }
-        let mut keys = Vec::new();
-        for _ in 0..self.gossip_queue.len().min(ITEMS_PER_ROUND) {
-            let Some(key) = self.gossip_queue.pop_front() else {
-                break;
+        targets
+    }
+
+    /// Announces the queued items to `targets`, and schedules the next round.
+    pub(super) fn run_round<I: Identity>(
+        &mut self,
+        now: Instant,
+        targets: Vec<I>,
+        store: &mut Store<I>,
+        random: &mut Random,
+        outbox: &mut Outbox<I>,
+    ) {
+        let mut keys: Vec<Key> = Vec::new();
+        keys.extend(self.queue.drain(..self.len().min(ITEMS_PER_ROUND)));
+        keys.retain(|key| {
+            let Some(item) = store.get_mut(*key).filter(|item| item.rounds_left > 0) else {
+                return false;
             };
-            let item = self.store.get_mut(key);
-            let Some(item) = item.filter(|item| item.rounds_left > 0) else {
-                continue;
-            };
-            keys.push(key);
             item.rounds_left -= 1;
-            if item.rounds_left > 0 {
-                self.gossip_queue.push_back(key);
+            self.queue.extend((item.rounds_left > 0).then_some(*key));
+            true
+        });
+        for to in targets.into_iter().map(Peer::unsolicited) {
+            for key in &keys {
+                outbox.push(&to, Message::Announce(*key));
             }
         }
-        for id in targets {
-            let to = Peer::unsolicited(id);
-            keys.iter()
-                .for_each(|key| self.outbox.push(&to, Message::Announce(*key)));
-        }
-        let interval = gossip_interval(foca);
-        self.gossip_pacer.on_round(now, interval, &mut self.random);
-        if !self.gossip_queue.is_empty() {
-            self.gossip_at = now + interval + self.random.within(interval / 2);
+        // All members get the first item at nearly the same time. The jitter keeps their later
+        // rounds out of lockstep.
+        self.busy_until = (self.busy_until + self.interval).max(now + random.within(self.interval));
+        if !self.queue.is_empty() {
+            self.due = now + self.interval + random.within(self.interval / 2);
         }
     }
 }
 
-/// Returns the interval between gossip rounds.
-fn gossip_interval<I: Identity, C: Codec<I>, B: Broadcasts<I>>(foca: &Foca<I, C, B>) -> Duration {
-    foca.pace().gossip.unwrap_or(INTERVAL_DEFAULT)
+/// Returns this node's successor: the member whose metadata key follows ours in key order, wrapping
+/// around.
+///
+/// Members whose metadata is about to be announced for the first time are skipped, because they
+/// already have that metadata, and a member that has just joined does not know its own successor.
+fn successor<I>(local_key: Key, store: &Store<I>) -> Option<&I> {
+    let from_ours = Range {
+        first: position(local_key),
+        last: u32::MAX,
+    };
+    store
+        .list(from_ours)
+        .filter(|(key, _)| *key > local_key)
+        .chain(store.list(Range::ALL))
+        .filter(|(key, _)| !is_event(*key) && *key != local_key)
+        .find(|(_, item)| item.rounds_left < GOSSIP_ROUNDS)
+        .map(|(_, item)| &item.owner)
 }

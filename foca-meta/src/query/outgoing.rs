@@ -57,13 +57,6 @@ impl<I> PendingQuery<I> {
 /// The response payload of a query, or the reason why there is none.
 pub(crate) type Outcome = Result<Vec<u8>, QueryError>;
 
-/// Whether a query has to cross the network.
-pub(crate) enum Destination {
-    /// The local node. The query is never transmitted.
-    Local,
-    Remote,
-}
-
 /// Pending outgoing queries, and the results that the application has not read yet.
 pub(crate) struct OutgoingQueries<I> {
     pending: BTreeMap<u32, PendingQuery<I>>,
@@ -103,14 +96,14 @@ impl<I: Identity> OutgoingQueries<I> {
         self.next
     }
 
-    /// Registers a query and returns its number.
+    /// Registers a query and returns its number. A query to the `local` node is never transmitted.
     pub(crate) fn add(
         &mut self,
         now: Instant,
         to: &I,
         (name, payload): (&str, &[u8]),
         timeout: Duration,
-        destination: Destination,
+        local: &I,
     ) -> Result<u32, QueryError> {
         if self.pending.len() + self.completed.len() >= OUTGOING_QUERIES_MAX {
             return Err(QueryError::TooMany);
@@ -118,9 +111,9 @@ impl<I: Identity> OutgoingQueries<I> {
         let number = self.next_number;
         self.next_number = number.wrapping_add(1);
         let deadline = now + timeout.min(QUERY_TIME_MAX);
-        let due = match destination {
-            Destination::Remote => self.reserve_interval(now).min(deadline),
-            Destination::Local => deadline,
+        let due = match to == local {
+            true => deadline,
+            false => self.reserve_interval(now).min(deadline),
         };
         self.next = self.next.min(due);
         let pending = PendingQuery {

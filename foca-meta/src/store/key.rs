@@ -45,7 +45,7 @@ impl Hashes {
     }
 
     /// Returns the key of the metadata of the member at `addr`.
-    pub(crate) fn member_key<I: Identity, C: Codec<I>>(&self, codec: &C, addr: &I::Addr) -> Key {
+    pub(crate) fn member_key<I: Identity>(&self, codec: &impl Codec<I>, addr: &I::Addr) -> Key {
         let mut bytes = [0; ADDR_BYTES_MAX];
         let len = codec.encode_addr(addr, &mut bytes).unwrap_or(0);
         let mut hasher = self.keys;

@@ -1,8 +1,6 @@
 //! The store of replicated items (member metadata and user events), with digests for anti-entropy.
 
 pub(crate) mod key;
-pub(crate) mod local;
-mod owner_liveness;
 mod slab;
 
 use alloc::boxed::Box;
@@ -11,13 +9,19 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
-use crate::store::key::{Key, position};
+use foca_core::Identity;
+
+use crate::store::key::{Hashes, Key, is_event, position};
 use crate::store::slab::Slab;
-use crate::user_events::Age;
+use crate::user_events::log::Age;
 use foca_base::range_sums::Range;
 
 /// The hash space is split into `2^BUCKET_BITS` equal ranges, whose digests are cached.
 const BUCKET_BITS: u32 = 8;
+
+/// Number of gossip rounds in which a new metadata value or event is announced. About one member in
+/// a few thousand misses all of these rounds and catches up through anti-entropy.
+pub(crate) const GOSSIP_ROUNDS: u8 = 3;
 
 /// A replicated item: one member's metadata, or one user event.
 pub(crate) struct Item<I> {
@@ -46,13 +50,19 @@ struct Slot {
 /// Metadata values and events by key. Only the visible ones, which are offered to peers, count
 /// towards range digests.
 pub(crate) struct Store<I> {
+    pub(crate) hashes: Hashes,
     slots: BTreeMap<Key, Slot>,
     /// The values and events are kept outside the map, because a third of a B-tree is unused space.
     items: Slab<Item<I>>,
     sums: Box<[u32]>,
     visible: usize,
+    /// The number of visible items that are metadata values.
+    values: usize,
     /// Bytes of memory used by all stored values and events, including the overhead of each.
     bytes: usize,
+    bytes_max: usize,
+    /// The size in bytes at which a metadata value was most recently rejected for lack of space.
+    full_at: usize,
 }
 
 impl<I> Store<I> {
@@ -61,13 +71,17 @@ impl<I> Store<I> {
         len + size_of::<Item<I>>() + size_of::<(Key, Slot)>()
     }
 
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(reconciliation_key: u64, bytes_max: usize) -> Self {
         Self {
+            hashes: Hashes::new(reconciliation_key),
             slots: BTreeMap::new(),
             items: Slab::new(),
             sums: alloc::vec![0; 1 << BUCKET_BITS].into(),
             visible: 0,
+            values: 0,
             bytes: 0,
+            bytes_max,
+            full_at: usize::MAX,
         }
     }
 
@@ -75,18 +89,38 @@ impl<I> Store<I> {
         self.bytes
     }
 
-    /// Returns the memory that the store would use if the item under `key` had `len` bytes of
-    /// payload.
-    pub(crate) fn bytes_with(&self, key: Key, len: usize) -> usize {
-        let replaced = self.any(key).map(|item| Self::cost(item.bytes.len()));
-        self.bytes + Self::cost(len) - replaced.unwrap_or(0)
+    /// Returns whether a metadata value of `len` bytes fits under `key`, evicting the metadata of
+    /// inactive or unknown members if necessary.
+    pub(crate) fn make_room(&mut self, key: Key, len: usize) -> bool {
+        let fits = |store: &Self| {
+            let replaced = store.any(key).map(|item| Self::cost(item.bytes.len()));
+            store.bytes + Self::cost(len) - replaced.unwrap_or(0) <= store.bytes_max
+        };
+        if !fits(self) {
+            self.prune_hidden(|_| false);
+        }
+        let has_room = fits(self);
+        if !has_room {
+            self.full_at = self.bytes;
+        }
+        has_room
     }
 
     pub(crate) const fn visible(&self) -> usize {
         self.visible
     }
 
-    pub(crate) fn has_hidden(&self) -> bool {
+    pub(crate) const fn values(&self) -> usize {
+        self.values
+    }
+
+    /// Returns whether a metadata value was rejected for lack of space, and no space has been freed
+    /// since.
+    pub(crate) fn is_full(&self) -> bool {
+        self.bytes >= self.full_at && !self.has_hidden()
+    }
+
+    fn has_hidden(&self) -> bool {
         self.visible < self.slots.len()
     }
 
@@ -125,6 +159,21 @@ impl<I> Store<I> {
         self.sums[buckets].iter().copied().fold(0, add)
     }
 
+    /// Creates an item that has not been gossiped yet.
+    pub(crate) fn item(&self, key: Key, owner: I, version: u32, bytes: Arc<[u8]>) -> Item<I>
+    where
+        I: Identity,
+    {
+        Item {
+            digest: self.hashes.digest(key, owner.generation(), version, &bytes),
+            owner,
+            version,
+            bytes,
+            rounds_left: GOSSIP_ROUNDS,
+            age: None,
+        }
+    }
+
     /// Inserts or replaces a value or event. It is hidden from peers until `set_visible` is called.
     pub(crate) fn insert(&mut self, key: Key, item: Item<I>) {
         self.remove(key);
@@ -136,11 +185,11 @@ impl<I> Store<I> {
         self.slots.insert(key, slot);
     }
 
-    pub(crate) fn remove(&mut self, key: Key) -> Option<Item<I>> {
+    pub(crate) fn remove(&mut self, key: Key) {
         self.set_visible(key, false);
-        let item = self.items.remove(self.slots.remove(&key)?.index);
-        self.bytes -= Self::cost(item.bytes.len());
-        Some(item)
+        if let Some(slot) = self.slots.remove(&key) {
+            self.bytes -= Self::cost(self.items.remove(slot.index).bytes.len());
+        }
     }
 
     /// Sets whether a stored value or event is offered to peers. Returns whether that changed.
@@ -157,9 +206,11 @@ impl<I> Store<I> {
         if is_visible {
             *sum = sum.wrapping_add(digest);
             self.visible += 1;
+            self.values += usize::from(!is_event(key));
         } else {
             *sum = sum.wrapping_sub(digest);
             self.visible -= 1;
+            self.values -= usize::from(!is_event(key));
         }
         true
     }
@@ -214,11 +265,11 @@ mod tests {
         fn range_digests_cover_visible_items(
             changes in prop::collection::vec((0..40_u64, 0..4_u8, any::<u32>()), 0..200)
         ) {
-            let mut store = Store::new();
+            let mut store = Store::new(0, usize::MAX);
             for (number, operation, digest) in changes {
                 let key = number.wrapping_mul(0x0669_F00D_1234_5677);
                 match operation {
-                    0 => drop(store.remove(key)),
+                    0 => store.remove(key),
                     1 | 2 => drop(store.set_visible(key, operation == 1)),
                     _ => {
                         store.insert(key, item(digest));

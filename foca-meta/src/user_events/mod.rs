@@ -1,133 +1,51 @@
-//! User events: the Lamport clock, deduplication and ordered delivery.
+//! User events: publication of this node's, and receipt of its peers'.
+//!
+//! A peer remembers the 512 latest events by Lamport time and drops any that is older. No event is
+//! therefore published until the local clock is synchronized with the cluster.
 
-mod publish;
+pub(crate) mod log;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use core::time::Duration;
 
-use foca_core::Instant;
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::config::EVENTS_MAX;
+use crate::config::{EVENTS_MAX, EVENTS_PENDING_MAX};
+use crate::error::EventError;
+use crate::gossip::Replica;
 use crate::store::key::Key;
+use crate::user_events::log::{Age, EventLog, UserEvent};
+use crate::wire::entry::WireEvent;
 
-/// Maximum amount by which one datagram can advance the Lamport clock, once that clock is
-/// synchronized with the cluster. This limits the damage from a faulty peer.
-const JUMP_MAX: i64 = 1 << 20;
+/// Events that the application submits before any peer is known are gossiped once the node has
+/// joined. This is the maximum number of such events. The newest are chosen, and anti-entropy
+/// spreads the rest. The limit leaves room for new events.
+const BACKLOG_GOSSIPED_MAX: usize = EVENTS_PENDING_MAX / 2;
 
-/// A Lamport time, extended to 64 bits.
-///
-/// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. Wrapping means
-/// that there is no maximum time, so a faulty peer cannot stop all clocks by sending one.
-type Time = u64;
-
-/// The initial Lamport clock of a node. Its low 32 bits, which peers see, are 0. It starts high in
-/// the 64-bit range so that earlier times from peers do not underflow.
-const FIRST: Time = 1 << 62;
-
-/// An application-defined event that a member broadcast to the cluster.
-#[derive(Clone, Debug, Eq, PartialEq)]
-#[non_exhaustive]
-pub struct UserEvent<I> {
-    /// The sender.
-    pub from: I,
-    /// The Lamport time of the event. It is later than that of every event that the sender had
-    /// received, and wraps to 0 after `u32::MAX`.
-    pub time: u32,
-    /// The payload.
-    pub bytes: Arc<[u8]>,
-}
-
-/// The sort key of an event, which defines the same total order on all members.
-type OrderKey = (Time, Key);
-
-/// The result of recording an event for deduplication.
-pub(crate) struct Remembered {
-    /// Whether the event was recent enough to be kept.
-    pub(crate) is_new: bool,
-    /// The key of the event that was evicted to make room.
-    pub(crate) evicted: Option<Key>,
-}
-
-/// The Lamport clock, the set of recent events, and the queues of events to publish and deliver.
-pub(crate) struct EventLog<I> {
-    /// The latest Lamport time seen.
-    clock: Time,
-    /// Whether the Lamport clock is synchronized with the cluster: a peer has reported a clock
-    /// within [`JUMP_MAX`] of ours.
-    pub(crate) is_synced: bool,
-    /// Maximum step by which the next datagram can move the Lamport clock while that clock is not
-    /// yet synchronized with the cluster.
-    jump: i64,
-    known: BTreeSet<OrderKey>,
-    /// The newest event evicted from the deduplication set. Events up to this one in Lamport order
-    /// are rejected as too old.
-    last_evicted: OrderKey,
+pub(crate) struct UserEvents<I> {
+    pub(crate) log: EventLog<I>,
     /// Local events that cannot be sent until the Lamport clock is synchronized with the cluster.
-    pub(crate) drafts: VecDeque<Arc<[u8]>>,
-    /// Events that the application sent before any peer was known, with their send times. They have
-    /// been delivered locally. Peers receive them with a new Lamport time once the clock is
-    /// synchronized with the cluster.
-    pub(crate) backlog: VecDeque<(Instant, Arc<[u8]>)>,
-    /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
-    held_back: BTreeMap<OrderKey, (Instant, UserEvent<I>)>,
-    delivered: OrderKey,
-    pub(crate) late: u64,
-    ready: VecDeque<UserEvent<I>>,
-    /// The number of events dropped because the application did not read them in time.
-    pub(crate) unread: u64,
+    drafts: VecDeque<Arc<[u8]>>,
+    /// Events that the application sent before any peer was known, with their ages. They have been
+    /// delivered locally. Peers receive them with a new Lamport time once the clock is synchronized
+    /// with the cluster.
+    backlog: VecDeque<(Age, Arc<[u8]>)>,
+    started: Instant,
+    /// Total time that the host was suspended. The caller's clock skips this time, but it counts
+    /// towards the age of events.
+    pub(crate) suspended: Duration,
 }
 
-impl<I> EventLog<I> {
-    pub(crate) const fn new() -> Self {
+impl<I: Identity> UserEvents<I> {
+    pub(crate) const fn new(now: Instant, wait: Duration) -> Self {
         Self {
-            clock: FIRST,
-            is_synced: false,
-            jump: JUMP_MAX,
-            known: BTreeSet::new(),
-            last_evicted: (0, 0),
+            log: EventLog::new(wait),
             drafts: VecDeque::new(),
             backlog: VecDeque::new(),
-            held_back: BTreeMap::new(),
-            delivered: (0, 0),
-            late: 0,
-            ready: VecDeque::new(),
-            unread: 0,
+            started: now,
+            suspended: Duration::ZERO,
         }
-    }
-
-    /// Returns the Lamport clock in its 32-bit wire form.
-    pub(crate) const fn clock(&self) -> u32 {
-        self.clock as u32
-    }
-
-    /// Returns how far `time` is ahead of the local clock; negative if it is behind.
-    const fn ahead(&self, time: u32) -> i64 {
-        time.wrapping_sub(self.clock()) as i32 as i64
-    }
-
-    const fn time(&self, time: u32) -> Time {
-        self.clock.wrapping_add_signed(self.ahead(time))
-    }
-
-    /// Moves the local Lamport clock towards a peer's, by a limited step in case the peer's is
-    /// wrong.
-    pub(crate) fn observe_clock(&mut self, clock: u32) {
-        let ahead = self.ahead(clock);
-        self.is_synced |= ahead.abs() <= JUMP_MAX;
-        let step = match self.is_synced {
-            true => ahead.clamp(0, JUMP_MAX),
-            // The cluster's clock can have any value, so approach it in growing steps in either
-            // direction.
-            false => ahead.clamp(-self.jump, self.jump),
-        };
-        self.clock = self.clock.wrapping_add_signed(step);
-        self.jump = (2 * self.jump).min(1 << 31);
-    }
-
-    /// Returns whether an event's time is at most [`JUMP_MAX`] ahead of the local clock.
-    pub(crate) const fn is_plausible(&self, time: u32) -> bool {
-        self.ahead(time) <= JUMP_MAX
     }
 
     /// Returns the number of local events that peers cannot fetch yet.
@@ -135,179 +53,108 @@ impl<I> EventLog<I> {
         self.drafts.len() + self.backlog.len()
     }
 
-    /// Keeps a local event for sending once a peer is known, and advances the Lamport clock.
-    pub(crate) fn defer(&mut self, sent: Instant, bytes: Arc<[u8]>) {
-        self.clock += 1;
-        self.backlog.push_back((sent, bytes));
-        if self.backlog.len() > EVENTS_MAX {
-            self.backlog.pop_front();
+    /// Returns whether a local event is waiting for a peer's Lamport clock.
+    pub(crate) fn has_draft(&self) -> bool {
+        !self.drafts.is_empty()
+    }
+
+    /// Queues a local event for [`publish`](Self::publish).
+    pub(crate) fn add(&mut self, bytes: &[u8], replica: &Replica<I>) -> Result<(), EventError> {
+        let events = self.log.keys().filter_map(|key| replica.store.get(key));
+        let pending = events.filter(|item| item.rounds_left > 0 && item.owner == replica.local_id);
+        if pending.count() + self.drafts.len() >= EVENTS_PENDING_MAX {
+            return Err(EventError::TooMany);
         }
+        self.drafts.push_back(bytes.into());
+        Ok(())
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.known.len()
-    }
-
-    /// Returns whether an event with this Lamport time is recent enough to be accepted.
-    pub(crate) const fn is_wanted(&self, time: u32) -> bool {
-        self.time(time) >= self.last_evicted.0
-    }
-
-    /// Records an event for deduplication, evicting the oldest one if the set is full.
-    pub(crate) fn remember(&mut self, time: u32, key: Key) -> Remembered {
-        let time = self.time(time);
-        if (time, key) <= self.last_evicted {
-            return Remembered {
-                is_new: false,
-                evicted: None,
+    /// Gossips this node's pending events once its Lamport clock is synchronized. Without peers,
+    /// delivers them to the application now and gossips them after joining.
+    pub(crate) fn publish<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        replica: &mut Replica<I>,
+        foca: &Foca<I, C, B>,
+    ) {
+        let is_alone = replica.anti_entropy.is_alone(foca.status());
+        let since = now + self.suspended;
+        loop {
+            while self.log.is_synced
+                && let Some((age, bytes)) = self.backlog.pop_front()
+            {
+                let (key, event) = self.next_event(bytes, replica, foca.codec());
+                self.log
+                    .remember(event.time, key, |old| replica.remove(old));
+                let mut item = replica.store.item(key, event.from, event.time, event.bytes);
+                item.age = Some(Age::new(age.millis_at(since), since));
+                if is_alone || self.backlog.len() >= BACKLOG_GOSSIPED_MAX {
+                    item.rounds_left = 0;
+                }
+                replica.publish(now, key, item);
+            }
+            let may_deliver = self.log.is_synced || is_alone;
+            let Some(bytes) = may_deliver.then(|| self.drafts.pop_front()).flatten() else {
+                return;
             };
-        }
-        self.clock = self.clock.max(time);
-        self.known.insert((time, key));
-        if self.known.len() <= EVENTS_MAX {
-            return Remembered {
-                is_new: true,
-                evicted: None,
-            };
-        }
-        let earliest = self.known.pop_first().unwrap_or_default();
-        self.last_evicted = earliest;
-        Remembered {
-            is_new: earliest != (time, key),
-            evicted: Some(earliest.1),
-        }
-    }
-
-    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
-        self.known.iter().map(|(_, key)| *key)
-    }
-
-    /// Queues an event for delivery at `due`, or sooner if a later event becomes due first.
-    pub(crate) fn enqueue(&mut self, key: Key, due: Instant, event: UserEvent<I>) {
-        let order = (self.time(event.time), key);
-        self.held_back.insert(order, (due, event));
-        if self.held_back.len() > EVENTS_MAX
-            && let Some(mut first) = self.held_back.first_entry()
-        {
-            first.get_mut().0 = Instant::ZERO;
-        }
-    }
-
-    /// Returns the earliest delivery deadline of the events that are held back.
-    pub(crate) fn due(&self) -> Instant {
-        let due = self.held_back.values().map(|(due, _)| *due);
-        due.min().unwrap_or(Instant::MAX)
-    }
-
-    /// Delivers the events that are due, and all that precede them in Lamport order.
-    pub(crate) fn handle_timeout(&mut self, now: Instant) {
-        let mut due = self.held_back.iter().rev();
-        let Some(last) = due.find(|(_, (due, _))| *due <= now) else {
-            return;
-        };
-        let last = *last.0;
-        while let Some(first) = self
-            .held_back
-            .first_entry()
-            .filter(|entry| *entry.key() <= last)
-        {
-            let (order, (_, event)) = first.remove_entry();
-            self.late += u64::from(order < self.delivered);
-            self.delivered = self.delivered.max(order);
-            self.ready.push_back(event);
-            if self.ready.len() > EVENTS_MAX {
-                self.ready.pop_front();
-                self.unread += 1;
+            let (key, event) = self.next_event(Arc::clone(&bytes), replica, foca.codec());
+            self.log.deliver(now, key, event);
+            replica.stats.events_learnt += 1;
+            self.backlog.push_back((Age::new(0, since), bytes));
+            if !self.log.is_synced {
+                self.log.tick();
+            }
+            if self.backlog.len() > EVENTS_MAX {
+                self.backlog.pop_front();
             }
         }
     }
 
-    pub(crate) fn pop(&mut self) -> Option<UserEvent<I>> {
-        self.ready.pop_front()
+    /// Returns a local event with the next Lamport time, and its key.
+    fn next_event(
+        &self,
+        bytes: Arc<[u8]>,
+        replica: &Replica<I>,
+        codec: &impl Codec<I>,
+    ) -> (Key, UserEvent<I>) {
+        let from = replica.local_id.clone();
+        let time = self.log.clock().wrapping_add(1);
+        let key = replica.store.hashes.event_key(codec, &from, time, &bytes);
+        (key, UserEvent { from, time, bytes })
     }
-}
 
-/// The age of an event, as measured at some instant.
-#[derive(Clone, Copy)]
-// Every stored value has room for an age, and padding would add 16 bytes to each.
-#[repr(Rust, packed)]
-pub(crate) struct Age {
-    millis: u32,
-    measured_at: Instant,
-}
-
-impl Age {
-    pub(crate) const fn new(millis: u32, measured_at: Instant) -> Self {
-        Self {
-            millis,
-            measured_at,
+    /// Stores a received event and queues it for gossip. Delivers it to the application unless it
+    /// predates this node's start.
+    pub(crate) fn receive<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        event: WireEvent<'_, I>,
+        replica: &mut Replica<I>,
+        foca: &Foca<I, C, B>,
+    ) {
+        let WireEvent { from, time, .. } = event;
+        let hashes = &replica.store.hashes;
+        let key = hashes.event_key(foca.codec(), &from, time, event.bytes);
+        replica.pulls.remove(key);
+        if !self.log.is_plausible(time) || replica.store.any(key).is_some() {
+            return;
         }
-    }
-
-    /// Returns the event's age at `now`, in milliseconds.
-    pub(crate) fn millis_at(self, now: Instant) -> u32 {
-        let elapsed = now.duration_since(self.measured_at).as_millis();
-        self.millis
-            .saturating_add(u32::try_from(elapsed).unwrap_or(u32::MAX))
-    }
-}
-
-/// Returns whether an event that is `age` milliseconds old was sent at or after `started`.
-pub(crate) fn is_sent_since(age: u32, started: Instant, now: Instant) -> bool {
-    Duration::from_millis(age.into()) <= now.duration_since(started)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use alloc::vec::Vec;
-
-    /// Rule: EVENT-1
-    #[test]
-    fn faulty_peer_moves_the_clock_by_a_limited_step() {
-        let mut events = EventLog::<u8>::new();
-        for _ in 0..5_000 {
-            events.observe_clock(u32::MAX);
-            events.observe_clock(7);
+        if !self.log.remember(time, key, |old| replica.remove(old)) {
+            replica.stats.events_missed += 1;
+            return;
         }
-        assert_eq!(events.clock(), 7);
-        events.observe_clock(u32::MAX / 2);
-        assert_eq!(events.clock(), 7 + (1 << 20));
-        assert!(events.is_plausible(u32::MAX) && !events.is_plausible(u32::MAX / 2));
-    }
-
-    /// Rule: EVENT-1
-    #[test]
-    fn new_clock_converges_on_any_cluster_time() {
-        for cluster_time in [1 << 20, 5_000_000, 1 << 31, 3_000_000_000, u32::MAX - 9] {
-            let mut events = EventLog::<u8>::new();
-            // The first clock that it sees is wrong.
-            events.observe_clock(cluster_time ^ 1 << 30);
-            let attempts = (1..20).find(|_| {
-                events.observe_clock(cluster_time);
-                events.is_synced
-            });
-            assert!(attempts.is_some(), "{cluster_time}");
-            assert!(
-                events.ahead(cluster_time).abs() <= JUMP_MAX,
-                "{cluster_time}"
-            );
+        replica.stats.events_learnt += 1;
+        let since = now + self.suspended;
+        let bytes: Arc<[u8]> = event.bytes.into();
+        let mut item = replica.store.item(key, from.clone(), time, bytes.clone());
+        item.age = Some(Age::new(event.age, since));
+        if Duration::from_millis(event.age.into()) <= since.duration_since(self.started) {
+            self.log.deliver(now, key, UserEvent { from, time, bytes });
         }
-    }
-
-    /// Rule: EVENT-1
-    #[test]
-    fn lamport_time_wraps() {
-        let mut events = EventLog::<u8>::new();
-        events.clock = FIRST - 301;
-        let mut last_evicted = Vec::new();
-        for number in 0..600_u64 {
-            let time = events.clock().wrapping_add(1);
-            let Remembered { is_new, evicted } = events.remember(time, 1_000 - number);
-            assert!(is_new && events.is_wanted(time), "{number}");
-            last_evicted.extend(evicted);
+        if replica.anti_entropy.is_alone(foca.status()) {
+            item.rounds_left = 0;
         }
-        assert!(last_evicted.into_iter().eq((913..=1_000).rev()));
-        assert_eq!(events.clock(), 299);
+        replica.store.insert(key, item);
+        replica.show(now, key);
     }
 }

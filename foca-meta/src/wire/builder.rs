@@ -5,9 +5,8 @@ use alloc::vec::Vec;
 
 use foca_core::{Broadcasts, Codec, Foca, Identity, Instant};
 
-use crate::outbox::Message;
-use crate::query::incoming::IncomingQueries;
-use crate::query::outgoing::OutgoingQueries;
+use crate::outbox::{Message, Transfer};
+use crate::query::Queries;
 use crate::store::Store;
 use crate::store::key::{Key, is_event, position};
 
@@ -32,17 +31,11 @@ pub(crate) struct DatagramBuilder<'a, I: Identity, C> {
     pub(crate) codec: &'a C,
     /// The destination address.
     pub(crate) to: &'a I::Addr,
-    pub(crate) outgoing: &'a OutgoingQueries<I>,
-    pub(crate) incoming: &'a IncomingQueries<I>,
+    pub(crate) queries: &'a Queries<I>,
 }
 
-/// How much of a message fit into the datagram.
-enum Written {
-    Yes,
-    /// Only a fragment of the value fit. The contained message sends the rest.
-    Partial(Message),
-    No,
-}
+/// What is left to send of a message; `None` if it was written, or has become obsolete.
+type Rest = Option<Message>;
 
 impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
     /// Encodes and removes messages until one does not fit. Returns the datagram's length, or 0 if
@@ -56,18 +49,11 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         let header = writer.len();
         while let Some(message) = messages.pop_front().filter(|_| has_header) {
             let is_first = writer.len() == header;
-            match self.write_message(message, is_first, &mut writer) {
-                Written::Yes => {}
-                Written::Partial(rest) => {
-                    messages.push_front(rest);
-                    break;
-                }
-                // Drop a message that does not even fit into an empty datagram.
-                Written::No if is_first => {}
-                Written::No => {
-                    messages.push_front(message);
-                    break;
-                }
+            let rest = self.write_message(message, is_first, &mut writer);
+            // Drop a message that does not even fit into an empty datagram.
+            if let Some(rest) = rest.filter(|_| writer.len() > header) {
+                messages.push_front(rest);
+                break;
             }
         }
         match writer.len() > header {
@@ -89,7 +75,7 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
             matches!(
                 message,
                 Message::PaddedCheck(_) | Message::Query { .. } | Message::Response(_)
-            ) || matches!(message, Message::Send { key, .. } if is_event(*key))
+            ) || matches!(message, Message::Send(send) if is_event(send.key))
         };
         while excess > 0 && messages.front().is_some_and(is_indivisible) {
             let len = self.write(&mut messages.drain(..1).collect(), out);
@@ -101,7 +87,8 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         self.write(messages, &mut out[..room])
     }
 
-    fn write_message(&self, message: Message, is_first: bool, writer: &mut Writer<'_>) -> Written {
+    /// Encodes a message, and returns the part of it that did not fit.
+    fn write_message(&self, message: Message, is_first: bool, writer: &mut Writer<'_>) -> Rest {
         let is_written = match message {
             Message::RootDigest => {
                 let sum = self.store.sum(Range::ALL);
@@ -115,48 +102,31 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 let sum = !self.store.sum(Range::ALL);
                 writer.whole(|writer| write_sums(writer, Range::ALL, &[sum]))
             }
-            Message::Describe(range) => return self.write_range_contents(range, is_first, writer),
+            Message::Describe(range) => self.write_range_contents(range, is_first, writer),
             Message::Announce(key) | Message::Have(key) => {
-                let Some(item) = self.store.get(key) else {
-                    return Written::Yes;
-                };
-                let version = Version::new(key, item);
+                let version = Version::new(key, self.store.get(key)?);
                 let is_gossip = matches!(message, Message::Announce(_));
                 writer.whole(|writer| write_version(writer, version, is_gossip))
             }
             Message::Want { key, offset } => writer.whole(|writer| write_want(writer, key, offset)),
-            Message::Send {
-                key,
-                offset,
-                datagrams,
-            } => return self.write_item(key, offset, datagrams, is_first, writer),
+            Message::Send(send) => return self.write_item(send, is_first, writer),
             Message::Query { number, millis } => {
-                let Some(pending) = self.outgoing.get(number) else {
-                    return Written::Yes;
-                };
+                let pending = self.queries.outgoing.get(number)?;
                 writer.whole(|writer| pending.to_wire(number, millis).write(writer))
             }
             Message::Response(number) => {
-                let response = self.incoming.get(self.to, number);
+                let response = self.queries.incoming.get(self.to, number);
                 let retry = Response::<&[u8]>::Retry;
                 writer.whole(|writer| response.write(number, writer))
                     || is_first && writer.whole(|writer| retry.write(number, writer))
             }
         };
-        match is_written {
-            true => Written::Yes,
-            false => Written::No,
-        }
+        (!is_written).then_some(message)
     }
 
     /// Describes a hash range for anti-entropy: lists the versions stored in it if there are few,
     /// and writes the digests of its subranges otherwise.
-    fn write_range_contents(
-        &self,
-        range: Range,
-        is_first: bool,
-        writer: &mut Writer<'_>,
-    ) -> Written {
+    fn write_range_contents(&self, range: Range, is_first: bool, writer: &mut Writer<'_>) -> bool {
         let listed: Vec<Version> = self
             .store
             .list(range)
@@ -169,11 +139,8 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
                 let mut versions = listed.iter();
                 versions.try_for_each(|version| write_version(writer, *version, false))
             });
-        if is_listed {
-            return Written::Yes;
-        }
-        if !is_first && listed.len() <= LISTED_MAX {
-            return Written::No;
+        if is_listed || !is_first && listed.len() <= LISTED_MAX {
+            return is_listed;
         }
         // Aim for about four items per subrange.
         let bits = range.prefix_bits().unwrap_or(32);
@@ -182,59 +149,35 @@ impl<I: Identity, C: Codec<I>> DatagramBuilder<'_, I, C> {
         for split_bits in (1..=wanted.min(32 - bits)).rev() {
             let parts = (0..1 << split_bits).map(|number| range.part(number, 1 << split_bits));
             let sums: Vec<u32> = parts.map(|part| self.store.sum(part)).collect();
-            if writer.whole(|writer| write_sums(writer, range, &sums)) {
-                return Written::Yes;
-            }
-            if !is_first {
-                return Written::No;
+            let is_written = writer.whole(|writer| write_sums(writer, range, &sums));
+            if is_written || !is_first {
+                return is_written;
             }
         }
-        Written::No
+        false
     }
 
-    /// Writes a metadata value or event from byte `offset` on. One that fits into a single datagram
-    /// is never fragmented.
-    fn write_item(
-        &self,
-        key: Key,
-        offset: usize,
-        datagrams: u8,
-        is_first: bool,
-        writer: &mut Writer<'_>,
-    ) -> Written {
-        let Some(item) = self.store.get(key) else {
-            return Written::Yes;
-        };
+    /// Writes a metadata value or event. One that fits into a single datagram is never fragmented.
+    fn write_item(&self, mut send: Transfer, is_first: bool, writer: &mut Writer<'_>) -> Rest {
+        let item = self.store.get(send.key)?;
         if let Some(age) = item.age {
             let age = age.millis_at(self.now);
-            return match writer.whole(|writer| write_event(writer, self.codec, item, age)) {
-                true => Written::Yes,
-                false => Written::No,
-            };
+            let is_written = writer.whole(|writer| write_event(writer, self.codec, item, age));
+            return (!is_written).then_some(Message::Send(send));
         }
         // Start over if the value has shrunk since the request.
-        let offset = match offset < item.bytes.len() {
-            true => offset,
-            false => 0,
-        };
-        let mut sent = None;
+        let start = Some(send.offset).filter(|offset| *offset < item.bytes.len());
+        let mut end = start.unwrap_or(0);
         let is_written = writer.whole(|writer| {
-            sent = write_value(writer, self.codec, item, offset);
-            let end = offset + sent?;
+            end += write_value(writer, self.codec, item, end)?;
             (is_first || end == item.bytes.len()).then_some(())
         });
-        let end = offset + sent.unwrap_or(0);
-        if !is_written {
-            Written::No
-        } else if end == item.bytes.len() || datagrams <= 1 {
-            Written::Yes
-        } else {
-            Written::Partial(Message::Send {
-                key,
-                offset: end,
-                datagrams: datagrams - 1,
-            })
+        if is_written {
+            send.offset = end;
+            send.datagrams -= 1;
         }
+        let is_done = is_written && (end == item.bytes.len() || send.datagrams == 0);
+        (!is_done).then_some(Message::Send(send))
     }
 }
 

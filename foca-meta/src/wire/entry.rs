@@ -65,6 +65,16 @@ pub(crate) struct Fragment<'a, I> {
     pub(crate) bytes: &'a [u8],
 }
 
+/// The wire form of a user event.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct WireEvent<'a, I> {
+    pub(crate) from: I,
+    pub(crate) time: u32,
+    /// Milliseconds since the event was sent.
+    pub(crate) age: u32,
+    pub(crate) bytes: &'a [u8],
+}
+
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Entry<'a, I> {
     /// The digests of the equally sized subranges of the hash range `range`, in order.
@@ -85,13 +95,7 @@ pub(crate) enum Entry<'a, I> {
         offset: usize,
     },
     Value(Fragment<'a, I>),
-    Event {
-        from: I,
-        time: u32,
-        /// Milliseconds since the event was sent.
-        age: u32,
-        bytes: &'a [u8],
-    },
+    Event(WireEvent<'a, I>),
     /// A query for the receiver's application.
     Query(Query<'a>),
     /// The response to the receiver's query with this number.
@@ -157,18 +161,12 @@ fn read_entry<'a, I: Identity, C: Codec<I>>(
                 bytes: take(input, len)?,
             })
         }
-        tag::EVENT => {
-            let from = codec.decode_identity(input)?;
-            let time = take_varint(input)?;
-            let age = take_varint(input)?;
-            let len = read_length(input, EVENT_BYTES_MAX)?;
-            Entry::Event {
-                from,
-                time,
-                age,
-                bytes: take(input, len)?,
-            }
-        }
+        tag::EVENT => Entry::Event(WireEvent {
+            from: codec.decode_identity(input)?,
+            time: take_varint(input)?,
+            age: take_varint(input)?,
+            bytes: read_length(input, EVENT_BYTES_MAX).and_then(|len| take(input, len))?,
+        }),
         _ => return None,
     })
 }

@@ -8,12 +8,11 @@ use foca_codec::PostcardCodec;
 use foca_core::Instant;
 use proptest::prelude::*;
 
-use crate::outbox::Message;
-use crate::query::incoming::IncomingQueries;
-use crate::query::outgoing::OutgoingQueries;
+use crate::outbox::{Message, Transfer};
+use crate::query::Queries;
 use crate::store::key::{Hashes, is_event};
 use crate::store::{Item, Store};
-use crate::user_events::Age;
+use crate::user_events::log::Age;
 use crate::wire::builder::DatagramBuilder;
 use crate::wire::entry::{Entry, Fragment, Version, read};
 use crate::wire::query::{Query, Response};
@@ -37,7 +36,7 @@ fn item(version: u32, bytes: &[u8], is_event: bool) -> Item<SocketAddr> {
 
 /// Returns a store with metadata at position 2 of the hash space and an event at position 3.
 fn store(bytes: &[u8]) -> Store<SocketAddr> {
-    let mut store = Store::new();
+    let mut store = Store::new(0, usize::MAX);
     for (key, item) in [
         (2 << 32, item(5, bytes, false)),
         (3 << 32, item(9, b"go", true)),
@@ -60,8 +59,7 @@ fn build(
         store,
         codec: &PostcardCodec,
         to: &owner(1),
-        outgoing: &OutgoingQueries::new(0, 0, Instant::ZERO),
-        incoming: &IncomingQueries::new(),
+        queries: &Queries::new(0, 0, Instant::ZERO),
     };
     let (mut out, mut messages) = (alloc::vec![0; room], messages.iter().copied().collect());
     let len = build.write(&mut messages, &mut out);
@@ -73,11 +71,7 @@ fn build(
 #[test]
 fn entries_match_the_specification() {
     let store = store(b"hi");
-    let send = |key| Message::Send {
-        key,
-        offset: 0,
-        datagrams: 8,
-    };
+    let send = |key| Message::send(key, 0);
     let pair = Range { first: 2, last: 3 };
     let want = Message::Want {
         key: 7 << 32,
@@ -224,14 +218,14 @@ fn keys_distinguish_events_from_metadata() {
     let hashes = Hashes::new(0);
     for port in 0..100 {
         let id = owner(port);
-        let key = hashes.member_key::<SocketAddr, _>(&PostcardCodec, &id);
+        let key = hashes.member_key::<SocketAddr>(&PostcardCodec, &id);
         assert!(!is_event(key));
         let event = hashes.event_key(&PostcardCodec, &id, 1, b"x");
         assert!(is_event(event));
         assert_ne!(event, hashes.event_key(&PostcardCodec, &id, 2, b"x"));
     }
     // SipHash-2-4 of the encoded address 00 7f 00 00 01 c0 3e, computed by another implementation.
-    let key = hashes.member_key::<SocketAddr, _>(&PostcardCodec, &owner(8_000));
+    let key = hashes.member_key::<SocketAddr>(&PostcardCodec, &owner(8_000));
     assert_eq!(
         (key, hashes.digest(key, 0, 1, b"hi")),
         (0x132e_896a_7bb9_1f2f, 0x02d2_e0c5)
@@ -242,11 +236,11 @@ fn keys_distinguish_events_from_metadata() {
 fn long_value_is_sent_in_the_requested_number_of_datagrams() {
     let value: Vec<u8> = (0..250_u8).collect();
     let store = store(&value);
-    let mut messages = VecDeque::from([Message::Send {
+    let mut messages = VecDeque::from([Message::Send(Transfer {
         key: 2 << 32,
         offset: 0,
         datagrams: 3,
-    }]);
+    })]);
     let mut received = Vec::new();
     while !messages.is_empty() {
         let (datagram, rest) = build(&store, messages.make_contiguous(), 60);

@@ -1,0 +1,390 @@
+//! The [`Meta`] state machine, which routes inputs to its parts and transmits their output.
+
+mod application;
+
+use core::fmt;
+use core::time::Duration;
+
+use foca_base::range_sums::Range;
+use foca_base::token_bucket::TokenBucket;
+use foca_core::{Broadcasts, Codec, Event, Foca, Identity, Instant, Status};
+
+use crate::config::MetaSettings;
+use crate::flush::Flush;
+use crate::gossip::Replica;
+use crate::gossip::anti_entropy::{report_unlisted, root_digest};
+use crate::outbox::{Batch, Message, Outbox, Peer, Transfer};
+use crate::path_mtu::PathMtu;
+use crate::query::Queries;
+use crate::stats::MetaStats;
+use crate::store::Store;
+use crate::store::key::is_event;
+use crate::user_events::UserEvents;
+use crate::values::Values;
+use crate::wire::builder::DatagramBuilder;
+use crate::wire::entry::{Entry, read};
+
+/// A sans-I/O state machine for metadata, user events and queries, driven alongside a [`Foca`].
+///
+/// # Driving it
+///
+/// The node must enable [`Settings::extensions`](foca_core::Settings::extensions). Pass the same
+/// `foca` to every method.
+///
+/// 1. After each successful [`Foca::handle_datagram`], call
+///    [`handle_extension`](Self::handle_extension).
+/// 2. Pass each event from [`Foca::poll_event`], in order, to [`handle_event`](Self::handle_event).
+/// 3. Call [`handle_timeout`](Self::handle_timeout) at the time that
+///    [`poll_timeout`](Self::poll_timeout) returns.
+/// 4. When [`Foca::poll_transmit`] returns `None`, call [`poll_transmit`](Self::poll_transmit)
+///    until it does too.
+/// 5. When the machine resumes from suspension, call
+///    [`handle_suspension`](Self::handle_suspension).
+/// 6. Read the output from [`poll_change`](Self::poll_change),
+///    [`poll_user_event`](Self::poll_user_event), [`poll_query`](Self::poll_query) and
+///    [`poll_response`](Self::poll_response).
+/// 7. Before [`Foca::leave`], call [`start_flush`](Self::start_flush), or recent events may be
+///    lost.
+pub struct Meta<I: Identity> {
+    settings: MetaSettings,
+    replica: Replica<I>,
+    values: Values<I>,
+    events: UserEvents<I>,
+    queries: Queries<I>,
+    flush: Flush<I>,
+    outbox: Outbox<I>,
+    mtu: PathMtu<I>,
+    response_limiter: TokenBucket,
+    /// When a peer most recently reported a digest of its whole store that equalled ours.
+    last_in_sync: Option<Instant>,
+}
+
+impl<I: Identity> Meta<I> {
+    /// Creates the state machine, without local metadata. `seed` determines its random choices.
+    pub fn new<C: Codec<I>, B: Broadcasts<I>>(
+        settings: MetaSettings,
+        seed: u64,
+        now: Instant,
+        foca: &Foca<I, C, B>,
+    ) -> Self {
+        let store = Store::new(foca.config().reconciliation_key, settings.values_bytes_max);
+        let mut meta = Self {
+            replica: Replica::new(foca.identity(), store, seed, foca.codec()),
+            values: Values::new(settings.spread_bytes_per_second),
+            events: UserEvents::new(now, settings.events_wait),
+            queries: Queries::new(seed, foca.identity().generation(), now),
+            flush: Flush::new(false),
+            outbox: Outbox::new(),
+            mtu: PathMtu::new(),
+            response_limiter: TokenBucket::new(Some(settings.answers_bytes_per_second)),
+            last_in_sync: None,
+            settings,
+        };
+        meta.refresh_members(now, foca);
+        meta
+    }
+
+    /// Follows changes of the node's identity and gossip interval.
+    fn refresh<C: Codec<I>, B: Broadcasts<I>>(&mut self, now: Instant, foca: &Foca<I, C, B>) {
+        let replica = &mut self.replica;
+        replica.gossip.set_interval(foca.pace().gossip);
+        if replica.local_id != *foca.identity() {
+            self.values
+                .rename(now, foca.identity(), replica, foca.codec());
+        }
+    }
+
+    /// Updates the visibility of every member's metadata.
+    fn refresh_members(&mut self, now: Instant, foca: &Foca<I, impl Codec<I>, impl Broadcasts<I>>) {
+        for member in foca.all_members() {
+            self.values
+                .refresh_member(now, member.id.addr(), &mut self.replica, foca);
+        }
+        if foca.status() == Status::Joined {
+            self.replica.anti_entropy.expedite(now);
+        }
+    }
+
+    /// Handles a membership event from [`Foca::poll_event`].
+    pub fn handle_event<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        event: &Event<I>,
+        foca: &Foca<I, C, B>,
+    ) {
+        self.refresh(now, foca);
+        match event {
+            Event::MemberUp(id)
+            | Event::MemberDown(id)
+            | Event::MemberLeft(id)
+            | Event::Renamed { to: id, .. } => {
+                self.queries.outgoing.wake(now, id.addr());
+                self.flush.release(now, id.addr());
+                self.values
+                    .refresh_member(now, id.addr(), &mut self.replica, foca);
+            }
+            Event::Joined => self.replica.anti_entropy.on_joined(now),
+            Event::MemberSuspect(_)
+            | Event::MemberRefuted(_)
+            | Event::Alone
+            | Event::Conflict(_)
+            | Event::Renewed(_)
+            | Event::Defunct
+            | Event::Left => {}
+            // Membership events were lost or this one is unknown, so any member may have changed.
+            Event::Lost(_) | _ => self.refresh_members(now, foca),
+        }
+    }
+
+    /// Processes the datagram that `foca` has just accepted, if it is about metadata, events or
+    /// queries.
+    pub fn handle_extension<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let extension = foca.take_extension();
+        self.queries.send_held(now, &mut self.outbox, foca);
+        let Some(extension) = extension else {
+            return;
+        };
+        self.refresh(now, foca);
+        let Some((clock, entries)) = read(foca.codec(), &extension.content) else {
+            self.replica.stats.datagrams_malformed += 1;
+            return;
+        };
+        self.events.log.observe_clock(clock);
+        let from = Peer {
+            id: extension.from,
+            echo: extension.nonce,
+            room: extension.room,
+        };
+        if root_digest(&entries).is_some_and(|root| root == self.replica.store.sum(Range::ALL)) {
+            self.last_in_sync = Some(now);
+        }
+        report_unlisted(&from, &entries, &self.replica.store, &mut self.outbox);
+        for entry in entries {
+            self.handle_entry(now, &from, entry, foca);
+        }
+        let replica = &mut self.replica;
+        self.values.publish_due(now, replica);
+        self.events.publish(now, replica, foca);
+        replica.gossip.resume(now);
+        replica.send_pulls(now, &mut self.outbox, foca);
+        if !replica.pulls.is_window_full() {
+            let peers = foca.members().len();
+            replica
+                .anti_entropy
+                .continue_catch_up(now, peers, &replica.store);
+        }
+    }
+
+    fn handle_entry<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        from: &Peer<I>,
+        entry: Entry<'_, I>,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let (replica, outbox) = (&mut self.replica, &mut self.outbox);
+        let (events, queries) = (&mut self.events, &mut self.queries);
+        match entry {
+            Entry::Sums { range, sums } => {
+                if let (Range::ALL, &[root_digest]) = (range, &sums[..]) {
+                    self.mtu.on_round(now, from, root_digest);
+                }
+                for (number, sum) in sums.iter().enumerate() {
+                    let part = range.part(number, sums.len());
+                    if replica.on_digest(now, part, *sum) {
+                        outbox.push(from, Message::Describe(part));
+                    }
+                }
+            }
+            // `report_unlisted` has already compared the listing with our store.
+            Entry::Whole(range) => self.mtu.on_listing(&from.id, range),
+            Entry::News(version) | Entry::Have(version) => {
+                self.flush
+                    .on_version(now, &from.id, version, replica, events);
+                let is_wanted = !is_event(version.key) || events.log.is_wanted(version.version);
+                let is_gossip = matches!(entry, Entry::News(_));
+                if version.key == replica.local_key {
+                    self.values.supersede(now, version, replica);
+                } else if is_wanted && replica.on_version(from, version, is_gossip) {
+                    outbox.push(from, Message::Have(version.key));
+                }
+            }
+            Entry::Want { key, offset } => {
+                if let Some(item) = replica.store.get(key) {
+                    self.mtu.on_request(now, from, item.digest, offset);
+                }
+                outbox.push(from, Message::send(key, offset));
+            }
+            Entry::Value(fragment) => self.values.receive(now, from, fragment, replica, foca),
+            Entry::Event(event) => events.receive(now, event, replica, foca),
+            Entry::Query(query) => {
+                // An unverified sender is told to retry with an address validation token.
+                if from.is_unverified() || queries.incoming.receive(now, from, query) {
+                    outbox.push(from, Message::Response(query.number));
+                }
+            }
+            Entry::Response(number, response) => {
+                queries.handle_response(now, from, number, &response, outbox);
+            }
+        }
+    }
+
+    /// Records that the host was suspended for a time that the caller's clock skipped, so that the
+    /// ages of events stay correct.
+    pub fn handle_suspension(&mut self, suspended: Duration) {
+        self.events.suspended = self.events.suspended.saturating_add(suspended);
+    }
+
+    /// Processes the timers that have expired at `now`.
+    pub fn handle_timeout<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        self.refresh(now, foca);
+        let (replica, outbox) = (&mut self.replica, &mut self.outbox);
+        if has_stopped(foca.status()) {
+            replica.stop();
+            outbox.clear();
+            self.mtu.reset();
+            self.queries.outgoing.fail_all();
+        }
+        self.values.publish_due(now, replica);
+        self.events.publish(now, replica, foca);
+        self.events.log.handle_timeout(now);
+        replica.handle_timeout(now, self.events.unpublished() > 0, outbox, foca);
+        if self.flush.due() <= now {
+            // Hold back new metadata, or a constantly changing value would never finish flushing.
+            self.values.is_frozen = true;
+            self.flush.step(now, replica, &self.events, outbox, foca);
+        }
+        let probe_interval = foca.config().probe_rtt / 2;
+        self.mtu.handle_timeout(now, probe_interval, outbox);
+        self.queries.send_due(now, outbox, foca);
+        replica.send_pulls(now, outbox, foca);
+    }
+
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout) next.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let next = [
+            self.replica.due(),
+            self.values.due(),
+            self.events.log.due(),
+            self.queries.outgoing.due(),
+            self.flush.due(),
+            self.mtu.due,
+        ];
+        next.into_iter().min().filter(|next| *next != Instant::MAX)
+    }
+
+    /// Writes the next datagram to `out`, and returns its destination and length.
+    ///
+    /// `out` should hold at least `datagram_bytes_max` bytes.
+    #[must_use]
+    pub fn poll_transmit<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        foca: &mut Foca<I, C, B>,
+        out: &mut [u8],
+    ) -> Option<(I::Addr, usize)> {
+        while let Some(mut batch) = self.outbox.pop() {
+            let is_response = batch.is_response();
+            if is_response && self.response_limiter.available(now.as_micros()) == 0 {
+                self.replica.stats.answers_limited += batch.messages.len() as u64;
+                continue;
+            }
+            let Some((to, len)) = self.write_datagram(now, &mut batch, foca, out) else {
+                // A batch held back by `bytes_per_second_max` can be retried later. Any other
+                // failure is permanent.
+                if foca.is_rate_limited(now) && !is_response && foca.status() == Status::Joined {
+                    self.outbox.push_front(batch);
+                    return None;
+                }
+                self.replica.stats.answers_limited += batch.messages.len() as u64;
+                continue;
+            };
+            if is_response {
+                self.response_limiter.charge(now.as_micros(), len);
+            }
+            if batch.to.is_unverified() {
+                batch.to.room = batch.to.room.saturating_sub(len);
+            }
+            if !batch.messages.is_empty() {
+                self.outbox.push_front(batch);
+            }
+            self.replica.stats.datagrams_sent += 1;
+            self.replica.stats.bytes_sent += len as u64;
+            return Some((to, len));
+        }
+        None
+    }
+
+    /// Encodes as many messages as fit into one datagram, and removes them from the batch.
+    fn write_datagram<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        batch: &mut Batch<I>,
+        foca: &mut Foca<I, C, B>,
+        out: &mut [u8],
+    ) -> Option<(I::Addr, usize)> {
+        let Peer { id, echo, room } = &batch.to;
+        let room = out.len().min(*room).min(foca.config().datagram_bytes_max);
+        let excess = self.mtu.excess(room);
+        let first = batch.messages.front().copied();
+        let sent = foca.send_extension(now, id, *echo, &mut out[..room], |codec, out| {
+            let builder = DatagramBuilder {
+                now: now + self.events.suspended,
+                clock: self.events.log.clock(),
+                store: &self.replica.store,
+                codec,
+                to: id.addr(),
+                queries: &self.queries,
+            };
+            builder.write_short(&mut batch.messages, out, excess)
+        })?;
+        if let Some(Message::Send(Transfer { key, offset, .. })) = first
+            && let Some(item) = self.replica.store.get(key)
+        {
+            self.mtu.on_response(sent.to, item.digest, offset, sent.len);
+        } else if let Some(Message::Have(_) | Message::Describe(_)) = first {
+            self.mtu.on_listing_sent(sent.to, sent.len);
+        }
+        Some((sent.to.clone(), sent.len))
+    }
+
+    /// Returns a snapshot of the counters.
+    #[must_use]
+    pub const fn stats(&self) -> MetaStats {
+        let mut stats = self.replica.stats;
+        stats.pulls_repeated = self.replica.pulls.repeated;
+        stats.pulls_dropped = self.replica.pulls.dropped;
+        stats.answers_limited += self.outbox.dropped;
+        stats.events_late = self.events.log.late;
+        stats.events_missed += self.events.log.unread;
+        stats.questions_repeated = self.queries.outgoing.repeated;
+        stats.questions_refused = self.queries.incoming.rejected;
+        stats.mtu_black_holes = self.mtu.black_holes;
+        stats.queries_stale = self.queries.incoming.stale;
+        stats.query_windows_evicted = self.queries.incoming.expired.evicted;
+        stats
+    }
+}
+
+/// Returns whether the node has left, or was permanently declared down.
+const fn has_stopped(status: Status) -> bool {
+    matches!(status, Status::Left | Status::Defunct)
+}
+
+impl<I: Identity> fmt::Debug for Meta<I> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Meta")
+            .field("settings", &self.settings)
+            .field("stats", &self.stats())
+            .finish_non_exhaustive()
+    }
+}

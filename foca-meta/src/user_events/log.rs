@@ -1,0 +1,271 @@
+//! The Lamport clock, and deduplication and ordered delivery of user events.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::sync::Arc;
+use core::time::Duration;
+
+use foca_core::Instant;
+
+use crate::config::EVENTS_MAX;
+use crate::store::key::Key;
+
+/// Maximum amount by which one datagram can advance the Lamport clock, once that clock is
+/// synchronized with the cluster. This limits the damage from a faulty peer.
+const JUMP_MAX: i64 = 1 << 20;
+
+/// A Lamport time, extended to 64 bits.
+///
+/// Datagrams carry the low 32 bits, which are compared with wrapping arithmetic. Wrapping means
+/// that there is no maximum time, so a faulty peer cannot stop all clocks by sending one.
+type Time = u64;
+
+/// The initial Lamport clock of a node. Its low 32 bits, which peers see, are 0. It starts high in
+/// the 64-bit range so that earlier times from peers do not underflow.
+const FIRST: Time = 1 << 62;
+
+/// An application-defined event that a member broadcast to the cluster.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct UserEvent<I> {
+    /// The sender.
+    pub from: I,
+    /// The Lamport time of the event. It is later than that of every event that the sender had
+    /// received, and wraps to 0 after `u32::MAX`.
+    pub time: u32,
+    /// The payload.
+    pub bytes: Arc<[u8]>,
+}
+
+/// The sort key of an event, which defines the same total order on all members.
+type OrderKey = (Time, Key);
+
+/// The Lamport clock, the set of recent events, and the queue of events to deliver.
+pub(crate) struct EventLog<I> {
+    /// The latest Lamport time seen.
+    clock: Time,
+    /// Whether the Lamport clock is synchronized with the cluster: a peer has reported a clock
+    /// within [`JUMP_MAX`] of ours.
+    pub(super) is_synced: bool,
+    /// Maximum step by which the next datagram can move the Lamport clock while that clock is not
+    /// yet synchronized with the cluster.
+    jump: i64,
+    known: BTreeSet<OrderKey>,
+    /// The newest event evicted from the deduplication set. Events up to this one in Lamport order
+    /// are rejected as too old.
+    last_evicted: OrderKey,
+    /// How long events are held back.
+    wait: Duration,
+    /// Events held back so that earlier ones can overtake them, with their delivery deadlines.
+    held_back: BTreeMap<OrderKey, (Instant, UserEvent<I>)>,
+    delivered: OrderKey,
+    pub(crate) late: u64,
+    ready: VecDeque<UserEvent<I>>,
+    /// The number of events dropped because the application did not read them in time.
+    pub(crate) unread: u64,
+}
+
+impl<I> EventLog<I> {
+    pub(crate) const fn new(wait: Duration) -> Self {
+        Self {
+            clock: FIRST,
+            is_synced: false,
+            jump: JUMP_MAX,
+            known: BTreeSet::new(),
+            last_evicted: (0, 0),
+            wait,
+            held_back: BTreeMap::new(),
+            delivered: (0, 0),
+            late: 0,
+            ready: VecDeque::new(),
+            unread: 0,
+        }
+    }
+
+    /// Returns the Lamport clock in its 32-bit wire form.
+    pub(crate) const fn clock(&self) -> u32 {
+        self.clock as u32
+    }
+
+    /// Returns how far `time` is ahead of the local clock; negative if it is behind.
+    const fn ahead(&self, time: u32) -> i64 {
+        time.wrapping_sub(self.clock()) as i32 as i64
+    }
+
+    const fn time(&self, time: u32) -> Time {
+        self.clock.wrapping_add_signed(self.ahead(time))
+    }
+
+    /// Moves the local Lamport clock towards a peer's, by a limited step in case the peer's is
+    /// wrong.
+    pub(crate) fn observe_clock(&mut self, clock: u32) {
+        let ahead = self.ahead(clock);
+        self.is_synced |= ahead.abs() <= JUMP_MAX;
+        let step = match self.is_synced {
+            true => ahead.clamp(0, JUMP_MAX),
+            // The cluster's clock can have any value, so approach it in growing steps in either
+            // direction.
+            false => ahead.clamp(-self.jump, self.jump),
+        };
+        self.clock = self.clock.wrapping_add_signed(step);
+        self.jump = (2 * self.jump).min(1 << 31);
+    }
+
+    /// Returns whether an event's time is at most [`JUMP_MAX`] ahead of the local clock.
+    pub(crate) const fn is_plausible(&self, time: u32) -> bool {
+        self.ahead(time) <= JUMP_MAX
+    }
+
+    /// Advances the Lamport clock for a local event that is not published yet.
+    pub(crate) const fn tick(&mut self) {
+        self.clock += 1;
+    }
+
+    /// Returns whether an event with this Lamport time is recent enough to be accepted.
+    pub(crate) const fn is_wanted(&self, time: u32) -> bool {
+        self.time(time) >= self.last_evicted.0
+    }
+
+    /// Records an event for deduplication. If the set is full, passes the oldest event's key to
+    /// `evict`. Returns `false` if the new event is too old to record.
+    pub(crate) fn remember(&mut self, time: u32, key: Key, evict: impl FnOnce(Key)) -> bool {
+        let order = (self.time(time), key);
+        if order <= self.last_evicted {
+            return false;
+        }
+        self.clock = self.clock.max(order.0);
+        self.known.insert(order);
+        if self.known.len() > EVENTS_MAX {
+            self.last_evicted = self.known.pop_first().unwrap_or_default();
+            evict(self.last_evicted.1);
+        }
+        order != self.last_evicted
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
+        self.known.iter().map(|(_, key)| *key)
+    }
+
+    /// Queues an event for delivery after `wait`, or sooner if a later event becomes due first.
+    pub(crate) fn deliver(&mut self, now: Instant, key: Key, event: UserEvent<I>) {
+        let order = (self.time(event.time), key);
+        self.held_back.insert(order, (now + self.wait, event));
+        if self.held_back.len() > EVENTS_MAX
+            && let Some(mut first) = self.held_back.first_entry()
+        {
+            first.get_mut().0 = Instant::ZERO;
+        }
+        self.handle_timeout(now);
+    }
+
+    /// Returns the earliest delivery deadline of the events that are held back.
+    pub(crate) fn due(&self) -> Instant {
+        let due = self.held_back.values().map(|(due, _)| *due);
+        due.min().unwrap_or(Instant::MAX)
+    }
+
+    /// Delivers the events that are due, and all that precede them in Lamport order.
+    pub(crate) fn handle_timeout(&mut self, now: Instant) {
+        let mut due = self.held_back.iter().rev();
+        let Some(last) = due.find(|(_, (due, _))| *due <= now) else {
+            return;
+        };
+        let last = *last.0;
+        while let Some(first) = self
+            .held_back
+            .first_entry()
+            .filter(|entry| *entry.key() <= last)
+        {
+            let (order, (_, event)) = first.remove_entry();
+            self.late += u64::from(order < self.delivered);
+            self.delivered = self.delivered.max(order);
+            self.ready.push_back(event);
+            if self.ready.len() > EVENTS_MAX {
+                self.ready.pop_front();
+                self.unread += 1;
+            }
+        }
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<UserEvent<I>> {
+        self.ready.pop_front()
+    }
+}
+
+/// The age of an event, as measured at some instant.
+#[derive(Clone, Copy)]
+// Every stored value has room for an age, and padding would add 16 bytes to each.
+#[repr(Rust, packed)]
+pub(crate) struct Age {
+    millis: u32,
+    measured_at: Instant,
+}
+
+impl Age {
+    pub(crate) const fn new(millis: u32, measured_at: Instant) -> Self {
+        Self {
+            millis,
+            measured_at,
+        }
+    }
+
+    /// Returns the event's age at `now`, in milliseconds.
+    pub(crate) fn millis_at(self, now: Instant) -> u32 {
+        let elapsed = now.duration_since(self.measured_at).as_millis();
+        self.millis
+            .saturating_add(u32::try_from(elapsed).unwrap_or(u32::MAX))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec::Vec;
+
+    /// Rule: EVENT-1
+    #[test]
+    fn faulty_peer_moves_the_clock_by_a_limited_step() {
+        let mut events = EventLog::<u8>::new(Duration::ZERO);
+        for _ in 0..5_000 {
+            events.observe_clock(u32::MAX);
+            events.observe_clock(7);
+        }
+        assert_eq!(events.clock(), 7);
+        events.observe_clock(u32::MAX / 2);
+        assert_eq!(events.clock(), 7 + (1 << 20));
+        assert!(events.is_plausible(u32::MAX) && !events.is_plausible(u32::MAX / 2));
+    }
+
+    /// Rule: EVENT-1
+    #[test]
+    fn new_clock_converges_on_any_cluster_time() {
+        for cluster_time in [1 << 20, 5_000_000, 1 << 31, 3_000_000_000, u32::MAX - 9] {
+            let mut events = EventLog::<u8>::new(Duration::ZERO);
+            // The first clock that it sees is wrong.
+            events.observe_clock(cluster_time ^ 1 << 30);
+            let attempts = (1..20).find(|_| {
+                events.observe_clock(cluster_time);
+                events.is_synced
+            });
+            assert!(attempts.is_some(), "{cluster_time}");
+            assert!(
+                events.ahead(cluster_time).abs() <= JUMP_MAX,
+                "{cluster_time}"
+            );
+        }
+    }
+
+    /// Rule: EVENT-1
+    #[test]
+    fn lamport_time_wraps() {
+        let mut events = EventLog::<u8>::new(Duration::ZERO);
+        events.clock = FIRST - 301;
+        let mut last_evicted = Vec::new();
+        for number in 0..600_u64 {
+            let time = events.clock().wrapping_add(1);
+            let is_new = events.remember(time, 1_000 - number, |key| last_evicted.push(key));
+            assert!(is_new && events.is_wanted(time), "{number}");
+        }
+        assert!(last_evicted.into_iter().eq((913..=1_000).rev()));
+        assert_eq!(events.clock(), 299);
+    }
+}

@@ -1,0 +1,239 @@
+//! Metadata values: publication of this node's, and validation and visibility of its peers'.
+
+mod rate_limit;
+
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
+use core::num::NonZeroU32;
+use core::time::Duration;
+
+use foca_core::{Broadcasts, Codec, Foca, Identity, Instant, Member};
+
+use crate::gossip::Replica;
+use crate::outbox::Peer;
+use crate::values::rate_limit::RateLimit;
+use crate::wire::entry::{Fragment, Version};
+
+/// A value that has to wait for longer is counted in `changes_delayed`.
+const LONG_DELAY: Duration = Duration::from_secs(5);
+
+/// Minimum interval between reports of a long delay.
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// When a peer reports a conflicting version of this node's metadata, the node publishes a higher
+/// one. Reported version numbers above this limit are ignored as forged.
+const REPORTED_VERSION_MAX: u32 = u32::MAX / 2;
+
+/// Metadata learned through anti-entropy is gossiped only while the gossip queue has at most this
+/// many entries. Later anti-entropy rounds spread the rest.
+const REPAIR_GOSSIP_QUEUE_MAX: usize = 64;
+
+pub(crate) struct Values<I: Identity> {
+    /// The version number of this node's most recently published metadata.
+    version: u32,
+    /// The value that will be published as the next version, and when the rate limit allows that.
+    draft: Option<(Arc<[u8]>, Instant)>,
+    /// Whether new metadata is held back, because the node is delivering its current metadata to
+    /// all peers before it leaves.
+    pub(crate) is_frozen: bool,
+    limit: RateLimit,
+    /// A long delay, until it is reported to the application.
+    pub(crate) unreported: Option<Duration>,
+    report_at: Instant,
+    /// Members whose metadata has changed, until they are reported to the application.
+    pub(crate) changes: BTreeSet<I::Addr>,
+}
+
+impl<I: Identity> Values<I> {
+    pub(crate) const fn new(bytes_per_second: NonZeroU32) -> Self {
+        Self {
+            version: 0,
+            draft: None,
+            is_frozen: false,
+            limit: RateLimit::new(bytes_per_second),
+            unreported: None,
+            report_at: Instant::ZERO,
+            changes: BTreeSet::new(),
+        }
+    }
+
+    /// Returns this node's latest metadata, published or not.
+    pub(crate) fn local<'a>(&'a self, replica: &'a Replica<I>) -> Option<&'a Arc<[u8]>> {
+        let draft = self.draft.as_ref().map(|(bytes, _)| bytes);
+        draft.or_else(|| replica.local_value().map(|item| &item.bytes))
+    }
+
+    /// Sets the value to publish next. If it replaces a waiting one, it inherits the deadline.
+    pub(crate) fn set(&mut self, now: Instant, bytes: Arc<[u8]>, replica: &mut Replica<I>) {
+        if let Some((draft, _)) = &mut self.draft {
+            *draft = bytes;
+            replica.stats.changes_coalesced += 1;
+            return;
+        }
+        self.draft = Some((bytes, self.limit.deadline()));
+        let delay = self.limit.deadline().duration_since(now);
+        replica.stats.changes_delayed += u64::from(delay > LONG_DELAY);
+        if delay > LONG_DELAY && self.report_at <= now {
+            self.unreported = Some(delay);
+            self.report_at = now + REPORT_INTERVAL;
+        }
+    }
+
+    /// Returns when the waiting value may be published.
+    pub(crate) fn due(&self) -> Instant {
+        let draft = self.draft.as_ref().filter(|_| !self.is_frozen);
+        draft.map_or(Instant::MAX, |(_, due)| *due)
+    }
+
+    /// Publishes the waiting value, if the rate limit allows it.
+    pub(crate) fn publish_due(&mut self, now: Instant, replica: &mut Replica<I>) {
+        if self.due() <= now {
+            self.publish(now, replica);
+        }
+    }
+
+    /// Publishes the waiting value as the next version, whatever the rate limit.
+    pub(crate) fn publish(&mut self, now: Instant, replica: &mut Replica<I>) {
+        let Some((bytes, _)) = self.draft.take() else {
+            return;
+        };
+        if replica.local_value().is_some() {
+            self.limit.charge_local(now, bytes.len(), &replica.store);
+        }
+        self.version = self.version.saturating_add(1);
+        let (key, id) = (replica.local_key, replica.local_id.clone());
+        replica.publish(now, key, replica.store.item(key, id, self.version, bytes));
+    }
+
+    /// Republishes this node's metadata under a new identity.
+    pub(crate) fn rename(
+        &mut self,
+        now: Instant,
+        id: &I,
+        replica: &mut Replica<I>,
+        codec: &impl Codec<I>,
+    ) {
+        self.draft = self.local(replica).map(|bytes| (bytes.clone(), now));
+        replica.remove(replica.local_key);
+        replica.local_id = id.clone();
+        replica.local_key = replica.store.hashes.member_key(codec, id.addr());
+        replica.remove(replica.local_key);
+        self.is_frozen = false;
+        self.changes.insert(id.addr().clone());
+        self.publish(now, replica);
+    }
+
+    /// Supersedes a conflicting version of our own metadata that a peer holds, for example from
+    /// before a restart.
+    pub(crate) fn supersede(&mut self, now: Instant, version: Version, replica: &mut Replica<I>) {
+        // Higher versions can only be forged. Adopting one could exhaust the version space, even
+        // for our next generation.
+        if version.version > REPORTED_VERSION_MAX {
+            return;
+        }
+        let Some(item) = replica.local_value() else {
+            // Our first value will supersede it.
+            self.version = self.version.max(version.version);
+            return;
+        };
+        if version.version >= item.version && version.digest != item.digest {
+            self.version = version.version;
+            self.is_frozen = false;
+            if self.draft.is_none() {
+                self.set(now, item.bytes.clone(), replica);
+            }
+        }
+    }
+
+    /// Makes the metadata of the member at `addr` visible if that member is active, and hides it
+    /// otherwise. Schedules a request if the value of the member's current generation is missing.
+    pub(crate) fn refresh_member<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        addr: &I::Addr,
+        replica: &mut Replica<I>,
+        foca: &Foca<I, C, B>,
+    ) {
+        if addr == replica.local_id.addr() {
+            return;
+        }
+        let key = replica.store.hashes.member_key(foca.codec(), addr);
+        let Some(member) = foca.member(addr).filter(|member| member.state.is_active()) else {
+            replica.store.set_visible(key, false);
+            replica.pulls.remove(key);
+            return;
+        };
+        let stored = replica.store.any(key);
+        if stored.is_none_or(|item| item.owner != member.id) {
+            replica.store.remove(key);
+            let due = now + replica.random.around(foca.config().probe_rtt / 4);
+            if !replica.pulls.add_unannounced(key, due) {
+                replica.anti_entropy.schedule(due);
+            }
+        } else if replica.show(now, key) {
+            self.changes.insert(addr.clone());
+            replica.pulls.remove(key);
+            // The value may have changed while it was hidden.
+            let soon = now + replica.random.around(foca.config().probe_period);
+            replica.anti_entropy.schedule(soon);
+        }
+    }
+
+    /// Handles a fragment of a peer's metadata, and stores the value once it is complete.
+    pub(crate) fn receive<C: Codec<I>, B: Broadcasts<I>>(
+        &mut self,
+        now: Instant,
+        from: &Peer<I>,
+        fragment: Fragment<'_, I>,
+        replica: &mut Replica<I>,
+        foca: &mut Foca<I, C, B>,
+    ) {
+        let Replica { store, pulls, .. } = replica;
+        let owner = fragment.owner.clone();
+        let version = fragment.version;
+        let key = store.hashes.member_key(foca.codec(), owner.addr());
+        // Metadata often arrives before the join of its owner, which is then not a member yet.
+        let member = foca.member(owner.addr());
+        let is_active = member.is_some_and(|member| member.id == owner && member.state.is_active());
+        let is_listed = member.is_some_and(|member| member.id.generation() >= owner.generation());
+        let is_stale = store.any(key).is_some_and(|known| {
+            known.owner.generation() >= owner.generation()
+                && (known.owner != owner || known.version > version)
+        });
+        // We never adopt a peer's copy of our own metadata; only its version matters (META-8).
+        if key == replica.local_key || is_listed && !is_active || is_stale {
+            pulls.remove(key);
+            return;
+        }
+        if !store.make_room(key, fragment.total) {
+            pulls.remove(key);
+            replica.stats.values_refused += 1;
+            return;
+        }
+        foca.note_extended(&owner);
+        let Some(bytes) = pulls.assemble(key, from, fragment) else {
+            return;
+        };
+        let is_gossip = pulls.remove(key).is_none_or(|pull| pull.is_gossip);
+        let mut item = store.item(key, owner.clone(), version, bytes);
+        match store.any(key).filter(|known| known.owner == owner) {
+            Some(known) if (known.version, known.digest) >= (version, item.digest) => return,
+            Some(_) => self.limit.charge(now, item.bytes.len(), store),
+            None => replica.anti_entropy.on_first_value(),
+        }
+        // Values that wait for their owners would bypass the limit, and enter the queue together.
+        if !is_gossip && (!is_active || replica.gossip.len() > REPAIR_GOSSIP_QUEUE_MAX) {
+            item.rounds_left = 0;
+        }
+        replica.stats.values_learnt += 1;
+        store.insert(key, item);
+        if is_active {
+            self.changes.insert(owner.addr().clone());
+            replica.show(now, key);
+        } else if is_gossip && foca.member(owner.addr()).is_some() {
+            // The sender offers only values of active members, so the owner has restarted. The
+            // membership update may take another gossip interval to get here.
+            foca.merge(now, [Member::alive(owner)]);
+        }
+    }
+}
