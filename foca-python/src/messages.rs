@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use foca_runtime_tokio::error::EventError;
-use foca_runtime_tokio::metadata::{NamedEvent, UserEvents};
+use foca_runtime_tokio::metadata::{NamedEvent, Received, UserEvents};
 use foca_runtime_tokio::{self as runtime, Handle, NodeId, QueryError};
 use pyo3::exceptions::{PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
@@ -26,7 +26,7 @@ pub(crate) struct Events(Pollable<Option<Vec<RawEvent>>>);
 impl Events {
     pub(crate) fn new(node: &Handle, lifecycle: &Arc<Lifecycle>) -> PyResult<Self> {
         let mut events: UserEvents<NodeId, NamedEvent> = node.user_events();
-        let raw = |event: runtime::Received<NodeId, NamedEvent>| {
+        let raw = |event: Received<NodeId, NamedEvent>| {
             let NamedEvent { name, payload } = event.value;
             (
                 event.from.socket_addr().to_string(),
