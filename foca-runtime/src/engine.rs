@@ -5,7 +5,6 @@
 //! next [`update`](Engine::update).
 
 use std::borrow::BorrowMut;
-use std::mem::take;
 use std::time::Duration;
 
 use foca_core::{Broadcasts, Codec, Event, IdentityError, Instant, Status};
@@ -41,7 +40,7 @@ pub(crate) struct Engine<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     now: Instant,
     /// Number of live streams of incoming queries. Queries are declined while there is none.
     pub(crate) query_streams: usize,
-    output: Output<I>,
+    pub(crate) output: Output<I>,
 }
 
 /// The view, and the election state once the application uses an election.
@@ -56,6 +55,12 @@ pub(crate) struct Output<I> {
     pub(crate) user_events: Vec<UserEvent<I>>,
     /// The results of outgoing queries, by query ID.
     pub(crate) responses: Vec<(u32, Result<Vec<u8>, QueryError>)>,
+}
+
+impl<I> Output<I> {
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.member_events.is_empty() && self.user_events.is_empty() && self.responses.is_empty()
+    }
 }
 
 impl<I> Default for Output<I> {
@@ -234,10 +239,6 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Engine<I, C, B> {
             .publish(self.now, &self.node, is_last, must_wake);
         observers.feed_election(&self.node);
         waiting
-    }
-
-    pub(crate) fn take_output(&mut self) -> Output<I> {
-        take(&mut self.output)
     }
 
     /// Returns the view's publisher, if a view is being maintained.

@@ -56,7 +56,7 @@ impl<T> Watched<T> {
     pub(crate) fn change_deferred(&self, change: impl FnOnce(&mut T)) -> Wakers {
         let mut inner = lock(&self.0);
         change(&mut inner.value);
-        Wakers(std::mem::take(&mut inner.waiting))
+        Wakers(std::mem::take(&mut inner.waiting).into_values().collect())
     }
 
     pub(crate) fn watch(self: &Arc<Self>) -> Watch<T> {
@@ -72,13 +72,17 @@ impl<T> Watched<T> {
 /// The wakers of tasks that waited for a change. Wake them without holding a lock.
 #[derive(Default)]
 #[must_use]
-pub(crate) struct Wakers(BTreeMap<u64, Waker>);
+pub(crate) struct Wakers(Vec<Waker>);
 
 impl Wakers {
     pub(crate) fn wake(self) {
-        for waker in self.0.into_values() {
+        for waker in self.0 {
             waker.wake();
         }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 }
 

@@ -23,13 +23,13 @@ impl PendingQueries {
     /// driver `has_ended`, all other queries fail.
     pub(crate) fn complete(
         &mut self,
-        responses: &mut Vec<(u32, QueryResult)>,
+        responses: Vec<(u32, QueryResult)>,
         has_ended: bool,
     ) -> CompletedQueries {
-        let responses = responses.drain(..);
-        let mut completed = Vec::from_iter(
-            responses.filter_map(|(id, response)| Some((self.waiting.remove(&id)?, response))),
-        );
+        let mut completed = Vec::new();
+        for (query_id, response) in responses {
+            completed.extend(self.waiting.remove(&query_id).map(|task| (task, response)));
+        }
         if has_ended {
             let tasks = std::mem::take(&mut self.waiting).into_values();
             completed.extend(tasks.map(|task| (task, Err(QueryError::Stopped))));

@@ -144,26 +144,32 @@ impl<T: Io<Endpoint<I>>, I: Addressable, C: Codec<I>, B: Broadcasts<I>> IoLoop<T
         let names = state.engine.node.poll_lookup();
 
         let (mut state, sent) = self.send(cx, &shared, state);
+        work = work.max(sent);
         has_progressed |= state.engine.leave_if_flushed();
         let publication = state.publish();
-        let due = state.engine.poll_timeout();
+        // After any work, another round follows at once.
+        let due = match has_progressed || work != Work::Nothing {
+            true => Some(now),
+            false => state.engine.poll_timeout(),
+        };
         let is_notified = state.engine.node.leaving().stage() == Stage::Notified;
         self.probe_period = state.engine.node.config().probe_period;
         drop(state);
-        shared.deliver(publication);
+        if let Some(publication) = publication {
+            shared.deliver(publication);
+        }
 
         if is_notified && self.unsent.is_none() && self.io.is_flushed() {
             shared.finish_leave();
-            has_progressed = true;
+            work = work.max(Work::Done);
         }
         if let Some(names) = names {
             let delayed = self.lookup.start(names);
             shared.lock().stats.lookups_delayed += delayed as u64;
-            has_progressed = true;
+            work = work.max(Work::Done);
         }
-        work = work.max(sent).max(self.receive_icmp_errors(cx));
-        let is_idle = work == Work::Nothing && !has_progressed;
-        Ok(work.max(self.poll_deadlines(cx, due, is_idle)))
+        work = work.max(self.receive_icmp_errors(cx));
+        Ok(work.max(self.poll_deadlines(cx, due, work == Work::Nothing)))
     }
 
     /// Tells the watchdog that the driver sleeps.

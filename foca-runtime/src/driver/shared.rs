@@ -1,5 +1,6 @@
 //! State shared between a driver and its handles.
 
+use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::Waker;
 
@@ -180,7 +181,9 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> Shared<I, C, B> {
         let driver = state.driver.take();
         drop(state);
         drop(driver);
-        self.deliver(publication);
+        if let Some(publication) = publication {
+            self.deliver(publication);
+        }
         self.queries.change(|has_ended| *has_ended = true);
         self.events.change(EventQueue::end);
         self.user_events.change(EventLog::end);
@@ -197,19 +200,26 @@ impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> LockedState<I, C, B> {
         }
     }
 
-    /// Updates the engine and publishes the view. Returns the rest for [`Shared::deliver`].
-    pub(crate) fn publish(&mut self) -> Publication<I> {
+    /// Updates the engine and publishes the view. Returns the rest for [`Shared::deliver`], unless
+    /// there is nothing, as in most rounds.
+    pub(crate) fn publish(&mut self) -> Option<Publication<I>> {
         self.engine.update();
-        let mut output = self.engine.take_output();
+        let view_subscribers = self.engine.publish_view();
+        let has_query = self.engine.node.meta().is_some_and(Meta::has_query);
         let has_ended = self.engine.phase() == Phase::Ended;
-        Publication {
-            view_subscribers: self.engine.publish_view(),
+        if view_subscribers.is_empty() && !has_query && !has_ended && self.engine.output.is_empty()
+        {
+            return None;
+        }
+        let mut output = take(&mut self.engine.output);
+        Some(Publication {
+            view_subscribers,
             completed: self
                 .pending_queries
-                .complete(&mut output.responses, has_ended),
-            has_query: self.engine.node.meta().is_some_and(Meta::has_query),
+                .complete(take(&mut output.responses), has_ended),
+            has_query,
             output,
-        }
+        })
     }
 }
 

@@ -51,7 +51,7 @@ impl<I: Addressable> Diagnostics<I> {
     }
 
     pub(super) fn poll_timeout(&self, extension: &Extension<I>) -> Option<Instant> {
-        let name_check = extension.name().map(|_| self.name_conflict.next_check());
+        let name_check = extension.has_name.then(|| self.name_conflict.next_check());
         name_check
             .into_iter()
             .chain(self.rejects.poll_timeout())

@@ -15,6 +15,8 @@ pub(super) struct Extension<I: Addressable> {
     settings: MetaSettings,
     random_seed: u64,
     own: LocalMetadata,
+    /// Whether `own` has a name. It is cached, because the next deadline depends on it.
+    pub(super) has_name: bool,
     pub(super) meta_decoder: Arc<ValueDecoder>,
     pub(super) event_decoder: Arc<ValueDecoder>,
 }
@@ -25,6 +27,7 @@ impl<I: Addressable> Extension<I> {
             meta: None,
             settings,
             random_seed,
+            has_name: own.name().is_some(),
             own,
             meta_decoder: Arc::default(),
             event_decoder: Arc::default(),
@@ -71,6 +74,7 @@ impl<I: Addressable> Extension<I> {
                  `spread_bytes_per_second` on all members"
             );
         }
+        self.has_name = own.name().is_some();
         self.own = own;
         Ok(())
     }
