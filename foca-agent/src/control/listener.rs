@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::control::Control;
+use crate::control::directory::Directory;
 use crate::control::socket::Socket;
 
 /// Time without a new connection after which the listener checks that its socket file still exists.
@@ -22,7 +22,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct Listener(Mutex<State>);
 
 struct State {
-    control: Control,
+    socket: Socket,
+    /// The directory to recreate, if the socket is in a default one.
+    directory: Option<Directory>,
     listener: UnixListener,
     /// Whether the most recent attempt to recreate the socket file failed. Only the first of
     /// consecutive failures is logged.
@@ -30,10 +32,11 @@ struct State {
 }
 
 impl Listener {
-    pub(crate) fn new(control: Control) -> io::Result<Self> {
+    pub(crate) fn new(socket: Socket, directory: Option<Directory>) -> io::Result<Self> {
         Ok(Self(Mutex::new(State {
-            listener: control.socket.listener()?,
-            control,
+            listener: socket.listener()?,
+            socket,
+            directory,
             is_failing: false,
         })))
     }
@@ -48,7 +51,7 @@ impl foca_http::Listener for Listener {
             if let Ok(accepted) = timeout(CHECK_INTERVAL, state.listener.accept()).await {
                 return accepted.map(|(stream, _)| stream);
             }
-            if !state.control.socket.is_linked() {
+            if !state.socket.is_linked() {
                 state.restore();
             }
         }
@@ -58,7 +61,7 @@ impl foca_http::Listener for Listener {
 impl State {
     fn restore(&mut self) {
         let outcome = self.rebind();
-        let path = self.control.path().display();
+        let path = self.socket.path().display();
         match &outcome {
             Ok(()) => info!("restored the control socket {path}, which had been removed"),
             Err(_) if self.is_failing => {}
@@ -71,12 +74,12 @@ impl State {
     }
 
     fn rebind(&mut self) -> io::Result<()> {
-        if let Some(directory) = &self.control.default_directory {
+        if let Some(directory) = &self.directory {
             directory.create()?;
         }
-        let socket = Socket::bind(self.control.path())?;
+        let socket = Socket::bind(self.socket.path())?;
         self.listener = socket.listener()?;
-        self.control.socket = socket;
+        self.socket = socket;
         Ok(())
     }
 }
@@ -96,11 +99,9 @@ mod tests {
         let directory = runtime_directory.join("foca");
         let path = directory.join("agent.sock");
         fs::create_dir_all(&directory).expect("a directory");
-        let control = Control {
-            socket: Socket::bind(&path).expect("a socket"),
-            default_directory: Some(Directory::trusted(directory)),
-        };
-        let listener = Listener::new(control).expect("a listener");
+        let socket = Socket::bind(&path).expect("a socket");
+        let listener =
+            Listener::new(socket, Some(Directory::trusted(directory))).expect("a listener");
         let accept = || timeout(3 * CHECK_INTERVAL, listener.accept());
 
         fs::remove_dir_all(&runtime_directory).expect("cleanup");

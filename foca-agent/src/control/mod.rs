@@ -100,7 +100,7 @@ impl Control {
     /// Serves requests until the future is dropped.
     pub(crate) async fn serve(self, service: StatusService, context: Context) {
         let path = self.path().to_owned();
-        let listener = match Listener::new(self) {
+        let listener = match Listener::new(self.socket, self.default_directory) {
             Ok(listener) => listener,
             Err(error) => return warn!("cannot serve the control socket: {error}"),
         };

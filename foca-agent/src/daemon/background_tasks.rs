@@ -59,28 +59,24 @@ impl Services {
         #[cfg_attr(not(unix), expect(unused_mut, reason = "there are no handlers"))]
         let mut leave_handlers = Tasks::default();
         #[cfg(unix)]
-        let status = {
+        let (public, private) = {
             let socket = listeners.control_path();
             let handlers = Handlers::spawn(&context, socket, &mut tasks, &mut leave_handlers);
-            let status = handlers.extend_services(&service, &tuning);
-            tasks.spawn(handlers.dispatch(dispatcher));
-            status
+            tasks.spawn(handlers.clone().dispatch(dispatcher));
+            let extend = |shows_commands| handlers.extend(&service, tuning.clone(), shows_commands);
+            (extend(false), extend(true))
         };
         #[cfg(not(unix))]
-        let status = {
+        let (public, private) = {
             tasks.spawn(dispatcher.run(drop, |_, _, _| {}));
             let info = move || serde_json::json!({"tuning": tuning});
             let service = service.with_extension(info, crate::metrics::render);
-            crate::daemon::listeners::StatusServices {
-                public: service.clone(),
-                private: service,
-            }
+            (service.clone(), service)
         };
-
         // Start the writers before the listeners, because the control socket needs the state file's
         // writer, which this stores in `context.tags`.
         let writers = files.spawn_writers(&context.handle, &mut context.tags);
-        listeners.serve(&context, status, &mut tasks)?;
+        listeners.serve(&context, public, private, &mut tasks)?;
         let requests = Arc::clone(&context.requests);
         tasks.spawn(Reloader::new(context, hangups, notifier.clone(), rotation).run());
         Ok(Self {

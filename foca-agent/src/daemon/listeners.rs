@@ -12,16 +12,6 @@ use crate::daemon::context::Context;
 use crate::daemon::http::HttpServer;
 use crate::daemon::tasks::Tasks;
 
-/// The two variants of the HTTP API: one for the HTTP listener, and one for the control socket.
-pub(crate) struct StatusServices {
-    /// The API served on `--http`, which any host may reach.
-    pub(crate) public: StatusService,
-    /// The API served on the control socket. Unlike the public API, it shows the command lines of
-    /// handlers.
-    #[cfg_attr(not(unix), expect(dead_code, reason = "there is no control socket"))]
-    pub(crate) private: StatusService,
-}
-
 /// The configured listeners, bound but not yet serving.
 pub(crate) struct Listeners {
     http: Option<HttpServer>,
@@ -49,10 +39,9 @@ impl Listeners {
         self.control.as_ref().map(Control::path)
     }
 
-    /// Starts serving requests on each listener.
+    /// Serves `public` on `--http`, which any host may reach, and `private` on the control socket.
     ///
-    /// If there are no listeners, `status` is dropped, which stops the recording of the event
-    /// history.
+    /// If there are no listeners, both are dropped, which stops the recording of the event history.
     #[cfg_attr(
         not(unix),
         expect(unused_variables, reason = "there is no control socket")
@@ -60,13 +49,14 @@ impl Listeners {
     pub(crate) fn serve(
         self,
         context: &Context,
-        status: StatusServices,
+        public: StatusService,
+        private: StatusService,
         tasks: &mut Tasks,
     ) -> Result<(), Failure> {
         #[cfg(unix)]
         if let Some(control) = self.control {
-            tasks.spawn(control.serve(status.private, context.clone()));
+            tasks.spawn(control.serve(private, context.clone()));
         }
-        self.http.map_or(Ok(()), |http| http.serve(&status.public))
+        self.http.map_or(Ok(()), |http| http.serve(&public))
     }
 }

@@ -20,14 +20,13 @@ use tokio::sync::mpsc;
 
 use crate::daemon::context::Context;
 use crate::daemon::internal_queries::Dispatcher;
-use crate::daemon::listeners::StatusServices;
 use crate::daemon::status::ActiveTuning;
 use crate::daemon::tasks::Tasks;
 use metrics::{HandlerInfo, metrics};
 #[cfg(target_os = "linux")]
 pub(crate) use reaper::reap_orphans;
 use runner::Runner;
-pub(crate) use spec::{Handler, is_valid_name};
+use spec::Handler;
 use user_events::{QUEUE_CAPACITY, RunningHandler};
 
 /// The running handlers of an agent. Clones share them.
@@ -86,35 +85,21 @@ impl Handlers {
         dispatcher.run(on_query, on_event).await;
     }
 
-    /// Returns two copies of the HTTP API that also report the protocol settings, and the counters
-    /// of the handlers and the agent. Only the copy for the control socket shows the handlers'
-    /// command lines.
-    pub(crate) fn extend_services(
-        &self,
-        service: &StatusService,
-        tuning: &ActiveTuning,
-    ) -> StatusServices {
-        StatusServices {
-            public: self.extend(service, tuning.clone(), |_| None),
-            private: self.extend(service, tuning.clone(), |handler| {
-                Some(handler.command.clone())
-            }),
-        }
-    }
-
-    fn extend(
+    /// Returns a copy of the HTTP API that also reports the protocol settings, and the counters of
+    /// the handlers and the agent. Command lines may contain passwords, so they are optional.
+    pub(crate) fn extend(
         &self,
         service: &StatusService,
         tuning: ActiveTuning,
-        command: fn(&Handler) -> Option<String>,
+        shows_commands: bool,
     ) -> StatusService {
         let handlers = self.clone();
         let info = move || Info {
             handlers: (1..)
                 .zip(handlers.runners())
                 .map(|(number, runner)| {
-                    let handler = &runner.handler;
-                    runner.counters.info(number, handler, command(handler))
+                    let command = shows_commands.then(|| runner.handler.command.clone());
+                    runner.counters.info(number, &runner.handler, command)
                 })
                 .collect(),
             tuning: tuning.clone(),
