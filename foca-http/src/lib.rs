@@ -22,6 +22,9 @@ pub use body::{Body, json};
 pub use compat::*;
 pub use error::Problem;
 pub use filter::{Filter, FilterError};
+// Only for foca-agent.
+#[doc(hidden)]
+pub use history::state_events::EventSink;
 pub use json::to_json;
 pub use rejections::{RejectReason, Rejections};
 pub use routes::members::member_list;

@@ -2,10 +2,9 @@
 
 use std::future::pending;
 
+use foca_http::EventSink;
 use foca_runtime_tokio::io::Instant as NodeInstant;
-use foca_runtime_tokio::{
-    ChangeKind, Event, LogThrottle, MemberView, NodeId, RosterChange, State, Update,
-};
+use foca_runtime_tokio::{Event, LogThrottle, MemberView, NodeId, Update};
 use tokio::time::{Instant, sleep_until};
 use tracing::{Level, error, info, warn};
 
@@ -55,7 +54,7 @@ impl EventLog {
         let is_logged =
             |member: &MemberView| !member.is_me && (!is_first || member.state.is_active());
         for change in update.roster_changes(is_logged) {
-            for (event, member) in member_events(&change) {
+            for (event, member) in EventSink::Log.events(&change) {
                 self.log_member(event, member);
             }
         }
@@ -101,29 +100,6 @@ impl EventLog {
             );
         }
     }
-}
-
-/// Returns the events to log for a change, such as `up` or `down`, each with its member.
-fn member_events(change: &RosterChange) -> Vec<(&'static str, &MemberView)> {
-    let member = change.member();
-    let mut events = match (change.kind, change.before.as_deref()) {
-        (ChangeKind::Updated, Some(before)) if before.state == member.state => return Vec::new(),
-        (ChangeKind::Updated, _) if member.state == State::Alive => vec![("refuted", member)],
-        (ChangeKind::Joined, Some(before))
-            if before.id != member.id && before.id.socket_addr() == member.id.socket_addr() =>
-        {
-            vec![("restarted", member), ("up", member)]
-        }
-        (ChangeKind::Joined, _) => vec![("up", member)],
-        (ChangeKind::Restarted, _) => vec![("restarted", member)],
-        (ChangeKind::Moved, Some(before)) => vec![("replaced", before), ("up", member)],
-        (ChangeKind::Replaced, _) => return vec![("replaced", member)],
-        (ChangeKind::Failed, _) => vec![("down", member)],
-        (ChangeKind::Left, _) => vec![("left", member)],
-        _ => Vec::new(),
-    };
-    events.extend((member.state == State::Suspect).then_some(("suspect", member)));
-    events
 }
 
 fn describe(event: &Event<NodeId>) -> Option<(Level, String)> {
@@ -232,7 +208,7 @@ mod tests {
             let mut event_log = EventLog::new(LogFormat::Text);
             for (pair, event) in views.windows(2).zip(["up", "restarted", "down"]) {
                 for change in pair[1].roster_changes_since(&pair[0], |_| true) {
-                    for (event, member) in member_events(&change) {
+                    for (event, member) in EventSink::Log.events(&change) {
                         event_log.log_member(event, member);
                     }
                 }

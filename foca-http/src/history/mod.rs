@@ -1,6 +1,7 @@
 //! A bounded in-memory history of cluster events.
 
 pub(crate) mod recorder;
+pub(crate) mod state_events;
 mod user_event;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -58,14 +59,6 @@ pub(crate) struct Entry {
 #[derive(Serialize)]
 #[serde(rename_all = "lowercase", tag = "event")]
 pub(crate) enum EventKind {
-    Up,
-    Suspect,
-    Refuted,
-    Down,
-    Left,
-    Restarted,
-    /// The member has departed, and a member at another address now has its name.
-    Replaced,
     Tags {
         tags: Tags,
     },
@@ -80,6 +73,11 @@ pub(crate) enum EventKind {
     /// The local process stalled.
     Stalled {
         seconds: u64,
+    },
+    /// An event of [`EventSink`](state_events::EventSink), such as `up`.
+    #[serde(untagged)]
+    State {
+        event: &'static str,
     },
 }
 
@@ -159,13 +157,7 @@ impl Entry {
         let payload_bytes = match &self.kind {
             EventKind::Tags { tags } => tags.0.len(),
             EventKind::User(event) => size_of::<UserEventRecord>() + event.bytes(),
-            EventKind::Up
-            | EventKind::Suspect
-            | EventKind::Refuted
-            | EventKind::Down
-            | EventKind::Left
-            | EventKind::Restarted
-            | EventKind::Replaced
+            EventKind::State { .. }
             | EventKind::Silent
             | EventKind::Accused { .. }
             | EventKind::Stalled { .. } => 0,
@@ -286,7 +278,7 @@ mod tests {
             let member = MemberSnapshot::new(&format!("10.0.0.1:{n}"), "", &tags);
             history.add(vec![Entry {
                 time: 0.0,
-                kind: EventKind::Up,
+                kind: EventKind::State { event: "up" },
                 member,
             }]);
         }

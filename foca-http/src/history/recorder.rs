@@ -11,9 +11,10 @@ use foca_runtime::metadata::{AnyEvent, Received, UserEvents};
 use foca_runtime::metrics::DriverStats;
 use foca_runtime::protocol::{Broadcasts, Codec};
 use foca_runtime::{
-    Addressable, ChangeKind, Handle, MemberView, ProbeFailures, RosterChange, State, Updates,
+    Addressable, ChangeKind, Handle, MemberView, ProbeFailures, RosterChange, Updates,
 };
 
+use crate::history::state_events::EventSink;
 use crate::history::user_event::UserEventRecord;
 use crate::history::{Entry, EventKind, History, MemberSnapshot, Tags, unix_seconds};
 
@@ -223,40 +224,15 @@ fn entry<I: Addressable>(kind: EventKind, member: &MemberView<I>) -> Entry {
 
 fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
     let member = change.member();
-    let before = change.before.as_deref();
-    let mut add = |kind, member| entries.push(entry(kind, member));
-    match (change.kind, before) {
-        (ChangeKind::Updated, Some(before)) => {
-            match (before.state, member.state) {
-                (State::Alive, State::Suspect) => add(EventKind::Suspect, member),
-                (State::Suspect, State::Alive) => add(EventKind::Refuted, member),
-                _ => {}
-            }
-            if before.iter_tags().ne(member.iter_tags()) {
-                add(
-                    EventKind::Tags {
-                        tags: tags(Some(member)),
-                    },
-                    member,
-                );
-            }
-            return;
-        }
-        _ if member.is_me => return,
-        (ChangeKind::Joined, _) => add(EventKind::Up, member),
-        (ChangeKind::Restarted, _) => add(EventKind::Restarted, member),
-        (ChangeKind::Moved, Some(before)) => {
-            add(EventKind::Replaced, before);
-            add(EventKind::Up, member);
-        }
-        (ChangeKind::Replaced, _) => return add(EventKind::Replaced, member),
-        (ChangeKind::Failed, _) if change.was_active() => add(EventKind::Down, member),
-        (ChangeKind::Left, _) if change.was_active() => add(EventKind::Left, member),
-        _ => return,
+    if !member.is_me {
+        let events = EventSink::History.events(change).into_iter();
+        entries.extend(events.map(|(event, member)| entry(EventKind::State { event }, member)));
     }
-    // Peers may already have suspected the member when this node learned of it.
-    if member.state == State::Suspect {
-        add(EventKind::Suspect, member);
+    if let (ChangeKind::Updated, Some(before)) = (change.kind, &change.before)
+        && before.iter_tags().ne(member.iter_tags())
+    {
+        let tags = tags(Some(member));
+        entries.push(entry(EventKind::Tags { tags }, member));
     }
 }
 
@@ -283,7 +259,7 @@ impl Wake for Unpark {
 #[cfg(test)]
 mod tests {
     use foca_runtime::protocol::Member;
-    use foca_runtime::{NodeConfig, NodeId, PostcardCodec};
+    use foca_runtime::{NodeConfig, NodeId, PostcardCodec, State};
     use foca_runtime_tokio::{bind, spawn};
 
     use super::*;
@@ -321,6 +297,12 @@ mod tests {
             .map(|entry| &entry.kind)
             .filter(|kind| !matches!(kind, EventKind::Silent))
             .collect();
-        assert!(matches!(events[..], [EventKind::Up, EventKind::Suspect]));
+        assert!(matches!(
+            events[..],
+            [
+                EventKind::State { event: "up" },
+                EventKind::State { event: "suspect" }
+            ]
+        ));
     }
 }

@@ -197,7 +197,7 @@ mod tests {
         let name = n.to_string();
         Entry {
             time: f64::from(n),
-            kind: EventKind::Down,
+            kind: EventKind::State { event: "down" },
             member: MemberSnapshot::new(
                 &format!("10.0.0.1:{n}"),
                 &name,

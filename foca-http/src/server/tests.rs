@@ -111,7 +111,7 @@ fn stalled_stream_reports_lost_events() {
         let member = MemberSnapshot::new("10.0.0.1:7000", &format!("member {n}"), &tags);
         history.add(vec![Entry {
             time: 0.0,
-            kind: EventKind::Down,
+            kind: EventKind::State { event: "down" },
             member,
         }]);
     }
