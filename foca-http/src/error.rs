@@ -1,7 +1,6 @@
 //! Machine-readable error responses.
 
 use http::{Response, StatusCode};
-use serde::Serialize;
 
 use crate::{Body, json};
 
@@ -31,17 +30,6 @@ impl Problem {
     }
 }
 
-#[derive(Serialize)]
-struct ErrorResponse<'a> {
-    error: ErrorDetails<'a>,
-}
-
-#[derive(Serialize)]
-struct ErrorDetails<'a> {
-    code: &'a str,
-    message: &'a str,
-}
-
 impl std::fmt::Display for Problem {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.message)
@@ -52,12 +40,8 @@ impl std::error::Error for Problem {}
 
 impl From<Problem> for Response<Body> {
     fn from(problem: Problem) -> Self {
-        let mut response = json(&ErrorResponse {
-            error: ErrorDetails {
-                code: problem.code,
-                message: &problem.message,
-            },
-        });
+        let error = serde_json::json!({"code": problem.code, "message": problem.message});
+        let mut response = json(&serde_json::json!({"error": error}));
         *response.status_mut() = problem.status;
         response
     }

@@ -16,9 +16,7 @@ use tower_service::Service;
 
 use crate::body::{Body, build_response, json};
 use crate::history::History;
-use crate::history::recorder::record;
-#[cfg(feature = "server")]
-use crate::history::recorder::record_in_task;
+use crate::history::recorder::Recorder;
 use crate::host_check::HostCheck;
 use crate::params::Params;
 use crate::routes::dashboard::dashboard;
@@ -102,7 +100,12 @@ impl StatusService {
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
-        Self::from_history(node, record(node))
+        let (history, recorder) = Recorder::new(node);
+        if recorder.spawn().is_err() {
+            // Makes `/v1/events` fail instead of serving a stream that stays empty.
+            history.update(|log| log.is_closed = true);
+        }
+        Self::from_history(node, history)
     }
 
     /// Creates a service like [`new`](Self::new), but without spawning a thread.
@@ -118,8 +121,8 @@ impl StatusService {
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
-        let (history, recorder) = record_in_task(node);
-        (Self::from_history(node, history), recorder)
+        let (history, recorder) = Recorder::new(node);
+        (Self::from_history(node, history), recorder.run())
     }
 
     fn from_history<I, C, B>(node: &Handle<I, C, B>, history: Arc<History>) -> Self
@@ -128,16 +131,11 @@ impl StatusService {
         C: Codec<I> + Send + 'static,
         B: Broadcasts<I, Key: Send> + Send + 'static,
     {
-        let rejections = Rejections::default();
-        let node = NodeRoutes {
-            history,
-            handle: node.clone(),
-            rejections: rejections.clone(),
-        };
+        let handle = node.clone();
         Self {
-            node: Arc::new(node),
+            node: Arc::new(NodeRoutes { handle, history }),
             host_check: None,
-            rejections,
+            rejections: Rejections::default(),
             extension: None,
         }
     }
@@ -211,7 +209,7 @@ impl StatusService {
                 .check(request.uri.path(), &request.headers)
                 .inspect_err(|_| self.rejections.increment(RejectReason::Host))?;
         }
-        self.node.route(request, self.extension.as_deref())
+        self.node.route(request, self)
     }
 }
 
@@ -243,17 +241,12 @@ impl<T> Service<Request<T>> for StatusService {
 
 /// A request router that erases the node's type parameters.
 trait Routes: Send + Sync {
-    fn route(
-        &self,
-        request: &Parts,
-        extension: Option<&Extension>,
-    ) -> Result<Response<Body>, Problem>;
+    fn route(&self, request: &Parts, service: &StatusService) -> Result<Response<Body>, Problem>;
 }
 
 struct NodeRoutes<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     handle: Handle<I, C, B>,
     history: Arc<History>,
-    rejections: Rejections,
 }
 
 impl<I: Addressable, C: Codec<I>, B: Broadcasts<I>> NodeRoutes<I, C, B> {
@@ -272,21 +265,18 @@ where
     C: Codec<I> + Send + 'static,
     B: Broadcasts<I, Key: Send> + Send + 'static,
 {
-    fn route(
-        &self,
-        request: &Parts,
-        extension: Option<&Extension>,
-    ) -> Result<Response<Body>, Problem> {
+    fn route(&self, request: &Parts, service: &StatusService) -> Result<Response<Body>, Problem> {
         if ![Method::GET, Method::HEAD].contains(&request.method) {
             let message = "this endpoint is read-only; use GET or HEAD";
             let status = StatusCode::METHOD_NOT_ALLOWED;
             return Err(Problem::new(status, "read_only", message));
         }
+        let extension = service.extension.as_deref();
         let params = || Params::from_uri(&request.uri);
         match request.uri.path() {
             "" | "/" => Ok(dashboard()),
             "/metrics" => {
-                let mut text = metrics(self.unlocked()?.prometheus(), &self.rejections);
+                let mut text = metrics(self.unlocked()?.prometheus(), &service.rejections);
                 if let Some(extension) = extension {
                     text += &(extension.metrics)();
                 }

@@ -31,6 +31,7 @@ pub(crate) struct History {
 }
 
 /// The mutable state of the history: its entries and the clients that wait for more.
+#[derive(Default)]
 pub(crate) struct Log {
     entries: VecDeque<Entry>,
     bytes: usize,
@@ -204,18 +205,9 @@ impl Log {
 impl History {
     pub(crate) fn new() -> Self {
         let start = SystemTime::now().duration_since(UNIX_EPOCH);
-        let log = Log {
-            entries: VecDeque::new(),
-            bytes: 0,
-            written: 0,
-            heartbeats: 0,
-            is_closed: false,
-            readers: 0,
-            waiting: BTreeMap::new(),
-        };
         Self {
             start: start.map_or(0, |time| time.as_millis() as u64),
-            log: Mutex::new(log),
+            log: Mutex::default(),
         }
     }
 

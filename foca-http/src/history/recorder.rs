@@ -1,6 +1,7 @@
 //! The background task that records history. It has its own subscriptions, so the application still
 //! receives every event.
 
+use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Wake, Waker};
@@ -32,58 +33,8 @@ const NAME_CHARS_MAX: usize = 64;
 
 const STACK_BYTES: usize = 262_144;
 
-/// Creates an event history, and spawns a thread that records the node's events until the history
-/// is dropped. No async runtime is needed.
-pub(crate) fn record<I, C, B>(node: &Handle<I, C, B>) -> Arc<History>
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I> + Send + 'static,
-    B: Broadcasts<I, Key: Send> + Send + 'static,
-{
-    let (history, mut recorder) = Recorder::new(node);
-    let run = move || {
-        let waker = Waker::from(Arc::new(Unpark(thread::current())));
-        while let Some(next) = recorder.poll_events(&mut Context::from_waker(&waker)) {
-            thread::park_timeout(next.saturating_duration_since(Instant::now()));
-        }
-    };
-    let thread = thread::Builder::new()
-        .name("foca-history".to_owned())
-        .stack_size(STACK_BYTES);
-    if thread.spawn(run).is_err() {
-        // Makes `/v1/events` fail instead of serving a stream that stays empty.
-        history.update(|log| log.is_closed = true);
-    }
-    history
-}
-
-/// Creates an event history, and a future that records the node's events until the history is
-/// dropped.
-#[cfg(feature = "server")]
-pub(crate) fn record_in_task<I, C, B>(
-    node: &Handle<I, C, B>,
-) -> (Arc<History>, impl Future<Output = ()> + Send + use<I, C, B>)
-where
-    I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I> + Send + 'static,
-    B: Broadcasts<I, Key: Send> + Send + 'static,
-{
-    let (history, mut recorder) = Recorder::new(node);
-    let task = async move {
-        let mut timer = pin!(tokio::time::sleep(Duration::ZERO));
-        std::future::poll_fn(|cx| {
-            while let Some(next) = recorder.poll_events(cx) {
-                timer.as_mut().reset(next.into());
-                std::task::ready!(timer.as_mut().poll(cx));
-            }
-            Poll::Ready(())
-        })
-        .await;
-    };
-    (history, task)
-}
-
-struct Recorder<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
+/// A recorder of a node's events. It stops once its history is dropped.
+pub(crate) struct Recorder<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
     node: Handle<I, C, B>,
     updates: Updates<I>,
     user_events: UserEvents<I, AnyEvent>,
@@ -100,10 +51,10 @@ struct Recorder<I: Addressable, C: Codec<I>, B: Broadcasts<I>> {
 impl<I, C, B> Recorder<I, C, B>
 where
     I: Addressable<Addr: Send + Sync> + Send + Sync + 'static,
-    C: Codec<I>,
-    B: Broadcasts<I>,
+    C: Codec<I> + Send + 'static,
+    B: Broadcasts<I, Key: Send> + Send + 'static,
 {
-    fn new(node: &Handle<I, C, B>) -> (Arc<History>, Self) {
+    pub(crate) fn new(node: &Handle<I, C, B>) -> (Arc<History>, Self) {
         let history = Arc::new(History::new());
         let recorder = Self {
             node: node.clone(),
@@ -116,6 +67,32 @@ where
             next_heartbeat: Instant::now() + HEARTBEAT_INTERVAL,
         };
         (history, recorder)
+    }
+
+    /// Records on a new thread, so that no async runtime is needed.
+    pub(crate) fn spawn(mut self) -> io::Result<()> {
+        let run = move || {
+            let waker = Waker::from(Arc::new(Unpark(thread::current())));
+            while let Some(next) = self.poll_events(&mut Context::from_waker(&waker)) {
+                thread::park_timeout(next.saturating_duration_since(Instant::now()));
+            }
+        };
+        let thread = thread::Builder::new().name("foca-history".to_owned());
+        thread.stack_size(STACK_BYTES).spawn(run).map(drop)
+    }
+
+    /// Records on a tokio runtime.
+    #[cfg(feature = "server")]
+    pub(crate) async fn run(mut self) {
+        let mut timer = pin!(tokio::time::sleep(Duration::ZERO));
+        std::future::poll_fn(|cx| {
+            while let Some(next) = self.poll_events(cx) {
+                timer.as_mut().reset(next.into());
+                std::task::ready!(timer.as_mut().poll(cx));
+            }
+            Poll::Ready(())
+        })
+        .await;
     }
 
     /// Records pending events. Returns the time at which to poll again unless woken earlier, or
@@ -171,14 +148,8 @@ where
                 continue;
             }
             let gone = || view.gone().find(|member| member.id == current.id);
-            entries.push(Entry {
-                time: unix_seconds(SystemTime::now()),
-                kind: EventKind::Silent,
-                member: snapshot(
-                    current.id.endpoint(),
-                    view.get(current.id.addr()).or_else(gone),
-                ),
-            });
+            let member = view.get(current.id.addr()).or_else(gone);
+            entries.push(entry_at(&current.id, EventKind::Silent, member));
         }
     }
 
@@ -187,11 +158,8 @@ where
         if let Some(event) = received.value.0 {
             let view = self.node.view();
             let sender = view.get(received.from.addr());
-            entries.push(Entry {
-                time: unix_seconds(SystemTime::now()),
-                kind: EventKind::User(Box::new(UserEventRecord::new(event, received.time))),
-                member: snapshot(received.from.endpoint(), sender),
-            });
+            let kind = EventKind::User(Box::new(UserEventRecord::new(event, received.time)));
+            entries.push(entry_at(&received.from, kind, sender));
         }
     }
 
@@ -215,11 +183,7 @@ where
 }
 
 fn entry<I: Addressable>(kind: EventKind, member: &MemberView<I>) -> Entry {
-    Entry {
-        time: unix_seconds(SystemTime::now()),
-        kind,
-        member: snapshot(member.id.endpoint(), Some(member)),
-    }
+    entry_at(&member.id, kind, Some(member))
 }
 
 fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Entry>) {
@@ -238,10 +202,14 @@ fn record_change<I: Addressable>(change: &RosterChange<I>, entries: &mut Vec<Ent
 
 /// Captures a member's address, name and tags for a history entry. `member` is `None` if only the
 /// address is still known.
-fn snapshot<I>(addr: impl ToString, member: Option<&MemberView<I>>) -> MemberSnapshot {
+fn entry_at<I: Addressable>(id: &I, kind: EventKind, member: Option<&MemberView<I>>) -> Entry {
     let name = member.map_or("", MemberView::name);
     let name: String = name.chars().take(NAME_CHARS_MAX).collect();
-    MemberSnapshot::new(&addr.to_string(), &name, &tags(member))
+    Entry {
+        time: unix_seconds(SystemTime::now()),
+        kind,
+        member: MemberSnapshot::new(&id.endpoint().to_string(), &name, &tags(member)),
+    }
 }
 
 fn tags<I>(member: Option<&MemberView<I>>) -> Tags {

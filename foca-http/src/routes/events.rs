@@ -62,13 +62,13 @@ pub(crate) fn events(
         (Some(id), _) => match id.to_str().ok().and_then(|id| history.parse_id(id)) {
             Some(number) if number <= log.written => (number + 1, None),
             // The ID is invalid or was issued by an earlier process.
-            _ => (log.first(), Some(Lost::unknown())),
+            _ => (log.first(), Some(Lost::new(None))),
         },
         (None, Some(seconds)) => {
             let time = SystemTime::now().checked_sub(Duration::from_secs(seconds));
             let next = log.since(time.map_or(0.0, unix_seconds));
             let is_truncated = next == log.first() && next > 1;
-            (next, is_truncated.then(Lost::unknown))
+            (next, is_truncated.then(|| Lost::new(None)))
         }
         (None, None) => (log.written + 1, None),
     };
@@ -123,10 +123,6 @@ impl Lost {
             event: "lost",
             missing,
         }
-    }
-
-    fn unknown() -> Self {
-        Self::new(None)
     }
 }
 
